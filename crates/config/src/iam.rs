@@ -4,19 +4,27 @@ use crate::checker::Checker;
 use crate::server::Tls;
 use crate::url::ConnectionUrl;
 
-/// Makes every connection to `url` use a new token as its password.
-pub fn log_in_to_rds(checker: &mut Checker<'_>, url: &mut ConnectionUrl, tls: &Tls, region: String) {
-    const KEY: &str = "store.aws_iam_region";
-    check_region(checker, KEY, &region);
+/// Makes every connection to `url`, the server of `section`, use a new token as its password.
+pub fn log_in_to_rds(
+    checker: &mut Checker<'_>,
+    section: &str,
+    url: &mut ConnectionUrl,
+    tls: &Tls,
+    region: String,
+) {
+    let key = format!("{section}.aws_iam_region");
+    check_region(checker, &key, &region);
     if !matches!(tls, Tls::Verified(_)) {
-        checker
-            .reject(KEY, "an IAM token needs verified TLS: set tls_ca_file to the certificate bundle of RDS");
+        let text =
+            "an IAM token needs verified TLS: set tls_ca_file in [store] to the certificate bundle of RDS";
+        checker.reject(&key, text);
     }
     if url.password.is_some() || url.parameter("password").is_some() {
-        checker.reject(KEY, "an IAM login has no password: remove the password or this key");
+        checker.reject(&key, "an IAM login has no password: remove the password or this key");
     }
     if url.user.is_none() {
-        checker.reject("store.url", "an IAM login needs a database account: write user@ before the host");
+        let text = "an IAM login needs a database account: write user@ before the host";
+        checker.reject(&format!("{section}.url"), text);
     }
     #[cfg(feature = "aws")]
     {

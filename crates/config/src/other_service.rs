@@ -55,7 +55,7 @@ pub fn read_other_services(
 ) -> BTreeMap<String, Neighbour> {
     let tls = home.map_or(Tls::AsUrl, |home| home.tls.clone());
     let services = raw.into_iter().map(|(name, raw)| {
-        let RawDatabase { config, url, password_file, time_zone, schema, pooled } = raw;
+        let RawDatabase { config, url, password_file, aws_iam_region, time_zone, schema, pooled } = raw;
         let section = format!("database.{name}");
         checker.name(&section, &name);
         if config.is_none() && url.is_none() {
@@ -67,7 +67,11 @@ pub fn read_other_services(
         if url.as_ref().is_none_or(|url| checker.sqlite_path(url).is_some()) {
             let text =
                 "applies only to a database server's url in the same section: add the url or remove this key";
-            checker.forbid(&section, &["password_file", "time_zone", "schema", "pooled"], text);
+            checker.forbid(
+                &section,
+                &["password_file", "aws_iam_region", "time_zone", "schema", "pooled"],
+                text,
+            );
         }
         let database = url.and_then(|url| {
             if let Some(path) = checker.sqlite_path(&url) {
@@ -75,6 +79,9 @@ pub fn read_other_services(
             }
             let mut database = store::server(checker, &section, &url, password_file, time_zone, &tls)?;
             add_postgres_keys(checker, &section, &mut database, schema, pooled);
+            if let (Some(region), Database::MySql { url, .. }) = (aws_iam_region, &mut database) {
+                crate::iam::log_in_to_rds(checker, &section, url, &tls, region);
+            }
             Some(database)
         });
         let store = database.map(|database| StoreConfig { database, tls: tls.clone(), connections: 2 });

@@ -134,7 +134,7 @@ fn outbox(checker: &mut Checker<'_>, key: &str, raw: RawOutbox, store: Option<&S
     OutboxConfig {
         append_only,
         name: raw.name,
-        database: database(checker, key, raw.url, raw.password_file, store),
+        database: database(checker, key, raw.url, raw.password_file, raw.aws_iam_region, store),
         table: raw.table,
         columns: raw.columns,
         statuses: status_words(checker, key, &raw.statuses),
@@ -201,23 +201,32 @@ fn database(
     key: &str,
     url: Option<String>,
     password_file: Option<String>,
+    aws_iam_region: Option<String>,
     store: Option<&StoreConfig>,
 ) -> Option<Database> {
     let Some(url) = url else {
-        if password_file.is_some() {
-            checker.reject(
-                &format!("{key}.password_file"),
-                "applies only to an outbox with its own url: add url or remove this key",
-            );
+        for (name, value) in [("password_file", password_file), ("aws_iam_region", aws_iam_region)] {
+            if value.is_some() {
+                let text = "applies only to an outbox with its own url: add url or remove this key";
+                checker.reject(&format!("{key}.{name}"), text);
+            }
         }
         return None;
     };
     let home = &store?.database;
     let database = match (home, checker.sqlite_path(&url)) {
-        (Database::Sqlite { .. }, Some(path)) => Some(sqlite_file(checker, &format!("{key}.url"), &path)?),
+        (Database::Sqlite { .. }, Some(path)) => {
+            if aws_iam_region.is_some() {
+                checker.reject(&format!("{key}.aws_iam_region"), "does not apply to sqlite: remove it");
+            }
+            Some(sqlite_file(checker, &format!("{key}.url"), &path)?)
+        }
         (Database::MySql { url: home, time_zone }, None) => {
             let mut url = server_url(checker, key, &url, password_file, &store?.tls)?;
             inherit_from_store(&mut url, home);
+            if let Some(region) = aws_iam_region {
+                crate::iam::log_in_to_rds(checker, key, &mut url, &store?.tls, region);
+            }
             (url.is_postgres() == home.is_postgres())
                 .then(|| Database::MySql { url, time_zone: time_zone.clone() })
         }

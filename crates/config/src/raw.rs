@@ -170,6 +170,8 @@ sections! {
         pub url: Option<String>,
         /// A file with the password for `url`.
         pub password_file: Option<String>,
+        /// Logs in to `url` [with IAM](../guides/aws.md#log-in-to-rds), as in `[store]`.
+        pub aws_iam_region: Option<String>,
         /// `table` or `schema.table`. Put a name that contains a dot or a hyphen in backticks.
         pub table: String = "outbox_event".into(),
         /// Your names for the [outbox columns](tables.md#outbox_event): `{ event_id = "id" }`.
@@ -357,9 +359,7 @@ sections! {
 
     /// The keys common to all destination types.
     pub struct RawDestination {
-        /// Required. [`"rabbitmq"`](#type--rabbitmq), [`"rocketmq"`](#type--rocketmq),
-        /// [`"kafka"`](#type--kafka), [`"sqs"`](#type--sqs), [`"sns"`](#type--sns),
-        /// [`"embedded"`](#type--embedded) or [`"http"`](#type--http). Each type has further keys.
+        /// Required. The kind of broker, or `"http"`. Each type has a section below, with further keys.
         #[serde(rename = "type")]
         pub kind: Option<String>,
         /// [Overrides](#destinationnameretry) of `[retry]` for this destination.

@@ -85,7 +85,7 @@ pub fn read_store(checker: &mut Checker<'_>, raw: Option<RawStore>) -> Option<St
     let mut database = server(checker, "store", &url, raw.password_file, raw.time_zone, &tls)?;
     add_postgres_keys(checker, "store", &mut database, raw.schema, raw.pooled);
     if let (Some(region), Database::MySql { url, .. }) = (raw.aws_iam_region, &mut database) {
-        super::iam::log_in_to_rds(checker, url, &tls, region);
+        super::iam::log_in_to_rds(checker, "store", url, &tls, region);
     }
     Some(StoreConfig { database, tls, connections })
 }

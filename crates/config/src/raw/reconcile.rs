@@ -11,6 +11,8 @@ sections! {
         pub url: Option<String>,
         /// A file with the password for `url`.
         pub password_file: Option<String>,
+        /// Logs in to `url` [with IAM](../guides/aws.md#log-in-to-rds), as in `[store]`.
+        pub aws_iam_region: Option<String>,
         /// The time zone of the timestamps at `url`. Default: the server's zone.
         pub time_zone: Option<String>,
         /// PostgreSQL: the schema of the tables at `url`, as in `[store]`.
