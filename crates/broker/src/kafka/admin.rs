@@ -15,7 +15,7 @@ use rdkafka::metadata::Metadata;
 use rdkafka::{ClientConfig, ClientContext};
 use tokio::runtime::Handle;
 
-use super::connection::read_token;
+use super::connection::{PASSWORD_ADVICE, Sasl, read_token};
 use super::{ConnectOptions, KafkaError};
 
 const TIMEOUT: Duration = Duration::from_secs(15);
@@ -236,10 +236,8 @@ impl Session {
                 let fix = if *code == Code::SSL {
                     "set tls_ca_file to the authority of the brokers' certificates, use a host name that they \
                      contain, and use kafkas:// only for a TLS port"
-                } else if self.connect.uses_token() {
-                    "write a valid token to token_file, or correct sasl_mechanism"
                 } else {
-                    "correct the user and the password in url or password_file, or sasl_mechanism"
+                    self.connect.sasl.as_ref().map_or(PASSWORD_ADVICE, Sasl::advice)
                 };
                 return Err(Finding {
                     fix: fix.into(),

@@ -24,9 +24,13 @@ const WARNING_INTERVAL: Duration = Duration::from_secs(30);
 /// broker judges the token's real lifetime.
 const TOKEN_LIFETIME: Duration = Duration::from_secs(10);
 
-/// Begins a `token_file` that names the region of an MSK cluster instead of a file.
-#[cfg(feature = "aws")]
+/// librdkafka passes one string to [`read_token`]. With this prefix, it names the region of an MSK cluster instead
+/// of a file.
 const MSK_PREFIX: &str = "aws-msk-iam://";
+
+/// What to do if a broker rejects a password, or requires a login that the client lacks.
+pub(crate) const PASSWORD_ADVICE: &str =
+    "correct the user and the password in url or password_file, or sasl_mechanism";
 
 /// How to reach a cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -64,6 +68,8 @@ pub struct Sasl {
     pub password: String,
     /// The file with the token of [`SaslMechanism::OAuthBearer`]. Another program must keep it valid.
     pub token_file: Option<PathBuf>,
+    /// The region for which the process signs its own tokens, instead of reading `token_file`.
+    aws_iam_region: Option<String>,
 }
 
 /// A SASL mechanism. It parses from its standard name, in any case.
@@ -89,6 +95,7 @@ impl Sasl {
             user: user.into(),
             password: password.into(),
             token_file: None,
+            aws_iam_region: None,
         }
     }
 
@@ -100,7 +107,28 @@ impl Sasl {
     /// Returns an IAM login for Amazon MSK in `region`, with the credentials of the AWS SDK's default chain.
     #[cfg(feature = "aws")]
     pub fn with_aws_iam(region: &str) -> Self {
-        Self::with_token_file(format!("{MSK_PREFIX}{region}"))
+        Self {
+            mechanism: SaslMechanism::OAuthBearer,
+            aws_iam_region: Some(region.into()),
+            ..Self::new("", "")
+        }
+    }
+
+    /// Returns the argument for [`read_token`], if the login uses a token.
+    fn token_source(&self) -> Option<String> {
+        let region = self.aws_iam_region.as_ref().map(|region| format!("{MSK_PREFIX}{region}"));
+        region.or_else(|| Some(self.token_file.as_ref()?.to_string_lossy().into_owned()))
+    }
+
+    /// Returns what to do if a broker rejects this login.
+    pub(crate) const fn advice(&self) -> &'static str {
+        if self.aws_iam_region.is_some() {
+            "allow kafka-cluster:Connect in the IAM policy of this process, and check aws_iam_region and the IAM port"
+        } else if self.token_file.is_some() {
+            "write a valid token to token_file, or correct sasl_mechanism"
+        } else {
+            PASSWORD_ADVICE
+        }
     }
 }
 
@@ -187,7 +215,7 @@ impl ConnectOptions {
     }
 
     pub(crate) fn uses_token(&self) -> bool {
-        self.sasl.as_ref().is_some_and(|sasl| sasl.token_file.is_some())
+        self.sasl.as_ref().is_some_and(|sasl| sasl.token_source().is_some())
     }
 
     /// Returns the settings that producers, consumers and administration clients share.
@@ -229,9 +257,8 @@ impl ConnectOptions {
         }
         if let Some(sasl) = &self.sasl {
             config.set("sasl.mechanism", sasl.mechanism.name());
-            match &sasl.token_file {
-                // librdkafka passes this setting to `read_token`.
-                Some(file) => config.set("sasl.oauthbearer.config", file.to_string_lossy()),
+            match sasl.token_source() {
+                Some(source) => config.set("sasl.oauthbearer.config", source),
                 None => config
                     .set("sasl.username", &sasl.user)
                     .set("sasl.password", Password::new(&sasl.password).current()),
@@ -241,7 +268,7 @@ impl ConnectOptions {
     }
 }
 
-/// Reads a token file. Every client context calls this from `generate_oauth_token`.
+/// Reads a token file, or signs an IAM token. Every client context calls this from `generate_oauth_token`.
 pub(crate) fn read_token(file: Option<&str>) -> Result<OAuthToken, Box<dyn Error>> {
     let file = file.ok_or("OAUTHBEARER needs a token file")?;
     let token = match file {
