@@ -107,6 +107,12 @@ impl ConnectOptions {
         format!("{}://{}/{}{}", self.service.scheme(), self.region, self.account, query.unwrap_or_default())
     }
 
+    /// Returns whether messages and session tokens would leave this machine unencrypted.
+    pub fn is_exposed(&self) -> bool {
+        let is_unencrypted = |endpoint: &str| url::parse(endpoint).is_ok_and(|parts| parts.scheme == "http");
+        self.endpoint.as_deref().is_some_and(|endpoint| is_unencrypted(endpoint) && !is_emulator(endpoint))
+    }
+
     /// Returns the Amazon Resource Name of a queue or topic.
     pub(super) fn arn(&self, service: Service, name: &str) -> String {
         const PARTITIONS: [(&str, &str); 7] = [

@@ -1,6 +1,7 @@
 //! `type = "sqs"`: the account and its queues. `type = "sns"` adds topics to the same config.
 
 use consign_broker::aws::{AwsBroker, ConnectOptions, Queue, Service, check_name, is_fifo};
+use consign_core::finding::Finding;
 use consign_core::relay::RelaySettings;
 
 use self::keys::{Keys, RawQueue};
@@ -32,6 +33,12 @@ pub(super) fn read_for(
     // After an invalid URL, a stand-in lets the queues, routes and consumers be validated too.
     let connect = read_url(checker, &format!("{key}.url"), service, raw.url, &example);
     let mut broker = AwsBroker::new(connect.or_else(|| ConnectOptions::parse(&example).ok())?);
+    if broker.connect.is_exposed() {
+        let text = "the endpoint is on another machine and uses http://, so messages and session tokens are not \
+                    encrypted";
+        let fix = "write https:// in the endpoint, unless it is an emulator";
+        checker.add_finding(Finding::warning("endpoint-unencrypted", format!("{key}.url"), text, fix));
+    }
     broker.linger =
         checker.milliseconds(&format!("{key}.linger_milliseconds"), raw.linger_milliseconds, 0..=100);
     broker.message_bytes_max =

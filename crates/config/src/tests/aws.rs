@@ -99,6 +99,39 @@ fn a_login_to_rds_needs_verified_tls_and_a_user_without_a_password() {
     }
 }
 
+#[cfg(feature = "aws")]
+#[test]
+fn an_outbox_and_another_service_can_have_their_own_login_to_rds() {
+    const LOGIN: &str = "url = 'postgres://reader@shard.example/shop'\naws_iam_region = 'eu-west-2'\n";
+    let is_token = |database: &crate::Database| {
+        let crate::Database::MySql { url, .. } = database else { panic!() };
+        consign_socket::password::Password::new(&url.client_password().unwrap()).is_generated()
+    };
+    let text = format!("{RDS}[[outbox]]\nname = 'shard'\n{LOGIN}[database.other]\n{LOGIN}");
+
+    let config = read(&text).unwrap();
+
+    assert!(is_token(config.outboxes[0].database.as_ref().unwrap()));
+    assert!(is_token(&config.neighbours["other"].store.as_ref().unwrap().database));
+    let outbox = format!("{RDS}[[outbox]]\nname = 'shard'\n{LOGIN}");
+    assert_one_error(&outbox, ("reader@", "reader:s3cr3t@", "has no password"));
+    assert_one_error(&outbox, ("url = 'postgres://reader@shard.example/shop'", "", "with its own url"));
+}
+
+#[cfg(feature = "aws")]
+#[test]
+fn an_unencrypted_endpoint_on_another_machine_is_reported_until_fixed() {
+    let warns = |endpoint: &str| {
+        let config = read(&TOPICS.replace("123456789012", &format!("123456789012?endpoint={endpoint}")));
+        config.unwrap().findings.iter().any(|finding| finding.code == "endpoint-unencrypted")
+    };
+
+    assert_eq!(
+        ["http://aws.example", "https://aws.example", "http://127.0.0.1:1"].map(warns),
+        [true, false, false]
+    );
+}
+
 #[cfg(all(feature = "aws", feature = "kafka"))]
 #[test]
 fn a_login_to_msk_needs_tls_and_excludes_other_logins() {
