@@ -61,7 +61,7 @@ pub trait Inspector: Send + Sync {
         None
     }
 
-    /// Returns the destination's entries for `queues` in `consign status`.
+    /// Returns the destination's entries for `queues` in `consign status`. An entry's `error` becomes a note.
     fn describe_queues<'a>(&'a self, _name: &'a DestinationName) -> Request<'a, Vec<Value>> {
         Box::pin(async { Ok(Vec::new()) })
     }

@@ -41,15 +41,25 @@ struct QueueState {
     attributes: HashMap<Attribute, String>,
 }
 
+/// The approximate numbers of a queue's messages.
+struct Counts {
+    ready: u64,
+    delayed: u64,
+    /// Received and not deleted yet.
+    hidden: u64,
+}
+
 impl QueueState {
-    /// Returns the approximate numbers of ready, delayed and hidden messages.
-    fn counts(&self) -> [u64; 3] {
-        [
-            Attribute::ApproximateNumberOfMessages,
-            Attribute::ApproximateNumberOfMessagesDelayed,
-            Attribute::ApproximateNumberOfMessagesNotVisible,
-        ]
-        .map(|name| self.attributes.get(&name).and_then(|count| count.parse().ok()).unwrap_or(0))
+    fn counts(&self) -> Result<Counts, Failure> {
+        let count = |name: Attribute| {
+            let count = self.attributes.get(&name).and_then(|count| count.parse().ok());
+            count.ok_or_else(|| Failure::new(Kind::Server, format!("the response has no number for {name}")))
+        };
+        Ok(Counts {
+            ready: count(Attribute::ApproximateNumberOfMessages)?,
+            delayed: count(Attribute::ApproximateNumberOfMessagesDelayed)?,
+            hidden: count(Attribute::ApproximateNumberOfMessagesNotVisible)?,
+        })
     }
 
     fn policy(&self) -> Option<&str> {
@@ -353,20 +363,32 @@ impl Inspector for Administration {
         Some(Box::new(self.clone()))
     }
 
-    /// A queue that cannot be read is left out, so that `status` still shows the rest. `doctor` says why.
+    /// A queue that cannot be read has an `error` and no counts, so that `status` still shows the rest.
     fn describe_queues<'a>(&'a self, name: &'a DestinationName) -> Request<'a, Vec<Value>> {
         Box::pin(async move {
+            let destination = name.as_str();
             let mut rows = Vec::new();
+            let mut outage: Option<Failure> = None;
             for Queue { name: queue, .. } in &self.broker.queues {
-                let [ready, delayed, leased] = match self.read_queue(queue).await {
-                    Ok(state) => state.counts(),
-                    Err(failure) if failure.is_outage() => break,
-                    Err(_) => continue,
+                // In an outage, each further request would wait for its own timeout.
+                let counts = match &outage {
+                    Some(failure) => Err(failure.clone()),
+                    None => self.read_queue(queue).await.and_then(|state| state.counts()),
                 };
-                let destination = name.as_str();
-                rows.push(json!({
-                    "destination": destination, "queue": queue, "ready": ready, "delayed": delayed, "leased": leased,
-                }));
+                rows.push(match counts {
+                    Ok(Counts { ready, delayed, hidden }) => json!({
+                        "destination": destination, "queue": queue,
+                        "ready": ready, "delayed": delayed, "leased": hidden,
+                    }),
+                    Err(failure) => {
+                        let error = failure.to_string();
+                        outage = Some(failure).filter(Failure::is_outage);
+                        json!({
+                            "destination": destination, "queue": queue,
+                            "ready": null, "delayed": null, "leased": null, "error": error,
+                        })
+                    }
+                });
             }
             Ok(rows)
         })
@@ -376,7 +398,8 @@ impl Inspector for Administration {
     fn find_event<'a>(&'a self, queue: &'a str, _: &'a str) -> Request<'a, Lookup> {
         Box::pin(async move {
             let Some(state) = if_exists(self.read_queue(queue).await)? else { return Ok(Lookup::Hidden) };
-            let messages = state.counts().iter().sum::<u64>().try_into().unwrap_or(u32::MAX);
+            let Counts { ready, delayed, hidden } = state.counts()?;
+            let messages = (ready + delayed + hidden).try_into().unwrap_or(u32::MAX);
             Ok(Lookup::Depth { messages, consumers: CONSUMERS_UNKNOWN })
         })
     }
@@ -386,9 +409,10 @@ impl DepthCounter for Administration {
     fn read_depth<'a>(&'a mut self, queue: &'a str) -> Request<'a, Option<Depth>> {
         Box::pin(async move {
             let Some(state) = if_exists(self.read_queue(queue).await)? else { return Ok(None) };
-            let [ready, ..] = state.counts();
+            let Counts { ready, hidden, .. } = state.counts()?;
             self.urls.insert(queue.to_owned(), state.url);
-            Ok(Some(Depth::new(ready)))
+            // A consumer that is stuck keeps its messages hidden, and a short queue would then look empty.
+            Ok(Some(Depth::new(ready + hidden)))
         })
     }
 }

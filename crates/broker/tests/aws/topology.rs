@@ -134,3 +134,43 @@ async fn inspection_counts_messages_without_receiving_them() {
     assert_eq!(administration.read_depth(&fixture.name).await.unwrap(), None);
     assert_eq!(administration.find_event(&fixture.name, "a").await.unwrap(), Lookup::Hidden);
 }
+
+#[tokio::test]
+#[ignore = "needs SQS"]
+async fn the_depth_includes_the_messages_that_a_consumer_holds() {
+    let fixture = Fixture::new(Kind::Fifo).await;
+    fixture.deliver(event("a", "{}")).await;
+    let receive = fixture.sqs.receive_message().queue_url(&fixture.queue_url).visibility_timeout(600);
+    assert_eq!(receive.send().await.unwrap().messages().len(), 1);
+
+    let depth = Administration::new(fixture.broker.clone()).read_depth(&fixture.name).await.unwrap();
+
+    assert_eq!(depth.unwrap().messages, 1);
+}
+
+#[tokio::test]
+#[ignore = "needs SQS"]
+async fn a_queue_that_cannot_be_read_has_an_error_in_place_of_its_counts() {
+    let gateway = Gateway::start().await;
+    let fixture = Fixture::behind(Kind::Standard, &gateway.endpoint, |_| {}).await;
+    let mut broker = fixture.broker.clone();
+    let missing = format!("{}-missing", fixture.name);
+    broker.queues.push(Queue::new(&missing));
+    let administration = Administration::new(broker);
+    let describe = async || {
+        let rows = administration.describe_queues(&DestinationName::new("test")).await.unwrap();
+        rows.iter().map(|row| (row["ready"].as_u64(), row["error"].is_string())).collect::<Vec<_>>()
+    };
+
+    assert_eq!(describe().await, [(Some(0), false), (None, true)]);
+    gateway.set_rule(|action, _| match action {
+        "GetQueueAttributes" => Reply::With(200, json!({ "Attributes": {} })),
+        _ => Reply::Forward,
+    });
+    assert_eq!(describe().await, [(None, true); 2]);
+    let lookups = || gateway.requests("GetQueueUrl").iter().filter(|it| it["QueueName"] == missing).count();
+    let before = lookups();
+    gateway.set_rule(|_, _| Reply::error(403, "ExpiredToken"));
+    assert_eq!(describe().await, [(None, true); 2]);
+    assert_eq!(lookups(), before, "an outage ends the requests");
+}

@@ -139,18 +139,8 @@ async fn document(config: &Config, store: &Store) -> anyhow::Result<Value> {
         })
     });
     let transactions = transaction_documents(config, store).await?;
-    // Ask each broker for its queues and consumer groups.
-    let mut queues = Vec::new();
-    let mut groups = Vec::new();
-    for (name, destination) in &config.destinations {
-        queues.extend(destination.status(At { config, name }).await?);
-        for mut group in destination.lag().await? {
-            group["destination"] = name.as_str().into();
-            let texts = group["notes"].as_array().into_iter().flatten().filter_map(Value::as_str);
-            notes.extend(texts.map(|text| format!("group {}: {text}", group["group"])));
-            groups.push(group);
-        }
-    }
+    let queues = queue_documents(config, &mut notes).await?;
+    let groups = group_documents(config, &mut notes).await?;
     let pauses = pause::list(config, store).await?.unwrap_or_default();
     let problems = store.problems(config).await;
     let document = json!({
@@ -172,6 +162,31 @@ async fn document(config: &Config, store: &Store) -> anyhow::Result<Value> {
         "groups": groups,
     });
     consumers::complete(document, notes, config, store).await
+}
+
+async fn queue_documents(config: &Config, notes: &mut Vec<String>) -> anyhow::Result<Vec<Value>> {
+    let mut queues = Vec::new();
+    for (name, destination) in &config.destinations {
+        for queue in destination.status(At { config, name }).await? {
+            let error = queue["error"].as_str();
+            notes.extend(error.map(|error| format!("queue {} cannot be read: {error}", queue["queue"])));
+            queues.push(queue);
+        }
+    }
+    Ok(queues)
+}
+
+async fn group_documents(config: &Config, notes: &mut Vec<String>) -> anyhow::Result<Vec<Value>> {
+    let mut groups = Vec::new();
+    for (name, destination) in &config.destinations {
+        for mut group in destination.lag().await? {
+            group["destination"] = name.as_str().into();
+            let texts = group["notes"].as_array().into_iter().flatten().filter_map(Value::as_str);
+            notes.extend(texts.map(|text| format!("group {}: {text}", group["group"])));
+            groups.push(group);
+        }
+    }
+    Ok(groups)
 }
 
 async fn transaction_documents(config: &Config, store: &Store) -> anyhow::Result<Vec<Value>> {
