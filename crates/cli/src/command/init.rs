@@ -42,8 +42,8 @@ pub struct Arguments {
     /// The database: postgres://…, mysql://… or sqlite:FILE. JDBC and SQLAlchemy URLs work too.
     #[arg(long, env = "DATABASE_URL", hide_env_values = true, value_name = "URL")]
     database: Option<String>,
-    /// Where events go: amqp://…, kafka://…, rocketmq://…, sqs://…, sns://…, https://… or embedded:FILE.
     #[arg(long, env = "AMQP_URL", hide_env_values = true, value_name = "URL")]
+    #[arg(help = format!("Where events go: {}", broker::KINDS))]
     broker: Option<String>,
     /// The name of the exchange or topic, and of the first queue [default: DATABASE-events].
     #[arg(long)]

@@ -15,7 +15,7 @@ use crate::command::doctor;
 
 pub const DUPLICATES: [&str; 2] = ["harmful", "harmless"];
 
-const KINDS: &str = "amqp://…, kafka://…, rocketmq://…, sqs://…, sns://…, https://… or embedded:FILE";
+pub const KINDS: &str = "amqp://…, kafka://…, rocketmq://…, sqs://…, sns://…, https://… or embedded:FILE";
 
 /// Writes `[destination.main]` for the scheme of the broker's URL, and one route for all events. `database` is the
 /// database's name, from which the default names are made.
