@@ -88,9 +88,11 @@ async fn move_messages(
             }
             continue;
         };
-        let (mut sends, mut deletions) = (Vec::new(), Vec::new());
+        let mut sends = Vec::new();
+        let mut deletions = Vec::new();
         for message in messages {
-            let (id, attributes) = (&message["MessageId"], &message["MessageAttributes"]);
+            let id = &message["MessageId"];
+            let attributes = &message["MessageAttributes"];
             let text = |name: &str| attributes[name]["StringValue"].as_str();
             copies.push(Received {
                 event_id: text("ce_id").context("a message has no attribute ce_id")?.into(),
