@@ -99,6 +99,10 @@ impl<D: Destination> Destination for WithDeadline<D> {
     fn circuit_changed(&self, open: bool) {
         self.destination.circuit_changed(open);
     }
+
+    fn deduplicates(&self) -> bool {
+        self.destination.deduplicates()
+    }
 }
 
 /// Any [`Destination`].
@@ -131,6 +135,7 @@ trait DynDestination: Send + Sync {
     fn publish(&self, mode: PublishMode, publish: Publish) -> Boxed<'_, Outcome>;
     fn readiness_after<'a>(&'a self, known: &'a Readiness) -> Boxed<'a, Readiness>;
     fn circuit_changed(&self, open: bool);
+    fn deduplicates(&self) -> bool;
 }
 
 impl<D: Destination> DynDestination for Adapter<D> {
@@ -145,6 +150,10 @@ impl<D: Destination> DynDestination for Adapter<D> {
     fn circuit_changed(&self, open: bool) {
         self.0.circuit_changed(open);
     }
+
+    fn deduplicates(&self) -> bool {
+        self.0.deduplicates()
+    }
 }
 
 impl Destination for CustomDestination {
@@ -158,6 +167,10 @@ impl Destination for CustomDestination {
 
     fn circuit_changed(&self, open: bool) {
         self.0.circuit_changed(open);
+    }
+
+    fn deduplicates(&self) -> bool {
+        self.0.deduplicates()
     }
 }
 

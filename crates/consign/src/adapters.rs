@@ -97,6 +97,12 @@ impl Destination for AnyDestination {
             #[cfg(feature = "http")]
             [Self::Http(effects)] => effects.circuit_changed(open));
     }
+
+    fn deduplicates(&self) -> bool {
+        on_each!(self, destination => destination.deduplicates(),
+            #[cfg(feature = "http")]
+            [Self::Http(effects)] => effects.deduplicates())
+    }
 }
 
 /// Any source that a consumer can read from.

@@ -11,6 +11,10 @@ pub const NAME_BYTES_MAX: usize = 255;
 /// A header with the value `1` that marks an event that may have been published before.
 pub const REPEAT: &str = "consign-repeat";
 
+/// A header that is equal for all attempts to publish an event, and changes with a replay or requeue. An event has it
+/// only if a destination of its relay [deduplicates](crate::ports::Destination::deduplicates).
+pub const PUBLICATION: &str = "consign-publication";
+
 /// The header that marks the outbox event of a pushed message. Its value is the consumer's name.
 pub const PUSHED_HEADER: &str = "consign-pushed-by";
 
@@ -79,7 +83,7 @@ pub struct Event {
     pub business_key: Option<String>,
     /// The payload: `None` is an SQL `NULL`, which is not the same as an empty payload.
     pub payload: Option<Bytes>,
-    /// Headers the producer wrote, and [`REPEAT`].
+    /// Headers the producer wrote, [`REPEAT`] and [`PUBLICATION`].
     pub headers: Headers,
     /// The destination the producer asked for, overriding the routes.
     pub destination: Option<String>,
@@ -100,6 +104,17 @@ impl Event {
         if self.headers.iter().all(|(name, _)| name != REPEAT) {
             self.headers.push((REPEAT.to_owned(), "1".to_owned()));
         }
+    }
+
+    /// Returns the value of the [`PUBLICATION`] header.
+    pub fn publication(&self) -> Option<&str> {
+        self.headers.iter().find(|(name, _)| name == PUBLICATION).map(|(_, label)| label.as_str())
+    }
+
+    /// Sets the [`PUBLICATION`] header.
+    pub fn set_publication(&mut self, label: String) {
+        self.headers.retain(|(name, _)| name != PUBLICATION);
+        self.headers.push((PUBLICATION.to_owned(), label));
     }
 
     /// Returns the W3C Trace Context headers, matched in any case. A malformed `traceparent` is omitted with

@@ -131,6 +131,12 @@ impl Claim {
         self
     }
 
+    /// Sets the event's [`PUBLICATION`](crate::event::PUBLICATION) header.
+    pub fn with_publication(mut self, label: String) -> Self {
+        Arc::make_mut(&mut self.event).set_publication(label);
+        self
+    }
+
     /// Returns the event's size for byte limits.
     pub fn weight(&self) -> usize {
         self.event.weight()

@@ -160,6 +160,13 @@ pub trait Destination: Send + Sync {
     fn circuit_changed(&self, open: bool) {
         let _ = open;
     }
+
+    /// Returns true if the broker can drop duplicates by an id. A service's outboxes then add the header
+    /// [`PUBLICATION`](crate::event::PUBLICATION) where they can, which tells a retry from a replay. An event
+    /// without that header needs a new id for every publish, or the broker could drop its replay.
+    fn deduplicates(&self) -> bool {
+        false
+    }
 }
 
 /// A queue or subscription that feeds one consumer.

@@ -22,7 +22,7 @@ use crate::driver::session::query;
 use crate::findings;
 use crate::operators::retention::Keeping;
 use crate::outbox::bookmark::Bookmark;
-use crate::outbox::prepared::Prepared;
+use crate::outbox::prepared::{Claiming, Prepared};
 use crate::outbox::source::Intake;
 use crate::outbox::source::kept::KeptRows;
 use crate::statement::text::Text;
@@ -101,6 +101,8 @@ struct Shared {
     careful: AtomicBool,
     /// Payloads above this size are not read.
     payload_bytes_max: AtomicU64,
+    /// Set by [`Outbox::label_publications`].
+    labels_publications: AtomicBool,
     /// Set if this outbox has no table of its own, and only shows the rows of this source table to operators.
     view_of: Option<Intake>,
 }
@@ -113,9 +115,12 @@ impl Shared {
         let shared = Arc::clone(self);
         let reading = self.database.read(move |session| {
             async move {
-                let careful = shared.careful.load(Ordering::Relaxed);
+                let claiming = Claiming {
+                    is_careful: shared.careful.load(Ordering::Relaxed),
+                    labels_publications: shared.labels_publications.load(Ordering::Relaxed),
+                };
                 let prepared =
-                    Prepared::read(session, &shared.mapping, shared.keeping, &shared.relay, careful).await?;
+                    Prepared::read(session, &shared.mapping, shared.keeping, &shared.relay, claiming).await?;
                 let payload_bytes_max = shared.payload_bytes_max.load(Ordering::Relaxed);
                 let time_zone = shared.database.time_zone().map(str::to_owned);
                 Ok(Prepared { time_zone, payload_bytes_max, ..prepared })
@@ -160,6 +165,7 @@ impl<D: Backend> Outbox<D> {
             empty_claims: AtomicU8::new(0),
             careful: AtomicBool::new(false),
             payload_bytes_max: AtomicU64::new(u64::MAX),
+            labels_publications: AtomicBool::new(false),
         };
         Self { backend: database, shared: Arc::new(shared), kept: None }
     }
@@ -170,6 +176,13 @@ impl<D: Backend> Outbox<D> {
         self.shared.payload_bytes_max.store(bytes, Ordering::Relaxed);
         self.shared.prepared.clear();
         self
+    }
+
+    /// Gives claimed events the header [`PUBLICATION`](consign_core::event::PUBLICATION), if the table records
+    /// replays: it needs the columns `last_outcome`, and `sent_at` with milliseconds.
+    pub fn label_publications(&self) {
+        self.shared.labels_publications.store(true, Ordering::Relaxed);
+        self.shared.prepared.clear();
     }
 
     pub fn database(&self) -> &D {

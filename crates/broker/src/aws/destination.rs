@@ -1,12 +1,10 @@
 //! Publishes to SQS queues or SNS topics.
 //!
-//! A publish looks up its queue or topic (`addresses`), gets a deduplication id if that is a FIFO one
-//! (`deduplication`), and joins a batch (`batches`). The relay's ordered mode publishes one event of an aggregate
-//! at a time, so a batch that fails in part cannot reorder an aggregate.
+//! A publish looks up its queue or topic (`addresses`), and joins a batch (`batches`). The relay's ordered mode
+//! publishes one event of an aggregate at a time, so a batch that fails in part cannot reorder an aggregate.
 
 mod addresses;
 mod batches;
-mod deduplication;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -21,7 +19,6 @@ use tokio::time::{Instant, timeout, timeout_at};
 
 use self::addresses::Addresses;
 use self::batches::Batches;
-use self::deduplication::DeduplicationIds;
 use super::connection::Client;
 use super::failure::{Failure, Kind};
 use super::message::{self, Outgoing};
@@ -38,7 +35,6 @@ pub struct AwsDestination {
     origin: Instant,
     addresses: Arc<Addresses>,
     batches: Arc<Batches>,
-    deduplication_ids: DeduplicationIds,
     health: Arc<Health>,
     prober: JoinHandle<()>,
 }
@@ -74,7 +70,6 @@ impl AwsDestination {
                 broker.probe_interval,
             )),
             batches: Arc::new(Batches::new(client, broker.linger, broker.message_bytes_max)),
-            deduplication_ids: DeduplicationIds::default(),
             sender: sender.to_owned(),
             broker,
             origin,
@@ -143,10 +138,9 @@ impl Destination for AwsDestination {
             Ok(Err(outcome)) => return outcome,
             _ => return refused(format!("the deadline passed before the {} was looked up", service.noun())),
         };
-        let fingerprint = is_fifo(&route.key).then(|| message::fingerprint(&route.key, &event));
-        if let Some(fingerprint) = fingerprint {
+        if is_fifo(&route.key) {
             message.group_id = Some(message::group_id(&event));
-            match self.deduplication_ids.assign(fingerprint) {
+            match message::deduplication_id(&event) {
                 Ok(id) => message.deduplication_id = Some(id),
                 Err(error) => return refused(format!("cannot generate a deduplication id: {error}")),
             }
@@ -154,9 +148,6 @@ impl Destination for AwsDestination {
         match timeout_at(deadline, self.batches.add(&address, message, deadline)).await {
             Ok(Ok(Ok(()))) => {
                 self.health.has_confirmed.store(true, Ordering::Relaxed);
-                if let Some(fingerprint) = fingerprint {
-                    self.deduplication_ids.forget(&fingerprint);
-                }
                 // Neither service has offsets.
                 Outcome::Confirmed(Proof::Stored { endpoint: address.to_string(), offset: 0 })
             }
@@ -169,6 +160,11 @@ impl Destination for AwsDestination {
         let mut readiness = self.health.readiness.subscribe();
         let changed = readiness.wait_for(|now| now.as_ref().is_some_and(|now| now != known)).await;
         changed.ok().and_then(|now| now.clone()).expect("the destination holds the sender")
+    }
+
+    /// A row can name any queue or topic, so this does not depend on the configured ones.
+    fn deduplicates(&self) -> bool {
+        true
     }
 }
 

@@ -11,7 +11,7 @@ use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use bytes::Bytes;
 use consign_core::delivery::Message;
-use consign_core::event::{Event, Headers, REPEAT};
+use consign_core::event::{Event, Headers, PUBLICATION};
 use serde_json::Value;
 use sha2::{Digest, Sha256};
 
@@ -58,7 +58,7 @@ impl Outgoing {
         for (name, value) in envelope::headers(event, sender) {
             let name =
                 name.strip_prefix(CLOUD_EVENTS_PREFIX).map(|rest| format!("ce_{rest}")).unwrap_or(name);
-            if name == ID || name == TYPE || name.eq_ignore_ascii_case(CONTENT_TYPE) {
+            if [ID, TYPE, PUBLICATION].contains(&name.as_str()) || name.eq_ignore_ascii_case(CONTENT_TYPE) {
                 continue;
             }
             let is_own = !name.starts_with("ce_") && !name.starts_with("consign-");
@@ -126,18 +126,26 @@ pub(super) fn group_id(event: &Event) -> String {
     hex::encode(Sha256::digest(id))
 }
 
-/// Returns a value that is equal for two publishes of one event to one queue or topic. The id alone would not do,
-/// because two outboxes can number their events alike.
-pub(super) fn fingerprint(route_key: &str, event: &Event) -> [u8; 32] {
-    let headers: Vec<_> = event.headers.iter().filter(|(name, _)| name != REPEAT).collect();
-    let Event { id, aggregate, event_type, business_key, created_at_micros, .. } = event;
-    let fields =
-        format!("{:?}", (route_key, id, aggregate, event_type, business_key, created_at_micros, headers));
-    Sha256::new()
-        .chain_update(fields)
-        .chain_update(event.payload.as_deref().unwrap_or_default())
-        .finalize()
-        .into()
+/// Returns the id by which a FIFO queue or topic confirms and drops a duplicate for five minutes, even if the first
+/// message was consumed. Every process derives the same id for a retry.
+///
+/// Without a [`PUBLICATION`] label, a replay looks like a retry. The id is then random, which can cause a duplicate
+/// but no loss.
+pub(super) fn deduplication_id(event: &Event) -> Result<String, getrandom::Error> {
+    let Some(publication) = event.publication() else {
+        let mut random = [0; 32];
+        getrandom::fill(&mut random)?;
+        return Ok(hex::encode(random));
+    };
+    // The content counts too, because two outboxes can number their events alike.
+    let group = group_id(event);
+    let texts = [event.id.as_str(), publication, &event.event_type, &group].map(str::as_bytes);
+    let mut hash = Sha256::new();
+    for part in texts.into_iter().chain(event.payload.as_deref()) {
+        hash.update((part.len() as u64).to_be_bytes());
+        hash.update(part);
+    }
+    Ok(hex::encode(hash.finalize()))
 }
 
 /// Converts a received message. If consign's encoding is damaged, the result is `undecodable`, and keeps the body

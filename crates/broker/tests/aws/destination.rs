@@ -157,20 +157,39 @@ async fn headers_that_cannot_be_attributes_arrive_unchanged() {
 async fn a_retry_is_deduplicated_and_a_replay_is_not() {
     let gateway = Gateway::start().await;
     let fixture = Fixture::behind(Kind::Fifo, &gateway.endpoint, |_| {}).await;
-    let mut repeated = event("a", "{}");
-    repeated.mark_repeat();
+    let labelled = |payload: &'static str, label: &str| {
+        let mut event = event("a", payload);
+        event.set_publication(label.into());
+        event
+    };
     gateway.set_rule(|action, _| if action == SEND { Reply::LoseResponse } else { Reply::Forward });
-    let lost = fixture.publish(event("a", "{}")).await;
+    let lost = fixture.publish(labelled("{}", "first")).await;
     assert!(matches!(lost, Outcome::Unknown(UnknownReason::ConnectionLost(_))), "{lost:?}");
     assert_eq!(gateway.requests(SEND).len(), 1, "the SDK must not retry");
     gateway.heal();
 
-    fixture.deliver(event("a", r#"{"from": "another outbox"}"#)).await;
-    assert_eq!(fixture.counts().await, [2, 0]);
-    fixture.deliver(repeated.clone()).await;
-    assert_eq!(fixture.counts().await, [2, 0], "the retry must be dropped");
+    fixture.deliver(labelled("{}", "replayed")).await;
+    assert_eq!(fixture.counts().await, [2, 0], "the replay must be stored");
+    let mut repeated = labelled("{}", "first");
+    repeated.mark_repeat();
     fixture.deliver(repeated).await;
-    assert_eq!(fixture.counts().await, [3, 0], "the replay must be stored");
+    assert_eq!(fixture.counts().await, [2, 0], "the retry must be dropped");
+    fixture.deliver(labelled(r#"{"from": "another outbox"}"#, "first")).await;
+    assert_eq!(fixture.counts().await, [3, 0]);
+    assert!(
+        gateway.requests(SEND).iter().all(|request| !request.to_string().contains("consign-publication"))
+    );
+}
+
+#[tokio::test]
+#[ignore = "needs SQS"]
+async fn an_event_without_a_label_is_never_dropped() {
+    let fixture = Fixture::new(Kind::Fifo).await;
+
+    fixture.deliver(event("a", "{}")).await;
+    fixture.deliver(event("a", "{}")).await;
+
+    assert_eq!(fixture.counts().await, [2, 0]);
 }
 
 #[tokio::test]

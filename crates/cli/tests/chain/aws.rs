@@ -1,5 +1,7 @@
 //! `examples/aws` and `consign init` from end to end, on the emulators of SQS and SNS.
 
+mod logins;
+
 use consign_testkit::waiting::{PATIENCE, wait_until};
 
 use crate::commands::statements_of;
@@ -9,9 +11,14 @@ use crate::harness::{Broker, Child, Database, Deployment, environment};
 const EXAMPLE: &str = include_str!("../../../../examples/aws/consign.toml");
 const POINTS: &str = "SELECT points FROM points_account WHERE user_id = 7";
 
-/// Returns an emulator's URL, after checking that consign inherits dummy credentials.
-fn endpoint(variable: &str) -> String {
+/// Checks that consign inherits dummy credentials, and looks for no others.
+fn assert_dummy_credentials() {
     assert!(["AWS_ACCESS_KEY_ID", "AWS_EC2_METADATA_DISABLED"].map(environment) == ["test", "true"]);
+}
+
+/// Returns an emulator's URL.
+fn endpoint(variable: &str) -> String {
+    assert_dummy_credentials();
     environment(variable)
 }
 
@@ -55,6 +62,40 @@ async fn the_example_awards_points_once_and_a_replay_reaches_the_fifo_queue() {
     .await;
     relay.drain(PATIENCE).await;
     assert_eq!(deployment.number(POINTS).await, 100);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL and SQS"]
+async fn a_fifo_queue_drops_the_retry_after_a_crash_and_stores_a_replay_and_a_requeue() {
+    let deployment = example().await;
+    let config = &deployment.config;
+    let queued = || run_json(&["status"], config, 0)["queues"][0]["ready"].clone();
+    let crash_after_publishing = async || {
+        Child::crash("relay", config, "publish.before_confirm=abort", PATIENCE).await;
+        deployment.run("UPDATE outbox_event SET locked_until = '2020-01-01'").await;
+    };
+    let publish = async || {
+        let mut relay = Child::start("relay", config, &[]);
+        deployment.until_sent(PATIENCE, 1).await;
+        relay.drain(PATIENCE).await;
+    };
+    run_command(&["migrate"], config).assert_success();
+    let status = run_json(&["status"], config, 0);
+    assert!(status["notes"].to_string().contains("cannot be read"), "the queue is missing: {status}");
+    deployment.insert_event("e-1", "OrderPaid", "{}").await;
+
+    crash_after_publishing().await;
+    assert_eq!(queued(), 1);
+    publish().await;
+    assert_eq!(queued(), 1, "the retry is dropped");
+
+    run_command(&["replay", "--id", "e-1"], config).assert_success();
+    crash_after_publishing().await;
+    assert_eq!(queued(), 2, "the replay is stored");
+    deployment.run("UPDATE outbox_event SET status = 'DEAD', lease_token = NULL").await;
+    run_command(&["dead", "requeue", "--all", "--yes"], config).assert_success();
+    publish().await;
+    assert_eq!(queued(), 3, "the requeued event is stored");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -216,6 +216,10 @@ impl<D: Destination> Destination for MeasuredDestination<D> {
         self.update_accepting();
         self.destination.circuit_changed(open);
     }
+
+    fn deduplicates(&self) -> bool {
+        self.destination.deduplicates()
+    }
 }
 
 /// An in-flight publish. Its metrics are recorded on drop, because the relay cancels an overdue publish.

@@ -12,7 +12,8 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use consign_core::lease::ClaimRequest;
+use consign_core::event::Event;
+use consign_core::lease::{Claim, ClaimRequest};
 use consign_core::ports::{Claimed, StoreError};
 use consign_failpoint as failpoint;
 use futures_util::FutureExt;
@@ -115,7 +116,7 @@ pub(super) async fn into_claims(
     let unread = unread.map(|row| row.id.as_str()).collect::<Vec<_>>();
     let mut read = fetch(session, prepared, &token, &unread).await?;
     let mut claimed = Claimed::default();
-    for Due { id, stored, suspect, payload_bytes, delay, .. } in due {
+    for Due { id, stored, suspect, payload_bytes, history, .. } in due {
         let too_long = (payload_bytes > payload_bytes_max)
             .then(|| StoredRow::too_long(id.clone(), payload_bytes, payload_bytes_max));
         let Some(row) = too_long.or(stored).or_else(|| read.remove(&id)) else {
@@ -124,7 +125,7 @@ pub(super) async fn into_claims(
             );
         };
         match (StoredRow { suspect, repeated: row.repeated || repeats, ..row }).claim(request) {
-            Ok(claim) => claimed.claims.push(claim.delayed(delay)),
+            Ok(claim) => claimed.claims.push(history.add_to(claim, prepared)),
             Err(settlement) => claimed.malformed.push(settlement),
         }
     }
@@ -143,8 +144,7 @@ pub(super) struct Due {
     swept: bool,
     /// Whether the row is a suspected poison message, which is claimed alone.
     suspect: bool,
-    /// The delay that the producer requested.
-    delay: Duration,
+    history: History,
     /// `None` if the database cannot print the due time as a timestamp.
     available_at: Option<String>,
 }
@@ -168,7 +168,7 @@ impl Due {
             swept,
             // `attempts` already includes this claim.
             suspect: attempts > SUSPECT_ATTEMPTS && swept,
-            delay: delay(row, prepared)?,
+            history: History::read(row, prepared)?,
             available_at: row.get("place")?,
         }))
     }
@@ -271,10 +271,42 @@ async fn fetch(
     Ok(rows)
 }
 
-/// Returns the delay that the producer requested; zero if the table does not store it.
-pub(crate) fn delay(row: &Row, prepared: &Prepared) -> Result<Duration, sqlx::Error> {
-    let micros = if prepared.optional.delay { row.get("delay_micros")? } else { 0 };
-    Ok(Duration::from_micros(count(micros)))
+/// What a claim reads about a row's past, besides the [`StoredRow`].
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct History {
+    /// The delay that the producer requested; zero if the table does not store it.
+    delay: Duration,
+    /// See `@resent_micros` in `outbox_macros.sql`.
+    resent_micros: Option<i64>,
+}
+
+impl History {
+    pub(crate) fn read(row: &Row, prepared: &Prepared) -> Result<Self, sqlx::Error> {
+        let delay_micros = if prepared.optional.delay { row.get("delay_micros")? } else { 0 };
+        Ok(Self {
+            delay: Duration::from_micros(count(delay_micros)),
+            resent_micros: if prepared.labels_publications { row.get("resent_micros")? } else { None },
+        })
+    }
+
+    pub(crate) fn add_to(self, claim: Claim, prepared: &Prepared) -> Claim {
+        let claim = claim.delayed(self.delay);
+        match prepared.labels_publications.then(|| self.label(claim.event())).flatten() {
+            Some(label) => claim.with_publication(label),
+            None => claim,
+        }
+    }
+
+    /// Returns the event's publication label. It starts with the creation time, because a table may use an id again.
+    /// The copy of a source table's row brings a label that takes this place.
+    fn label(self, event: &Event) -> Option<String> {
+        let created = || event.created_at_micros.map(|micros| micros.to_string());
+        let origin = event.publication().map(str::to_owned).or_else(created)?;
+        Some(match self.resent_micros {
+            Some(micros) => format!("{origin}/{micros}"),
+            None => origin,
+        })
+    }
 }
 
 pub(crate) fn decode_row(row: &Row, prepared: &Prepared) -> Result<StoredRow, sqlx::Error> {

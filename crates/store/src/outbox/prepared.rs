@@ -47,6 +47,8 @@ pub(crate) struct Prepared {
     pub(crate) claim_resume: Text,
     /// Whether the two claim queries return small rows in full.
     pub(crate) claims_whole: bool,
+    /// Whether claims read `resent_micros`, and label their events with it.
+    pub(crate) labels_publications: bool,
     pub(crate) claim_mark: Text,
     pub(crate) claim_read: Text,
     pub(crate) settle_sent: Text,
@@ -104,15 +106,22 @@ impl OptionalColumns {
     }
 }
 
+/// The settings that change what a claim selects.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Claiming {
+    /// Claims do not return payloads on a database that would have to sort them.
+    pub(super) is_careful: bool,
+    pub(super) labels_publications: bool,
+}
+
 impl Prepared {
-    /// Reads the table's definition, and fails with advice if it cannot serve as an outbox. With `careful`,
-    /// claims do not return payloads on a database that would have to sort them.
+    /// Reads the table's definition, and fails with advice if it cannot serve as an outbox.
     pub(super) async fn read(
         session: &mut Session<'_>,
         mapping: &OutboxMapping,
         keeping: Keeping,
         relay: &str,
-        careful: bool,
+        claiming: Claiming,
     ) -> Result<Self, UnitError> {
         let dialect = session.dialect();
         let names = mapping.names();
@@ -144,16 +153,18 @@ impl Prepared {
         let log = AttemptTexts::read(session, names, &shape, &ids, keeping, relay).await?;
         let deletes_sent = keeping.on_sent == OnSent::Delete;
         let whole = if dialect.sorts_payloads {
-            !careful && reads_in_index_order(session, mapping, &shape).await?
+            !claiming.is_careful && reads_in_index_order(session, mapping, &shape).await?
         } else {
             // Reading rows whole saves a round trip, which only a server needs.
             !dialect.locks_all
         };
         let is_view = catalog::is_view(session, mapping.table()).await?;
+        let labels_publications = claiming.labels_publications && shape.records_replays();
         let mut own_words = vec![
             log.word(),
             ("room", shape.others.contains_key(PADDING_COLUMN)),
             ("whole", whole),
+            ("labelled", labels_publications),
             ("view", is_view),
             catalog::primary_key_flag(session, mapping.table(), &shape, &["event_id"]).await?,
             ("enum_status", status_column::declared(&shape.columns["status"]).is_some()),
@@ -169,6 +180,7 @@ impl Prepared {
             claim_select: text(sql::CLAIM_SELECT),
             claim_resume: text(sql::CLAIM_RESUME),
             claims_whole: whole,
+            labels_publications,
             claim_mark: text(sql::CLAIM_MARK),
             claim_read: text(sql::CLAIM_READ),
             settle_sent: text(if deletes_sent { sql::SETTLE_DELETE } else { sql::SETTLE_SENT }),

@@ -117,6 +117,15 @@ impl TableShape {
             && is_date("available_at")
     }
 
+    /// Returns whether the columns show that an event was replayed or requeued, and tell its replays apart. With whole
+    /// seconds, two replays can find the same `sent_at`. SQLite stores text with milliseconds.
+    pub(crate) fn records_replays(&self) -> bool {
+        let date_kind = self.column("available_at").map(|date| date.kind);
+        let is_precise =
+            |date: &Column| Some(date.kind) == date_kind && date.fraction.is_none_or(|it| it >= 3);
+        self.has("last_outcome") && self.column("sent_at").is_some_and(is_precise)
+    }
+
     /// Returns whether an outbox has all required columns, so that its statements can be prepared.
     pub(crate) fn is_complete(&self) -> bool {
         self.missing(&crate::table::mapping::OUTBOX_REQUIRED).is_empty()

@@ -73,6 +73,7 @@ mod ordered;
 mod oversize;
 mod partitions;
 mod postgres;
+mod publications;
 mod race;
 mod rejected_rows;
 mod site;

@@ -4,10 +4,13 @@ mod operators;
 mod order;
 mod shapes;
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use consign_conformance::store::settlement::{retry, sent};
-use consign_core::relay::Order;
+use consign_core::event::EventId;
+use consign_core::lease::Claim;
+use consign_core::relay::{DeadHead, Order};
 use consign_core::settle::Settled::{Applied, Fenced};
 use consign_store::mapping::{Identifier, OutboxMapping};
 use consign_store::record::Audit;
@@ -24,6 +27,7 @@ on_every_database!(
     the_next_leader_finishes_what_a_crash_has_interrupted,
     a_row_that_changes_while_it_is_published_is_published_again,
     a_row_is_not_published_before_its_time,
+    a_copy_keeps_the_publication_label_and_a_resend_changes_it,
     rows_that_no_relay_publishes_are_reported_and_the_suggested_index_is_found,
     a_marker_that_the_table_rejects_is_reported,
     other_columns_may_change_and_a_renamed_marker_is_named,
@@ -207,6 +211,36 @@ async fn a_row_is_marked_only_after_its_copy_was_confirmed(place: Place) {
     assert_eq!(settle(&relay, [again.release(Duration::ZERO, "later")]).await, [Applied]);
     assert_eq!(send(&relay, 9).await, "c*");
     assert_eq!(states(&site).await, ["done"; 3]);
+}
+
+async fn a_copy_keeps_the_publication_label_and_a_resend_changes_it(place: Place) {
+    for order in [Order::Competing, Order::PerAggregate { dead: DeadHead::Block }] {
+        let site = site(place).await;
+        let relay = relay_of(&site, table(), order).await;
+        relay.outbox().label_publications();
+        let send_after_a_retry = async || {
+            let label = |claim: &Claim| claim.event().publication().unwrap().to_owned();
+            let [first] = take(&relay, 9).await.try_into().unwrap();
+            let first_label = label(&first);
+            assert_eq!(settle(&relay, [retry(first, Duration::ZERO)]).await, [Applied]);
+            let [second] = take(&relay, 9).await.try_into().unwrap();
+            assert_eq!(label(&second), first_label, "{order:?}");
+            assert_eq!(settle(&relay, [sent(second)]).await, [Applied]);
+            idle_until(&site, &relay, &["done"]).await;
+            first_label
+        };
+        insert(&site, "a").await;
+        let mut labels = BTreeSet::from([send_after_a_retry().await]);
+
+        site.run("UPDATE jobs SET state = 'open'").await;
+        assert!(labels.insert(send_after_a_retry().await), "{order:?}: the application resends the row");
+        // The command runs in a process of its own, which labels nothing.
+        let operator = relay_of(&site, table(), order).await;
+        for _ in 0..2 {
+            assert_eq!(operator.outbox().replay(&[EventId::stored("a")], &audit()).await.unwrap().len(), 1);
+            assert!(labels.insert(send_after_a_retry().await), "{order:?}: a replay");
+        }
+    }
 }
 
 async fn a_dead_letter_is_marked_as_failed_and_either_side_can_revive_it(place: Place) {

@@ -87,16 +87,22 @@ pub async fn swallowed_confirms_leave_the_outcome_unknown<F: BrokerFixture>(kind
         return assert_confirmed_message_is_queued(&fixture).await;
     };
     ready(&fixture).await;
+    let mut unconfirmed = event("unconfirmed", "{}");
+    if fixture.destination().deduplicates() {
+        unconfirmed.set_publication("first".into());
+    }
     proxy.set(Direction::ToClient, Flow::Swallow);
 
-    let outcome = publish_by(&fixture, event("unconfirmed", "{}"), fixture.bound_route(), SHORT_WAIT).await;
+    let outcome = publish_by(&fixture, unconfirmed.clone(), fixture.bound_route(), SHORT_WAIT).await;
 
     assert!(matches!(outcome, Outcome::Unknown(_)), "{outcome:?}");
     eventually(TIMEOUT, || async { fixture.ready().await == 1 }).await;
     heal(proxy);
-    publish_until_confirmed(&fixture, event("unconfirmed", "{}")).await;
+    publish_until_confirmed(&fixture, unconfirmed).await;
+    // With a further message, the expected count differs from the one before the retry.
+    assert_confirmed(&publish(&fixture, event("later", "{}")).await);
     let copies = if fixture.deduplicates() { 1 } else { 2 };
-    eventually(TIMEOUT, || async { fixture.ready().await == copies }).await;
+    eventually(TIMEOUT, || async { fixture.ready().await == copies + 1 }).await;
 }
 
 pub async fn swallowed_publishes_are_never_confirmed<F: BrokerFixture>(kind: F::Kind) {

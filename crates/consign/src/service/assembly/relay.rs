@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use consign_core::ports::Destination;
 use consign_core::route::{DestinationName, RouteTable};
 use consign_store::{Backend, Database};
 use futures_util::FutureExt;
@@ -69,6 +70,9 @@ impl<B: Backend> RelaySpec<B> {
         monitor: &Arc<dyn Monitor>,
         shutdown: &Shutdown,
     ) {
+        if self.destinations.values().any(|destination| destination.deduplicates()) {
+            self.outbox.table().label_publications();
+        }
         self.start_purge(service, shutdown.clone());
         #[cfg(feature = "postgres")]
         self.start_listening(service, shutdown.clone());

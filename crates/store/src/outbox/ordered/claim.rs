@@ -5,7 +5,6 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
-use std::time::Duration;
 
 use consign_core::lease::{Claim, ClaimRequest};
 use consign_core::ports::{Claimed, StoreError};
@@ -18,7 +17,7 @@ use super::{ChainTexts, Texts};
 use crate::driver::database::{Database, Purpose};
 use crate::driver::session::{Row, Session, query};
 use crate::driver::unit::UnitError;
-use crate::outbox::claim::{SUSPECT_ATTEMPTS, decode_row, delay, mark};
+use crate::outbox::claim::{History, SUSPECT_ATTEMPTS, decode_row, mark};
 use crate::outbox::duplicate_ids::{self, POSTPONEMENT};
 use crate::outbox::order::plan::{Limits, Planned, Waiting, chains_wanted, plan, unbroken};
 use crate::outbox::order::{DEAD_DELAY, OrderSettings};
@@ -89,8 +88,8 @@ impl Claiming {
         let plan = plan(&page, &chains, limits);
         // Lock the chosen rows, cut each chain at its first row that is unavailable, and mark the rest
         // SENDING.
-        let mut delays = HashMap::new();
-        let mut rows = self.lock(session, &plan.rows, &mut delays).await?;
+        let mut histories = HashMap::new();
+        let mut rows = self.lock(session, &plan.rows, &mut histories).await?;
         let taken = unbroken(&plan.rows, |id| rows.contains_key(id) && !skipped.contains(id));
         let ids: Vec<String> = taken.iter().map(|row| row.id.clone()).collect();
         let crash_point = |point| (!ids.is_empty()).then(|| failpoint::pass(point));
@@ -106,11 +105,11 @@ impl Claiming {
             Some((StoredRow { suspect: plan.suspect, ..row }, planned.head.clone()))
         });
         let mut claimed = self.settings.into_claims(rows, request, plan.more || full);
-        let delayed = |claim: Claim| {
-            let delay = delays.get(claim.event().id.as_str()).copied().unwrap_or_default();
-            claim.delayed(delay)
+        let with_history = |claim: Claim| {
+            let history = histories.get(claim.event().id.as_str()).copied().unwrap_or_default();
+            history.add_to(claim, &self.prepared)
         };
-        claimed.claims = claimed.claims.into_iter().map(delayed).collect();
+        claimed.claims = claimed.claims.into_iter().map(with_history).collect();
         crash_point("claim.before_commit");
         Ok(Claimed { deferred, ..claimed })
     }
@@ -195,12 +194,12 @@ impl Claiming {
         Ok(chains)
     }
 
-    /// Locks and reads the planned rows, skipping locked ones. Adds the producers' delays to `delays`.
+    /// Locks and reads the planned rows, skipping locked ones. Adds those that have a history to `histories`.
     async fn lock(
         &self,
         session: &mut Session<'_>,
         planned: &[Planned],
-        delays: &mut HashMap<String, Duration>,
+        histories: &mut HashMap<String, History>,
     ) -> Result<HashMap<String, StoredRow>, UnitError> {
         let mut rows = HashMap::with_capacity(planned.len());
         let bytes_max = self.prepared.payload_bytes_max;
@@ -215,10 +214,10 @@ impl Claiming {
         }
         let select = query(&self.texts.lock).list("ids", short.iter().map(|row| ids.bind(&row.id)));
         let add = &mut |row| {
-            let delay = delay(&row, &self.prepared)?;
+            let history = History::read(&row, &self.prepared)?;
             let row = decode_row(&row, &self.prepared)?;
-            if !delay.is_zero() {
-                delays.insert(row.event_id.clone(), delay);
+            if history != History::default() {
+                histories.insert(row.event_id.clone(), history);
             }
             rows.insert(row.event_id.clone(), row);
             Ok(())

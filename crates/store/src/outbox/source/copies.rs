@@ -15,6 +15,7 @@ use consign_core::event::{Event, NewEvent};
 use consign_core::ports::StoreError;
 use consign_failpoint as failpoint;
 use futures_util::FutureExt;
+use uuid::Uuid;
 
 use super::intake::Intake;
 use super::key::Key;
@@ -96,11 +97,14 @@ pub(super) async fn insert(
 ) -> Result<(), UnitError> {
     let ages: Vec<i64> = found.iter().map(|row| micros(row.age)).collect();
     let overdues: Vec<i64> = found.iter().map(|row| row.overdue_micros).collect();
+    // The copy of a claimed row continues that claim's publication. Any other copy starts a new one.
+    let publication = if let Arrival::Claimed(token) = arrival { token } else { Uuid::new_v4().as_u128() };
     let mut keys = Vec::new();
     let mut events = Vec::new();
     for row in found {
-        let Event { id, aggregate, event_type, payload, headers, route_key, business_key, .. } =
-            row.event.map_err(StoreError::Data)?;
+        let mut event = row.event.map_err(StoreError::Data)?;
+        intake.label(&mut event, publication);
+        let Event { id, aggregate, event_type, payload, headers, route_key, business_key, .. } = event;
         let empty = NewEvent::new(event_type, "", "");
         events.push(NewEvent { id: Some(id), aggregate, payload, headers, route_key, business_key, ..empty });
         keys.push(row.key);

@@ -13,6 +13,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
+use consign_core::event::Event;
 use consign_core::finding::Finding;
 use consign_core::ports::StoreError;
 use futures_util::FutureExt;
@@ -28,6 +29,7 @@ use crate::operators::record::Audit;
 use crate::operators::record::draft::AuditDraft;
 use crate::operators::retention::OnSent;
 use crate::outbox::Outbox;
+use crate::outbox::leader_lease::hex;
 use crate::outbox::read_back::ReadBack;
 use crate::sql;
 use crate::table::cache::Cached;
@@ -342,6 +344,16 @@ impl Intake {
         let payload_bytes_max = self.outbox.shared.payload_bytes_max.load(Ordering::Relaxed);
         let reading = Reading { payload_bytes_max, is_ordered: self.is_ordered, is_migrated };
         self.outbox.store().read(move |session| Layout::read(session, table, reading).boxed()).await
+    }
+
+    /// Gives the event of a source row a publication label, if the relay asked for that.
+    ///
+    /// The label is a `token` and not derived from the row, because a row that the application has made pending again
+    /// looks like a row that a crashed leader had published. A copy keeps its label among its headers.
+    pub(super) fn label(&self, event: &mut Event, token: u128) {
+        if self.outbox.shared.labels_publications.load(Ordering::Relaxed) {
+            event.set_publication(hex(token));
+        }
     }
 
     pub(super) async fn list<T>(

@@ -112,6 +112,7 @@ impl<D: Backend> SourceOutbox<D> {
             if repeated || key.tries > 0 {
                 event.mark_repeat();
             }
+            self.intake.label(&mut event, token);
             term.held.insert(Arc::clone(&key.id), Held { key, token, pass, until, repeated });
             claims.push(request.claim(event, 1, age).delayed(delay));
         }

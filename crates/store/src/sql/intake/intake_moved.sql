@@ -1,6 +1,6 @@
 -- Purpose: completes the events that this transaction has moved or copied from a source table to its retry table. They keep their
 --   age and due time. A `claimed` event waits for its settle. An `inherited` one looks as if a sweep had recovered it from a
---   crashed relay.
+--   crashed relay. A `replayed` one has a `sent_at` like any replayed event, because @resent_micros relies on that.
 -- Needs: consign_intake
 -- Locks: none besides those of the INSERT.
 -- Index: the key on the id.
@@ -19,5 +19,6 @@ SET "created_at" = @ago_begin CASE "event_id" WHEN
 -- ? inherited last_outcome: , "last_outcome" = 'swept' @keep(locked_until)
 -- ? inherited !last_outcome: , "locked_until" = @now
 -- ? replayed last_outcome: , "last_outcome" = 'replayed'
-    @keep(sent_at)
+-- ? replayed sent_at: , "sent_at" = @now
+-- ? !replayed: @keep(sent_at)
 WHERE "event_id" IN (:ids);

@@ -8,6 +8,7 @@ SELECT "event_id" AS event_id,
     @next_attempt AS attempts,
     @event_columns
 -- ? delay: , @delay AS delay_micros
+-- ? labelled: , @resent_micros AS resent_micros
 FROM "outbox_event"
 WHERE "event_id" IN (:ids)
     AND @recheck("status" = 'NEW')

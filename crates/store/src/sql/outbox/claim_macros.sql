@@ -26,6 +26,7 @@ due."event_id" AS event_id,
 -- ? last_outcome: COALESCE("last_outcome" = 'swept', FALSE) AS swept,
 -- ? !last_outcome: "locked_until" IS NOT NULL AS swept,
 -- ? delay: @delay AS delay_micros,
+-- ? labelled: @resent_micros AS resent_micros,
 -- ? !whole: @measured_payload AS payload_bytes
 -- ? whole: CASE WHEN @is_small("payload") THEN NULL ELSE @payload_size("payload") END AS payload_bytes,
 -- ? whole: CASE WHEN @is_small("payload") THEN @bytes("payload") END AS payload,

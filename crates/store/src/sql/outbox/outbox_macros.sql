@@ -22,6 +22,17 @@ COALESCE({row}consign_delay, CASE WHEN {row}"last_outcome" IS NULL
 -- @define save_delay
 -- ? delay: consign_delay = @delay,
 
+-- A time that changes with each replay or requeue, for the header `consign-publication`. A replay keeps `sent_at` through its
+-- retries. A requeue leaves no such trace, so its retries return to the label of the attempts before it. If the broker then
+-- drops the message, it has stored one of those attempts. A pending row is 'confirmed' only if someone reset it by hand.
+
+-- @define resent_micros
+CASE "last_outcome"
+        WHEN 'requeued' THEN @utc_epoch_micros("available_at")
+        WHEN 'confirmed' THEN @utc_epoch_micros(@now)
+        ELSE @utc_epoch_micros("sent_at")
+    END
+
 -- A timestamp with MySQL's ON UPDATE keeps its value only if the statement assigns it (MySQL manual, Automatic Initialization
 -- and Updating for TIMESTAMP and DATETIME). Every UPDATE of the outbox therefore has a @keep for each timestamp that it does
 -- not set.
