@@ -22,7 +22,7 @@ use crate::driver::session::query;
 use crate::findings;
 use crate::operators::retention::Keeping;
 use crate::outbox::bookmark::Bookmark;
-use crate::outbox::prepared::{Claiming, Prepared};
+use crate::outbox::prepared::{ClaimOptions, Prepared};
 use crate::outbox::source::Intake;
 use crate::outbox::source::kept::KeptRows;
 use crate::statement::text::Text;
@@ -115,12 +115,12 @@ impl Shared {
         let shared = Arc::clone(self);
         let reading = self.database.read(move |session| {
             async move {
-                let claiming = Claiming {
+                let options = ClaimOptions {
                     is_careful: shared.careful.load(Ordering::Relaxed),
                     labels_publications: shared.labels_publications.load(Ordering::Relaxed),
                 };
                 let prepared =
-                    Prepared::read(session, &shared.mapping, shared.keeping, &shared.relay, claiming).await?;
+                    Prepared::read(session, &shared.mapping, shared.keeping, &shared.relay, options).await?;
                 let payload_bytes_max = shared.payload_bytes_max.load(Ordering::Relaxed);
                 let time_zone = shared.database.time_zone().map(str::to_owned);
                 Ok(Prepared { time_zone, payload_bytes_max, ..prepared })

@@ -107,8 +107,8 @@ impl OptionalColumns {
 }
 
 /// The settings that change what a claim selects.
-#[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Claiming {
+#[derive(Clone, Copy, Debug)]
+pub(super) struct ClaimOptions {
     /// Claims do not return payloads on a database that would have to sort them.
     pub(super) is_careful: bool,
     pub(super) labels_publications: bool,
@@ -121,7 +121,7 @@ impl Prepared {
         mapping: &OutboxMapping,
         keeping: Keeping,
         relay: &str,
-        claiming: Claiming,
+        options: ClaimOptions,
     ) -> Result<Self, UnitError> {
         let dialect = session.dialect();
         let names = mapping.names();
@@ -153,13 +153,13 @@ impl Prepared {
         let log = AttemptTexts::read(session, names, &shape, &ids, keeping, relay).await?;
         let deletes_sent = keeping.on_sent == OnSent::Delete;
         let whole = if dialect.sorts_payloads {
-            !claiming.is_careful && reads_in_index_order(session, mapping, &shape).await?
+            !options.is_careful && reads_in_index_order(session, mapping, &shape).await?
         } else {
             // Reading rows whole saves a round trip, which only a server needs.
             !dialect.locks_all
         };
         let is_view = catalog::is_view(session, mapping.table()).await?;
-        let labels_publications = claiming.labels_publications && shape.records_replays();
+        let labels_publications = options.labels_publications && shape.records_replays();
         let mut own_words = vec![
             log.word(),
             ("room", shape.others.contains_key(PADDING_COLUMN)),
