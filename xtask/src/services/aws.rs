@@ -22,7 +22,8 @@ pub fn elasticmq(site: &Site, program: &Program) -> Result<Command> {
     let logging = site.data(Service::Sqs).join("logback.xml");
     std::fs::write(&logging, LOGGING)?;
     let mut command = site.command(maven::java()?, Service::Sqs);
-    command.args(["-Xmx512m", "-XX:+UseSerialGC", "-XX:-UsePerfData"]);
+    // `bench relay` leaves over 500,000 messages in its queue until it ends, and each takes about 1.6 kB.
+    command.args(["-Xmx2g", "-XX:+UseSerialGC", "-XX:-UsePerfData"]);
     command.args(if site.flushes { &[] } else { maven::BRIEF_OPTIONS });
     command.args([
         format!("-Dlogback.configurationFile={}", logging.display()),
