@@ -74,7 +74,7 @@ impl Process {
 
     /// Samples the resident heap and stacks until `work` ends, and returns their peak. Linux only.
     ///
-    /// Mapped files do not count: a test build's own code takes over 50 MiB, and grows with every feature. So do
+    /// Mapped files do not count: a test build's own code takes over 50 MiB, and grows with every feature. Nor do
     /// the 4 MiB of its tables that the loader relocates, which `RssAnon` would include.
     pub async fn peak_heap_kib(&self, work: impl Future<Output = ()>) -> u64 {
         let mut work = Box::pin(work);
