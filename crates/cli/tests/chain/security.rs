@@ -112,7 +112,7 @@ async fn a_backlog_of_long_messages_fits_into_the_memory() {
 
     let peak = consumer.peak_heap_kib(applied).await / 1024;
     println!("{peak} MiB at most");
-    assert!(peak < 37, "{peak} MiB for a backlog of {MESSAGES} MiB");
+    assert!(peak < 36, "{peak} MiB for a backlog of {MESSAGES} MiB");
 }
 
 /// Returns the statements of one SQL block of the security guide, with this deployment's database and account
