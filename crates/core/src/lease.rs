@@ -131,9 +131,13 @@ impl Claim {
         self
     }
 
-    /// Sets the event's [`PUBLICATION`](crate::event::PUBLICATION) header.
-    pub fn with_publication(mut self, label: String) -> Self {
-        Arc::make_mut(&mut self.event).set_publication(label);
+    /// Sets or removes the event's [`PUBLICATION`](crate::event::PUBLICATION) header.
+    pub fn with_publication(mut self, label: Option<String>) -> Self {
+        let event = Arc::make_mut(&mut self.event);
+        match label {
+            Some(label) => event.set_publication(label),
+            None => event.headers.retain(|(name, _)| name != crate::event::PUBLICATION),
+        }
         self
     }
 

@@ -290,11 +290,9 @@ impl History {
     }
 
     pub(crate) fn add_to(self, claim: Claim, prepared: &Prepared) -> Claim {
-        let claim = claim.delayed(self.delay);
-        match prepared.labels_publications.then(|| self.label(claim.event())).flatten() {
-            Some(label) => claim.with_publication(label),
-            None => claim,
-        }
+        // Without a label, the header is removed: a producer's value would make a replay look like a retry.
+        let label = if prepared.labels_publications { self.label(claim.event()) } else { None };
+        claim.delayed(self.delay).with_publication(label)
     }
 
     /// Returns the event's publication label. It starts with the creation time, because a table may use an id again.

@@ -89,6 +89,7 @@ async fn only_a_table_that_records_replays_has_labels(place: Place) {
     let is_labelled = async |outbox: Outbox| {
         site.run("DELETE FROM outbox_event").await;
         site.insert("e").await;
+        site.update(r#"headers = '{"consign-publication": "from the producer"}'"#).await;
         take(&outbox).await.1.is_some()
     };
     assert!(is_labelled(labelling(&site).await).await);
