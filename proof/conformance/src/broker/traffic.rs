@@ -76,7 +76,7 @@ pub(crate) async fn publish<F: BrokerFixture>(fixture: &F, event: Event) -> Outc
     publish_by(fixture, event, fixture.bound_route(), PUBLISH_WAIT).await
 }
 
-/// Retries a publish until it is confirmed, as the relay does.
+/// Retries a publish until it is confirmed, as the relay does, and waits until the destination has recovered.
 pub(crate) async fn publish_until_confirmed<F: BrokerFixture>(fixture: &F, event: Event) {
     within(TIMEOUT, async {
         loop {
@@ -88,6 +88,9 @@ pub(crate) async fn publish_until_confirmed<F: BrokerFixture>(fixture: &F, event
         }
     })
     .await;
+    // A confirm does not imply readiness. A RocketMQ publish that began before the client noticed a lost
+    // connection opens a new one, while later publishes are refused until the client has registered again.
+    ready(fixture).await;
 }
 
 /// Waits until the destination accepts publishes.
