@@ -85,7 +85,7 @@ pub async fn proxied(url: &str) -> (Proxy, String) {
 
 /// Forwards to the single Kafka node at `url`, and replaces its port with `port` in every response. A client
 /// would otherwise bypass the proxy, because it connects to the address that the node advertises.
-async fn advertising(url: &str, port: u16) -> SocketAddr {
+pub async fn advertising(url: &str, port: u16) -> SocketAddr {
     let node = address(url);
     // Every response encodes an address as the host, directly followed by the port in four bytes.
     let host = split(url).1.split(':').next().unwrap_or_default().as_bytes();

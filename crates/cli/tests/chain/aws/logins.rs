@@ -1,6 +1,9 @@
 //! IAM logins to RDS. No installable server verifies a token, so a mock asks for the password as RDS does: in clear
 //! text, inside TLS. The broker's tests compare the tokens with those of botocore.
 
+#[cfg(feature = "kafka")]
+mod msk;
+
 use std::io;
 use std::process::Command;
 use std::sync::Arc;
@@ -17,12 +20,12 @@ use super::assert_dummy_credentials;
 use crate::harness::child::DEBUG_LOG;
 use crate::harness::{Broker, Child, Deployment, assert_contains};
 
-/// Writes a self-signed certificate for `localhost` to `NAME.pem`, and returns an acceptor that presents it.
+/// Writes a self-signed certificate for this machine to `NAME.pem`, and returns an acceptor that presents it.
 fn create_acceptor(deployment: &Deployment, name: &str) -> TlsAcceptor {
     let folder = deployment.folder.path();
     let arguments = format!(
         "req -x509 -newkey ed25519 -nodes -keyout {name}.key -out {name}.pem -subj /CN={name} \
-         -addext subjectAltName=DNS:localhost -addext basicConstraints=CA:FALSE -config /dev/null"
+         -addext subjectAltName=DNS:localhost,IP:127.0.0.1 -addext basicConstraints=CA:FALSE -config /dev/null"
     );
     let output = Command::new("openssl").args(arguments.split(' ')).current_dir(folder).output().unwrap();
     assert!(output.status.success(), "{output:?}");
