@@ -357,6 +357,8 @@ impl Driver {
 
     /// Starts the settlements and extensions that are due. Acknowledgements share one call.
     fn start_calls(&mut self) {
+        // Timers must run even if no call can start, because an overdue one would wake the loop continuously.
+        self.shared.tracker().run_timers(self.shared.now());
         while self.calling.len() < CALLS_MAX {
             let now = self.shared.now();
             let calls = self.shared.tracker().calls(ACKS_PER_CALL, now);

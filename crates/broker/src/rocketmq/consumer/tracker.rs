@@ -316,8 +316,8 @@ impl<H> Tracker<H> {
         self.entries.values().any(|entry| entry.stage == Stage::Delivered)
     }
 
-    /// Handles the timers that are due, and returns up to `limit` calls to make.
-    pub fn calls(&mut self, limit: usize, now: Monotonic) -> Vec<Call<H>> {
+    /// Handles the timers that are due. The calls that they require wait for [`Tracker::calls`].
+    pub fn run_timers(&mut self, now: Monotonic) {
         while let Some(&(due, ticket)) = self.timers.first() {
             if due > now {
                 break;
@@ -325,6 +325,11 @@ impl<H> Tracker<H> {
             self.timers.pop_first();
             self.on_timer(ticket, now);
         }
+    }
+
+    /// Runs the timers, and returns up to `limit` calls to make.
+    pub fn calls(&mut self, limit: usize, now: Monotonic) -> Vec<Call<H>> {
+        self.run_timers(now);
         let mut calls = Vec::new();
         while calls.len() < limit
             && let Some(ticket) = self.pending.pop_front()
@@ -334,7 +339,7 @@ impl<H> Tracker<H> {
         calls
     }
 
-    /// Returns the time at which [`Tracker::calls`] must run again at the latest.
+    /// Returns the time at which [`Tracker::run_timers`] must run again at the latest.
     pub fn next_deadline(&self) -> Option<Monotonic> {
         self.timers.first().map(|(due, _)| *due)
     }

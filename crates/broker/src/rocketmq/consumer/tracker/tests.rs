@@ -87,6 +87,16 @@ fn a_message_is_handed_out_once_and_settled_once() {
 }
 
 #[test]
+fn a_call_that_has_to_wait_leaves_no_overdue_timer() {
+    let (mut tracker, _) = processing_first(false, &["a"], "");
+
+    tracker.run_timers(at(45));
+
+    assert!(tracker.next_deadline().is_none_or(|deadline| deadline > at(45)));
+    assert_eq!(requests(&tracker.calls(9, at(46))), [("a", Request::Extend(INVISIBLE * 2))]);
+}
+
+#[test]
 fn an_expired_message_is_not_delivered() {
     let mut tracker = tracker(false);
     receive(&mut tracker, &["a"], "", 0);
