@@ -261,10 +261,16 @@ impl<D: Backend> Run<D> {
                  link instead"
             )));
         }
-        let limit = self.once.requests.database.unit_timeout();
-        let committed = run_uncancelled(timeout(limit, self.commit(answer))).await.and_then(Result::ok);
+        let database = self.once.requests.database.clone();
+        let committed = run_uncancelled(async move {
+            timeout(database.unit_timeout(), self.commit(answer)).await.unwrap_or_else(|_| {
+                database.driver().record_abandoned_commit();
+                Err(StoreError::CommitUnknown("the database did not respond in time".into()))
+            })
+        });
         committed
-            .unwrap_or_else(|| Err(StoreError::CommitUnknown("the database did not respond in time".into())))
+            .await
+            .unwrap_or_else(|| Err(StoreError::CommitUnknown("the async runtime shut down".into())))
     }
 
     async fn commit(self, answer: Answer) -> Result<Answer, StoreError> {

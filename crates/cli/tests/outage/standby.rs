@@ -1,5 +1,10 @@
 //! A synchronous standby of PostgreSQL that is absent, so that no commit returns.
 
+use std::time::Duration;
+
+use consign::once::{Answer, Begun, Call, Fingerprint, Once, OnceSettings};
+use consign_core::ports::StoreError;
+use consign_store::{Schema, postgres};
 use consign_testkit::servers::services;
 
 use crate::DEADLINE;
@@ -53,4 +58,45 @@ async fn an_absent_standby_is_reported_and_uses_up_no_connections() {
     drop(standby);
     deployment.until(DEADLINE, "SELECT COUNT(*) FROM outbox_event WHERE status = 'SENT'", 1).await;
     assert!(!doctor().contains("[server-standby]"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL"]
+async fn idempotent_requests_use_up_no_connections_while_the_standby_is_absent() {
+    const CONNECTIONS: u32 = 4;
+    const WAITING_SESSIONS: &str = "SELECT COUNT(*) FROM pg_stat_activity WHERE wait_event = 'SyncRep'";
+    let _servers = ServerGuard::acquire(&["postgres"]).await;
+    let deployment = Deployment::new(Database::Postgres, Broker::Embedded).await;
+    let mut options = postgres::Options::new(deployment.store_url());
+    Schema::new(postgres::Database::open(&options).unwrap()).with_requests().apply().await.unwrap();
+    deployment.run(&format!("ALTER DATABASE {} SET synchronous_commit = on", deployment.name)).await;
+    options.unit_timeout = Duration::from_secs(1);
+    let mut settings = OnceSettings::default();
+    settings.connections = CONNECTIONS;
+    let once = Once::new(postgres::Database::open(&options).unwrap(), settings);
+    let mut requests = 0;
+    let mut request = async || {
+        requests += 1;
+        let call = Call::new("ada", requests.to_string(), Fingerprint::of("POST", "/", "", b"")).unwrap();
+        let Begun::Run(run) = once.begin(call).await? else { panic!("the token is new") };
+        run.finish(Answer { status: 201, headers: Vec::new(), body: "".into() }).await
+    };
+    let standby = AbsentStandby::require();
+
+    // A commit that times out is `CommitUnknown`. `Unavailable` means that the request got no connection.
+    let refusal = async {
+        loop {
+            let is_refused = matches!(request().await, Err(StoreError::Unavailable(_)));
+            let waiting = deployment.number(WAITING_SESSIONS).await;
+            assert!(waiting <= CONNECTIONS.into(), "{waiting} sessions wait for the standby");
+            if is_refused && waiting > 0 {
+                return;
+            }
+        }
+    };
+    tokio::time::timeout(DEADLINE, refusal).await.expect("requests are refused");
+
+    drop(standby);
+    let recovery = async { while request().await.is_err() {} };
+    tokio::time::timeout(DEADLINE, recovery).await.expect("requests succeed again");
 }
