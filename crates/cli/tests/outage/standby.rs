@@ -63,7 +63,8 @@ async fn an_absent_standby_is_reported_and_uses_up_no_connections() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs PostgreSQL"]
 async fn idempotent_requests_use_up_no_connections_while_the_standby_is_absent() {
-    const CONNECTIONS: u32 = 4;
+    // One is usual. The limit must be far below the size of the pool, because a full pool refuses requests too.
+    const WAITING_MAX: i64 = 3;
     const WAITING_SESSIONS: &str = "SELECT COUNT(*) FROM pg_stat_activity WHERE wait_event = 'SyncRep'";
     let _servers = ServerGuard::acquire(&["postgres"]).await;
     let deployment = Deployment::new(Database::Postgres, Broker::Embedded).await;
@@ -71,9 +72,7 @@ async fn idempotent_requests_use_up_no_connections_while_the_standby_is_absent()
     Schema::new(postgres::Database::open(&options).unwrap()).with_requests().apply().await.unwrap();
     deployment.run(&format!("ALTER DATABASE {} SET synchronous_commit = on", deployment.name)).await;
     options.unit_timeout = Duration::from_secs(1);
-    let mut settings = OnceSettings::default();
-    settings.connections = CONNECTIONS;
-    let once = Once::new(postgres::Database::open(&options).unwrap(), settings);
+    let once = Once::new(postgres::Database::open(&options).unwrap(), OnceSettings::default());
     let mut requests = 0;
     let mut request = async || {
         requests += 1;
@@ -88,7 +87,7 @@ async fn idempotent_requests_use_up_no_connections_while_the_standby_is_absent()
         loop {
             let is_refused = matches!(request().await, Err(StoreError::Unavailable(_)));
             let waiting = deployment.number(WAITING_SESSIONS).await;
-            assert!(waiting <= CONNECTIONS.into(), "{waiting} sessions wait for the standby");
+            assert!(waiting <= WAITING_MAX, "{waiting} sessions wait for the standby");
             if is_refused && waiting > 0 {
                 return;
             }
