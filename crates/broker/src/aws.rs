@@ -13,7 +13,7 @@
 
 mod administration;
 mod connection;
-mod destination;
+pub(crate) mod destination;
 mod failure;
 pub mod login;
 mod message;

@@ -9,7 +9,7 @@
 //! not interrupt the transaction. Commands that arrive during a commit share the next transaction.
 
 mod administration;
-mod destination;
+pub(crate) mod destination;
 mod file;
 mod search;
 mod source;

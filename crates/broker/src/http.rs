@@ -12,7 +12,7 @@ mod body;
 mod connection;
 mod guard;
 mod proxy;
-mod request;
+pub(crate) mod request;
 mod rules;
 mod signing;
 #[cfg(test)]

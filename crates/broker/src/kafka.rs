@@ -9,8 +9,8 @@
 mod admin;
 mod administration;
 mod connection;
-mod destination;
-mod inspect;
+pub(crate) mod destination;
+pub(crate) mod inspect;
 mod source;
 mod topology;
 

@@ -13,7 +13,7 @@
 
 mod administration;
 mod consumer;
-mod destination;
+pub(crate) mod destination;
 mod message_index;
 mod property;
 mod topology;

@@ -13,7 +13,9 @@ use std::time::{Duration, SystemTime};
 
 use consign::adapters::AnyBroker;
 use consign_broker::admin::{BrokerAdmin, Inspector};
-use consign_core::delivery::Position;
+use consign_broker::internal::WireMessage;
+use consign_core::delivery::{Message, Position};
+use consign_core::event::Event;
 use consign_core::finding::Finding;
 use consign_core::relay::{Order, RelaySettings};
 use consign_core::route::{DestinationName, Route};
@@ -252,6 +254,19 @@ pub trait BrokerConfig: Send + Sync + 'static {
     /// Returns the settings for publishing and consuming, or `None` if this is not a broker. Does not connect.
     fn open<'a>(&'a self, at: At<'a>) -> Work<'a, Option<AnyBroker>>;
 
+    /// Builds the message that the relay would publish with this route key, or says why it could not. Does not
+    /// connect.
+    #[doc(hidden)]
+    fn preview(&self, _at: At<'_>, _event: &Event, _key: &str) -> Result<WireMessage, String> {
+        Err("this type of destination has no preview".into())
+    }
+
+    /// Returns the newest records of a topic, or `None` if reading them would take them from their consumers.
+    #[doc(hidden)]
+    fn last_records<'a>(&'a self, _topic: &'a str, _count: u16) -> Work<'a, Option<Vec<Message>>> {
+        Box::pin(async { Ok(None) })
+    }
+
     /// Returns the adapter's client for the configured topology. Does not connect.
     fn create_admin(&self, _at: At<'_>) -> anyhow::Result<Option<Box<dyn BrokerAdmin>>> {
         Ok(None)
@@ -384,6 +399,13 @@ pub type Destinations = BTreeMap<DestinationName, DestinationConfig>;
 pub struct At<'a> {
     pub config: &'a Config,
     pub name: &'a DestinationName,
+}
+
+impl At<'_> {
+    /// Returns the CloudEvents source of the destination's messages.
+    pub(crate) fn sender(self) -> String {
+        format!("consign/{}", self.name)
+    }
 }
 
 /// A column that a destination writes differently than Debezium does.

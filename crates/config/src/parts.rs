@@ -74,7 +74,7 @@ impl Broker {
         for (name, destination) in &config.destinations {
             let Some(broker) = destination.open(At { config, name }).await? else { continue };
             if publishes_to(name) {
-                let destination = broker.destination(&format!("consign/{name}"), clock).await;
+                let destination = broker.destination(&At { config, name }.sender(), clock).await;
                 destinations.insert(
                     name.clone(),
                     Arc::new(destination.with_context(|| format!("destination {name}"))?),

@@ -209,10 +209,10 @@ sections! {
         /// "aggregatetype", aggregate_id = "aggregateid", event_type = "type", payload = "payload" }`.
         /// `event_id` must be the primary key. `created_at` and `headers`, a JSON object, are read only if
         /// you name them.
-        pub columns: BTreeMap<String, String>,
+        pub columns: BTreeMap<String, toml::Value>,
         /// Up to 32 headers, each with the column that is read as its text: `{ tenant = "tenant_id" }`. NULL
         /// gives no header. A header's name has up to 128 letters, digits, `_`, `-` and `.`.
-        pub header_columns: BTreeMap<String, String>,
+        pub header_columns: BTreeMap<String, toml::Value>,
     }
 
     pub struct RawInbox {
@@ -415,6 +415,9 @@ sections! {
         /// The routing key, or the topic for Kafka and RocketMQ. It can contain `{event_type}`,
         /// `{aggregate_type}`, `{aggregate_id}` and `{business_key}`.
         pub key: String = "{event_type}".into(),
+        /// With `"optional"`, an event to which no queue subscribes is marked as sent, and no consumer ever gets
+        /// it. With `"required"`, it waits. This matters for RabbitMQ, SNS and the embedded queue.
+        pub subscribers: String = "required".into(),
         /// Overrides of the retry policy for this route: `{ attempts_max = 100 }`. They do not apply to rows
         /// that name their own destination.
         pub retry: Option<RawRetryPart>,

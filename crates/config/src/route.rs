@@ -24,6 +24,7 @@ pub fn read_routes(
     policies: &Policies,
 ) -> RouteTable {
     let mut rules: Vec<Rule> = Vec::new();
+    let mut without_subscribers = Vec::new();
     for (index, raw) in raw.into_iter().enumerate() {
         let key = format!("route[{index}]");
         let event_type_key = format!("{key}.event_type");
@@ -36,6 +37,10 @@ pub fn read_routes(
         let destination = checker.required(&destination_key, raw.destination, "destination = \"NAME\"");
         if let Some(name) = &destination {
             checker.known_destination(&destination_key, name, names);
+        }
+        let choices = [("required", false), ("optional", true)];
+        if checker.choice(&format!("{key}.subscribers"), &raw.subscribers, &choices) == Some(true) {
+            without_subscribers.extend(event_type.clone());
         }
         let template = Template::parse(&raw.key);
         if let Err(problem) = &template {
@@ -52,6 +57,7 @@ pub fn read_routes(
         }
     }
     let table = RouteTable::new(rules, names.iter().map(|name| DestinationName::new(*name)).collect());
+    let table = without_subscribers.iter().fold(table, |table, name| table.with_optional_subscribers(name));
     table.with_retry(policies.destinations.clone())
 }
 

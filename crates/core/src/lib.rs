@@ -37,6 +37,8 @@ pub mod filter;
 pub mod finding;
 pub mod guard;
 pub mod inbox;
+#[doc(hidden)]
+pub mod internal;
 pub mod json;
 pub mod leader;
 pub mod lease;

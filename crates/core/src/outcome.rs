@@ -81,7 +81,8 @@ pub enum Proof {
         /// The message's offset. The response does not say in which queue.
         offset: i64,
     },
-    /// The broker stored the message with reduced durability, and the config accepts this status.
+    /// The broker stored the message with reduced durability or has no subscriber for it, and the config
+    /// accepts this status.
     AcceptedAs {
         /// The broker's name for the status.
         status: &'static str,

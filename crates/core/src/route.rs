@@ -79,6 +79,8 @@ pub struct RouteTable {
     limits: BTreeMap<DestinationName, Limits>,
     /// The retry policies of pushed events, by consumer.
     push_retry: BTreeMap<String, RetryPolicy>,
+    /// The `event_type` of each rule whose events need no subscriber.
+    optional_subscribers: Vec<String>,
 }
 
 /// A destination's own window and publish deadline, in place of the relay's.
@@ -139,6 +141,30 @@ impl RouteTable {
         self
     }
 
+    /// Declares that the events of the rule with this `event_type` need no subscriber. If the broker answers that no
+    /// queue subscribes to such an event, the event is marked as sent, and no consumer ever receives it.
+    #[must_use]
+    pub fn with_optional_subscribers(mut self, event_type: &str) -> Self {
+        self.optional_subscribers.push(event_type.into());
+        self
+    }
+
+    /// Returns whether [`Self::with_optional_subscribers`] was called for the rule.
+    pub fn has_optional_subscribers(&self, rule: &Rule) -> bool {
+        self.optional_subscribers.contains(&rule.event_type)
+    }
+
+    /// Returns false if the event's rule has optional subscribers.
+    pub fn needs_subscriber(&self, event: &Event) -> bool {
+        self.optional_subscribers.is_empty()
+            || self.rule_of(event).is_none_or(|rule| !self.has_optional_subscribers(rule))
+    }
+
+    /// Returns the rule whose settings apply to the event. A row that names its own destination bypasses the rules.
+    fn rule_of(&self, event: &Event) -> Option<&Rule> {
+        self.rules.iter().find(|rule| rule.takes(&event.event_type)).filter(|_| event.destination.is_none())
+    }
+
     /// Returns the rules in matching order.
     pub fn rules(&self) -> &[Rule] {
         &self.rules
@@ -161,9 +187,7 @@ impl RouteTable {
 
     /// Returns the retry policy of the event's rule or consumer, else of its destination; `None` for the relay's.
     pub fn retry(&self, event: &Event, destination: &DestinationName) -> Option<&RetryPolicy> {
-        // A row that names its own destination bypasses the rule.
-        let rule = self.rules.iter().find(|rule| rule.takes(&event.event_type));
-        let rule = rule.filter(|_| event.destination.is_none());
+        let rule = self.rule_of(event);
         let of_consumer = || self.push_retry.get(event.pushed_by()?);
         rule.and_then(|rule| rule.retry.as_ref()).or_else(of_consumer).or_else(|| self.retry.get(destination))
     }

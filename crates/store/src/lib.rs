@@ -23,6 +23,8 @@ mod findings;
 #[cfg(test)]
 mod fuzz;
 mod inbox;
+#[doc(hidden)]
+pub mod internal;
 pub mod once;
 mod operators;
 mod outbox;
@@ -45,7 +47,7 @@ pub use crate::outbox::postponed::Scan;
 pub use crate::outbox::push::PushCounts;
 pub use crate::outbox::source::{
     ColumnValue, ExistingRows, Intake, IntakeStatus, InvalidSource, PassedBy, SourceOutbox, SourceSurvey,
-    SourceTable, StrandedRows, TypeSource, ValueCounts, WhenSent,
+    SourceTable, SqlExpression, StrandedRows, TypeSource, ValueCounts, WhenSent,
 };
 /// The earlier names of [`SourceOutbox`] and [`SourceTable`].
 pub use crate::outbox::source::{SourceOutbox as AppendOnlyOutbox, SourceTable as AppendOnlyTable};

@@ -5,6 +5,7 @@
 //! :token                            a named parameter
 //! IN (:ids)                         a list of any length, which is one parameter
 //! @now, @after(@now, :lease)        a macro, which each database spells in its own way (`sql/macros.sql`)
+//! @verbatim(0)                      SQL from the config, in which nothing is replaced
 //! -- ? sent_at: , "sent_at" = @now  a line for tables that have the column, or if a flag of that name is set
 //! -- ? !sent_at: …                  a line for tables that lack it
 //! "payload" JSON, -- ? !longblob    the same, with the condition last
@@ -281,6 +282,10 @@ impl<'a> Rendering<'a> {
         item: Option<(&str, &Identifier)>,
         out: &mut Draft,
     ) -> Option<&'t str> {
+        if let Some((number, rest)) = text.strip_prefix("@verbatim(").and_then(|call| call.split_once(')')) {
+            out.sql().push_str(self.names?.verbatim(number.parse().ok()?)?);
+            return Some(rest);
+        }
         if let Some((body, rest)) = self.expand(text) {
             let before = (out.sql().len(), out.0.len());
             self.lines(&body, item, out);

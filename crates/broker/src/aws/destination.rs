@@ -10,6 +10,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use consign_core::event::Event;
+use consign_core::internal::NO_SUBSCRIBER;
 use consign_core::lease::Publish;
 use consign_core::outcome::{Outcome, Proof, UnknownReason};
 use consign_core::ports::{Destination, PublishMode, Readiness};
@@ -23,6 +25,7 @@ use super::connection::Client;
 use super::failure::{Failure, Kind};
 use super::message::{self, Outgoing};
 use super::{AwsBroker, check_name, is_fifo};
+use crate::internal::WireMessage;
 
 /// The interval between probes while the service is unavailable.
 const RECOVERY_INTERVAL: Duration = Duration::from_secs(1);
@@ -101,6 +104,7 @@ impl AwsDestination {
         match kind {
             // These open the circuit of one route, so other queues and topics continue.
             Kind::Missing => Outcome::Unroutable { code: 404, text },
+            Kind::Unsubscribed => Outcome::Unroutable { code: NO_SUBSCRIBER, text },
             Kind::Denied => Outcome::Unroutable { code: 403, text },
             Kind::Throttled | Kind::Credentials | Kind::NotSent => refused(text),
             Kind::Invalid => Outcome::Rejected { reason: text },
@@ -109,6 +113,32 @@ impl AwsDestination {
             Kind::TimedOut => Outcome::Unknown(UnknownReason::ConfirmTimedOut),
         }
     }
+}
+
+/// Builds the message for the queue or topic `name`, without its deduplication id. Fails if it is too large.
+fn encode(broker: &AwsBroker, sender: &str, event: &Event, name: &str) -> Result<Outgoing, String> {
+    let message = Outgoing::new(event, sender, &broker.content_type);
+    let size = message.size();
+    let limit = broker.message_bytes_max;
+    if size > limit {
+        return Err(format!(
+            "the encoded message has {size} bytes with its attributes, but the limit (message_bytes_max) is \
+             {limit}: store the content elsewhere, and send a reference"
+        ));
+    }
+    Ok(Outgoing { group_id: is_fifo(name).then(|| message::group_id(event)), ..message })
+}
+
+pub fn preview(broker: &AwsBroker, sender: &str, event: &Event, name: &str) -> Result<WireMessage, String> {
+    check_name(broker.connect.service, name).map_err(|error| error.to_string())?;
+    let message = encode(broker, sender, event, name)?;
+    Ok(WireMessage {
+        address: vec![(broker.connect.service.noun(), name.into())],
+        key: message.group_id,
+        headers: message.attributes,
+        properties: Vec::new(),
+        body: Some(message.body.into()),
+    })
 }
 
 fn refused(reason: impl Into<String>) -> Outcome {
@@ -123,23 +153,16 @@ impl Destination for AwsDestination {
         if let Err(error) = check_name(service, &route.key) {
             return Outcome::Unroutable { code: 400, text: error.to_string() };
         }
-        let mut message = Outgoing::new(&event, &self.sender, &self.broker.content_type);
-        let size = message.size();
-        let limit = self.broker.message_bytes_max;
-        if size > limit {
-            let reason = format!(
-                "the encoded message has {size} bytes with its attributes, but the limit (message_bytes_max) is \
-                 {limit}: store the content elsewhere, and send a reference"
-            );
-            return Outcome::Rejected { reason };
-        }
+        let mut message = match encode(&self.broker, &self.sender, &event, &route.key) {
+            Ok(message) => message,
+            Err(reason) => return Outcome::Rejected { reason },
+        };
         let address = match timeout_at(deadline, self.find_address(&route.key)).await {
             Ok(Ok(address)) if Instant::now() < deadline => address,
             Ok(Err(outcome)) => return outcome,
             _ => return refused(format!("the deadline passed before the {} was looked up", service.noun())),
         };
         if is_fifo(&route.key) {
-            message.group_id = Some(message::group_id(&event));
             match message::deduplication_id(&event) {
                 Ok(id) => message.deduplication_id = Some(id),
                 Err(error) => return refused(format!("cannot generate a deduplication id: {error}")),

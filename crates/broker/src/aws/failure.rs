@@ -29,6 +29,8 @@ const CREDENTIALS_CODES: [&str; 12] = [
 pub(super) enum Kind {
     /// The queue or topic does not exist, or the topic has no subscription.
     Missing,
+    /// The topic exists, and has no subscription.
+    Unsubscribed,
     /// A policy forbids this queue or topic, or its encryption key cannot be used.
     Denied,
     Throttled,

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use consign_core::event::Event;
 use consign_core::lease::Publish;
 use consign_core::outcome::{Outcome, UnknownReason};
 use consign_core::ports::{Destination, PublishMode, Readiness};
@@ -11,6 +12,8 @@ use tokio::time::{Instant, timeout_at};
 
 use super::Shared;
 use super::writer::{Command, PublishCommand};
+use crate::envelope;
+use crate::internal::WireMessage;
 
 /// A destination whose route keys are topics of the embedded queue.
 #[derive(Clone, Debug)]
@@ -71,6 +74,16 @@ impl Destination for EmbeddedDestination {
             Ok(now) => now,
             Err(_) => wait_until_closed(known).await,
         }
+    }
+}
+
+pub fn preview(source: &str, event: &Event, topic: &str) -> WireMessage {
+    WireMessage {
+        address: vec![("topic", topic.into())],
+        key: None,
+        headers: envelope::headers(event, source),
+        properties: vec![("message_id", event.id.to_string()), ("type", event.event_type.clone())],
+        body: Some(event.payload.as_deref().unwrap_or_default().into()),
     }
 }
 

@@ -9,6 +9,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use consign_core::event::Event;
+use consign_core::internal::NO_SUBSCRIBER;
 use consign_core::outcome::{Outcome, Proof, UnknownReason};
 use consign_core::ports::Readiness;
 use sqlx::sqlite::SqliteConnection;
@@ -331,10 +332,10 @@ async fn append(connection: &mut SqliteConnection, publish: &PublishCommand) -> 
         .await?;
     Ok(match ids.first() {
         Some(id) => Outcome::Confirmed(Proof::Appended { partition: 0, offset: *id }),
-        // 312 is RabbitMQ's NO_ROUTE code, so one policy handles both brokers.
-        None => {
-            Outcome::Unroutable { code: 312, text: format!("no queue is bound to topic {:?}", publish.topic) }
-        }
+        None => Outcome::Unroutable {
+            code: NO_SUBSCRIBER,
+            text: format!("no queue is bound to topic {:?}", publish.topic),
+        },
     })
 }
 

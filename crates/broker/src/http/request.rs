@@ -16,6 +16,7 @@ use serde_json::value::RawValue;
 
 use super::{Credentials, Options, Url, signing, wall_clock};
 use crate::envelope;
+use crate::internal::WireMessage;
 
 const BODY_BYTES_MAX: usize = 1 << 20;
 
@@ -81,6 +82,18 @@ pub(super) fn post(options: &Options, name: &DestinationName, event: &Event) -> 
         }
     }
     Ok(request)
+}
+
+/// Leaves out the URL's path, the credentials and the signatures, which may be secret, and the idempotency key.
+pub fn preview(options: &Options, name: &DestinationName, event: &Event) -> Result<WireMessage, String> {
+    let (head, body) = post(options, name, event)?.into_parts();
+    let text = |value: &HeaderValue| String::from_utf8_lossy(value.as_bytes()).into_owned();
+    Ok(WireMessage {
+        address: vec![("url", options.url.to_string())],
+        headers: head.headers.iter().map(|(name, value)| (name.to_string(), text(value))).collect(),
+        body: Some(body.into()),
+        ..WireMessage::default()
+    })
 }
 
 /// Adds the URL, credentials, idempotency key and signatures.

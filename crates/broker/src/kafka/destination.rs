@@ -21,7 +21,7 @@ mod batch;
 mod debezium;
 mod outcome;
 mod producers;
-mod record;
+pub(crate) mod record;
 mod topics;
 
 pub use self::debezium::{ColumnKind, ColumnType, Converter, DebeziumFormat, Part};

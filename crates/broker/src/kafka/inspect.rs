@@ -124,8 +124,7 @@ impl Admin {
 
     /// Returns the newest record of a topic, or `None` if it has none or does not deliver it in time.
     pub async fn last_record(&self, topic: &str) -> Result<Option<Message>, KafkaError> {
-        let topic = topic.to_owned();
-        Ok(self.run(NO_GROUP, move |session| session.last_record(&topic)).await?)
+        Ok(last_records(self, topic, 1).await?.pop())
     }
 
     /// Returns the first committed record at or after an offset, as a consumer of the group would receive it.
@@ -177,6 +176,12 @@ impl Admin {
             _ => KafkaError::failed(&format!("commit for group {group:?}"), &error),
         })
     }
+}
+
+/// Returns up to `count` of the newest records of a topic, the newest first. It joins no group and commits nothing.
+pub async fn last_records(admin: &Admin, topic: &str, count: u16) -> Result<Vec<Message>, KafkaError> {
+    let topic = topic.to_owned();
+    Ok(admin.run(NO_GROUP, move |session| session.last_records(&topic, count)).await?)
 }
 
 /// Returns the ids of the partitions of the one topic in `metadata`, or none if the topic does not exist.
@@ -265,25 +270,28 @@ impl Session {
         Ok(lags.collect())
     }
 
-    fn last_record(&self, topic: &str) -> Result<Option<Message>, Finding> {
+    fn last_records(&self, topic: &str, count: u16) -> Result<Vec<Message>, Finding> {
         let ids = partitions(&self.metadata(Some(topic))?)?;
         if ids.is_empty() {
-            return Ok(None);
+            return Ok(Vec::new());
         }
         let first = self.offsets(topic, &ids, Offset::Beginning)?;
-        // Read the last two offsets of each partition, because the last one may be the marker of a
-        // transaction.
-        let tail = |(id, end): (i32, i64)| (id, first.get(&id).copied().unwrap_or(0).max(end - 2)..end);
+        // Every second offset may be the marker of a transaction.
+        let offsets = 2 * i64::from(count);
+        let tail = |(id, end): (i32, i64)| (id, first.get(&id).copied().unwrap_or(0).max(end - offsets)..end);
         let tails = self.offsets(topic, &ids, Offset::End)?.into_iter().map(tail);
-        let mut newest: Option<(Option<i64>, Message)> = None;
+        let mut newest = BTreeMap::new();
         let _ = self.read(topic, tails.collect(), |record| {
-            let written = record.timestamp().to_millis();
-            if newest.as_ref().is_none_or(|(known, _)| *known <= written) {
-                newest = Some((written, message(record)));
+            newest.insert(
+                (record.timestamp().to_millis(), record.offset(), record.partition()),
+                message(record),
+            );
+            if newest.len() > count.into() {
+                newest.pop_first();
             }
             None::<()>
         })?;
-        Ok(newest.map(|(_, record)| record))
+        Ok(newest.into_values().rev().collect())
     }
 
     /// Searches ever wider periods around `sent`, until it finds the event or reaches a limit.

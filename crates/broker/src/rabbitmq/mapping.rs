@@ -5,7 +5,9 @@ use std::sync::Arc;
 use consign_amqp::{FieldTable, FieldValue, Properties, Publication, UndecodableProperties};
 use consign_core::delivery::Message;
 use consign_core::event::{Event, Headers, NAME_BYTES_MAX};
+use consign_core::internal::AMQP_PROPERTY_PREFIX;
 
+use super::properties;
 use crate::envelope;
 
 #[derive(Clone, Debug)]
@@ -25,11 +27,13 @@ impl Mapping {
     pub fn publication(&self, event: &Event, routing_key: String) -> Result<Publication, String> {
         event.check().map_err(|invalid| invalid.to_string())?;
         self.check_length(&event.headers)?;
-        let headers =
+        let mut headers =
             if self.is_lean { envelope::lean_headers(event) } else { envelope::headers(event, &self.source) };
         headers.iter().try_for_each(|(name, _)| check_header(name))?;
         let seconds = event.created_at_micros.and_then(|micros| u64::try_from(micros / 1_000_000).ok());
-        let properties = Properties {
+        let own_properties: Headers =
+            headers.extract_if(.., |(name, _)| name.starts_with(AMQP_PROPERTY_PREFIX)).collect();
+        let mut properties = Properties {
             content_type: envelope::content_type(event, &self.content_type).map(str::to_owned),
             headers: headers.into_iter().collect(),
             delivery_mode: Some(2),
@@ -39,6 +43,9 @@ impl Mapping {
             app_id: (!self.is_lean).then(|| "consign".to_owned()),
             ..Properties::default()
         };
+        for (header, value) in own_properties {
+            properties::set(&mut properties, &header[AMQP_PROPERTY_PREFIX.len()..], value)?;
+        }
         Ok(Publication {
             exchange: self.exchange.clone(),
             routing_key,
@@ -119,7 +126,7 @@ fn delivery_count(headers: &FieldTable) -> u32 {
 }
 
 /// Converts the headers to strings, omitting lists, tables and raw bytes.
-fn text_headers(headers: &FieldTable) -> Headers {
+pub(super) fn text_headers(headers: &FieldTable) -> Headers {
     headers.iter().filter_map(|(name, value)| Some((name.to_owned(), text(value)?))).collect()
 }
 

@@ -6,6 +6,7 @@ use std::task::Poll;
 use std::time::Duration;
 
 use consign_amqp::{ConnectOptions, Connection, Publication, Publisher};
+use consign_core::event::Event;
 use consign_core::lease::Publish;
 use consign_core::outcome::Outcome;
 use consign_core::ports::{Destination, PublishMode, Readiness};
@@ -16,9 +17,11 @@ use tokio::time::{Instant, sleep, timeout_at};
 
 use super::connection::{Backoff, ConnectionWatch, Supervisor, with_causes};
 use super::denied_keys::{DeniedKeys, Permission};
-use super::mapping::Mapping;
+use super::mapping::{Mapping, text_headers};
 use super::outcome::{InFlight, is_denied_key, outcome};
+use super::properties;
 use super::server::Server;
+use crate::internal::WireMessage;
 
 /// Maximum number of publisher channels. More channels do not increase throughput.
 pub const CHANNELS_MAX: u8 = 4;
@@ -53,6 +56,49 @@ impl DestinationOptions {
             message_bytes_max: None,
         }
     }
+
+    fn mapping(&self) -> Mapping {
+        Mapping {
+            exchange: self.exchange.clone(),
+            content_type: self.content_type.clone(),
+            source: Arc::clone(&self.source),
+            headers_bytes_max: self.connect.frame_max as usize,
+            is_lean: false,
+        }
+    }
+}
+
+pub fn preview(
+    options: &DestinationOptions,
+    is_lean: bool,
+    event: &Event,
+    key: &str,
+) -> Result<WireMessage, String> {
+    let publication = Mapping { is_lean, ..options.mapping() }.publication(event, key.into())?;
+    check_size(&publication, options.message_bytes_max.unwrap_or(usize::MAX))?;
+    let Publication { exchange, routing_key, properties, body } = publication;
+    Ok(WireMessage {
+        address: if exchange.is_empty() {
+            vec![("queue", routing_key)]
+        } else {
+            vec![("exchange", exchange), ("routing_key", routing_key)]
+        },
+        key: None,
+        headers: text_headers(&properties.headers),
+        properties: properties::list(properties),
+        body: Some(body.into()),
+    })
+}
+
+fn check_size(publication: &Publication, limit: usize) -> Result<(), String> {
+    let bytes = publication.body.len();
+    if bytes > limit {
+        return Err(format!(
+            "the payload has {bytes} bytes, but the broker accepts at most {limit}: shrink it, or raise \
+             the broker's max_message_size and the destination's message_bytes_max"
+        ));
+    }
+    Ok(())
 }
 
 /// A destination that publishes persistent messages to one exchange, with the `mandatory` flag and confirms.
@@ -74,9 +120,8 @@ impl RabbitMqDestination {
     /// Starts connecting in the background. `origin` is the zero point of the relay's monotonic clock. Must
     /// be called on a tokio runtime.
     pub fn new(options: DestinationOptions, origin: Instant) -> Self {
-        let DestinationOptions { connect, exchange, channels, content_type, source, message_bytes_max } =
-            options;
-        let headers_bytes_max = connect.frame_max as usize;
+        let mapping = options.mapping();
+        let DestinationOptions { connect, channels, message_bytes_max, .. } = options;
         let supervisor = Supervisor::start(connect.clone(), "publisher");
         let limit = Arc::new(AtomicUsize::new(
             message_bytes_max.unwrap_or_else(|| Server::rabbitmq(3, 10).message_bytes_max()),
@@ -91,7 +136,7 @@ impl RabbitMqDestination {
             })
             .collect();
         Self {
-            mapping: Mapping { exchange, content_type, source, headers_bytes_max, is_lean: false },
+            mapping,
             origin,
             supervisor,
             message_bytes_max: limit,
@@ -114,14 +159,7 @@ impl RabbitMqDestination {
     fn message(&self, publish: Publish) -> Result<Publication, Outcome> {
         let rejected = |reason| Outcome::Rejected { reason };
         let publication = self.mapping.publication(&publish.event, publish.route.key).map_err(rejected)?;
-        let bytes = publication.body.len();
-        let limit = self.message_bytes_max.load(Ordering::Relaxed);
-        if bytes > limit {
-            return Err(rejected(format!(
-                "the payload has {bytes} bytes, but the broker accepts at most {limit}: shrink it, or raise \
-                 the broker's max_message_size and the destination's message_bytes_max"
-            )));
-        }
+        check_size(&publication, self.message_bytes_max.load(Ordering::Relaxed)).map_err(rejected)?;
         Ok(publication)
     }
 

@@ -3,6 +3,7 @@
 use std::fmt;
 use std::sync::Arc;
 
+use consign_core::event::Event;
 use consign_core::lease::Publish;
 use consign_core::outcome::{Outcome, UnknownReason};
 use consign_core::ports::{Destination, PublishMode, Readiness};
@@ -16,6 +17,7 @@ use self::groups::{Blocked, Groups};
 use self::mapping::Mapping;
 use self::outcome::{outcome, refused};
 use super::CONNECT_ADVICE;
+use crate::internal::WireMessage;
 
 mod accepted;
 mod batch;
@@ -66,6 +68,30 @@ impl DestinationOptions {
             source: "consign".into(),
         }
     }
+
+    fn mapping(&self) -> Mapping {
+        Mapping {
+            message_type: self.message_type,
+            body_bytes_max: self.body_bytes_max,
+            empty_body: self.empty_body,
+            content_type: self.content_type.clone(),
+            source: Arc::clone(&self.source),
+        }
+    }
+}
+
+pub fn preview(options: &DestinationOptions, event: &Event, topic: &str) -> Result<WireMessage, String> {
+    mapping::check_topic(topic)?;
+    let message = options.mapping().convert(event, topic.into())?;
+    let mut properties = vec![("message_id", message.message_id), ("keys", message.keys.join(" "))];
+    properties.extend(message.tag.map(|tag| ("tag", tag)));
+    Ok(WireMessage {
+        address: vec![("topic", message.topic)],
+        key: if let Kind::Fifo { group } = message.kind { Some(group) } else { None },
+        headers: message.properties.into_iter().collect(),
+        properties,
+        body: Some(message.body.into()),
+    })
 }
 
 /// A destination whose route keys are topics. The event id is the message id, so duplicates share one id.
@@ -95,20 +121,12 @@ impl RocketMqDestination {
     /// Starts connecting in the background. `origin` is the zero point of the relay's monotonic clock. Must
     /// be called on a tokio runtime. Fails if the options, such as the CA file, are invalid.
     pub async fn start(options: DestinationOptions, origin: Instant) -> Result<Self, StartError> {
-        let DestinationOptions {
-            connect,
-            topics,
-            message_type,
-            accepted,
-            body_bytes_max,
-            empty_body,
-            content_type,
-            source,
-        } = options;
+        let mapping = options.mapping();
+        let DestinationOptions { connect, topics, accepted, .. } = options;
         let accepted: Arc<[StoredStatus]> = accepted.into();
         let producer = Producer::start(&connect, topics).await?;
         Ok(Self {
-            mapping: Mapping { message_type, body_bytes_max, empty_body, content_type, source },
+            mapping,
             origin,
             batches: Batches::start(producer.clone(), Arc::clone(&accepted)),
             accepted,

@@ -3,10 +3,12 @@
 
 use std::collections::BTreeMap;
 
+use consign_broker::internal::AMQP_PROPERTIES;
+use consign_core::internal::AMQP_PROPERTY_PREFIX;
 use consign_store::ids::IdSettings;
 use consign_store::mapping::Identifier;
 use consign_store::retention::OnSent;
-use consign_store::{ColumnValue, SourceTable, TypeSource, WhenSent};
+use consign_store::{ColumnValue, SourceTable, SqlExpression, TypeSource, WhenSent};
 use toml::Value;
 
 use crate::OutboxConfig;
@@ -28,7 +30,7 @@ pub fn read_table(
 ) -> Option<SourceTable> {
     let mut table = match (source, append_only) {
         (Some(raw), None) => read_source(checker, &format!("{key}.source"), raw)?,
-        (None, Some(raw)) => read_append_only(checker, &format!("{key}.append_only"), raw)?,
+        (None, Some(raw)) => read_append_only(checker, &format!("{key}.append_only"), &raw)?,
         (None, None) => return None,
         (Some(_), Some(_)) => {
             let text = "cannot be combined with append_only: give each table its own [[outbox]]";
@@ -40,7 +42,7 @@ pub fn read_table(
     Some(table)
 }
 
-fn read_append_only(checker: &mut Checker<'_>, key: &str, raw: RawAppendOnly) -> Option<SourceTable> {
+fn read_append_only(checker: &mut Checker<'_>, key: &str, raw: &RawAppendOnly) -> Option<SourceTable> {
     checker.identifier(&format!("{key}.table"), &raw.table, Named::Table);
     let mut table = SourceTable::new(Identifier::table(&raw.table).ok()?);
     for (standard, name) in &raw.columns {
@@ -53,7 +55,7 @@ fn read_append_only(checker: &mut Checker<'_>, key: &str, raw: RawAppendOnly) ->
             name,
         );
     }
-    table.header_columns = read_header_columns(checker, key, raw.header_columns);
+    read_header_columns(checker, key, &mut table, &raw.header_columns);
     Some(table)
 }
 
@@ -77,7 +79,17 @@ fn read_source(checker: &mut Checker<'_>, key: &str, raw: RawSource) -> Option<S
     let mut table = SourceTable::minimal(Identifier::table(&name).ok()?, pending, sent);
     table.failed = read_assignments(checker, &format!("{key}.failed"), &raw.failed);
     table.ignored = read_conditions(checker, &format!("{key}.ignored"), &raw.ignored);
-    table.header_columns = read_header_columns(checker, key, raw.header_columns);
+    read_header_columns(checker, key, &mut table, &raw.header_columns);
+    for (property, value) in &raw.property_columns {
+        let key = format!("{key}.property_columns.{property}");
+        checker.known(
+            &key,
+            property,
+            &AMQP_PROPERTIES,
+            &format!("use one of {}", AMQP_PROPERTIES.join(", ")),
+        );
+        add_header(checker, &key, &mut table, format!("{AMQP_PROPERTY_PREFIX}{property}"), value);
+    }
     for (standard, names) in &raw.columns {
         read_column(checker, &format!("{key}.columns.{standard}"), &mut table, standard, names);
     }
@@ -97,33 +109,66 @@ fn read_source(checker: &mut Checker<'_>, key: &str, raw: RawSource) -> Option<S
 /// `payload`.
 fn read_column(checker: &mut Checker<'_>, key: &str, table: &mut SourceTable, standard: &str, names: &Value) {
     let list = names.as_array().and_then(|names| names.iter().map(Value::as_str).collect::<Option<Vec<_>>>());
-    match (names, list.as_deref(), standard) {
-        (Value::String(name), ..) => map_column(checker, key, table, &SourceTable::COLUMNS, standard, name),
-        (_, Some([first, others @ ..]), "event_id") => {
-            map_column(checker, key, table, &SourceTable::COLUMNS, standard, first);
+    match (list.as_deref(), standard) {
+        (Some([first, others @ ..]), "event_id") => {
+            map_column(checker, key, table, &SourceTable::COLUMNS, standard, &Value::from(*first));
             table.more_id_columns = others.iter().filter_map(|name| column(checker, key, name)).collect();
         }
-        (_, Some(names @ [_, ..]), "payload") => {
+        (Some(names @ [_, ..]), "payload") => {
             table.payload_columns = names.iter().filter_map(|name| column(checker, key, name)).collect();
         }
-        _ => checker
+        _ if names.is_array() => checker
             .reject(key, "must be the name of a column; event_id and payload may also be lists of names"),
+        _ => map_column(checker, key, table, &SourceTable::COLUMNS, standard, names),
     }
 }
 
-/// Gives the column `name` the meaning `standard`, which must be one of `known`.
+/// Gives a column or an expression the meaning `standard`, which must be one of `known`.
 fn map_column(
     checker: &mut Checker<'_>,
     key: &str,
     table: &mut SourceTable,
     known: &[&str],
     standard: &str,
-    name: &str,
+    value: &Value,
 ) {
-    let Some(name) = column(checker, key, name) else { return };
-    if !(known.contains(&standard) && table.set_column(standard, name)) {
+    let Some(origin) = read_origin(checker, key, value) else { return };
+    if !known.contains(&standard) {
         checker.known(key, standard, known, &format!("use one of {}", known.join(", ")));
+        return;
     }
+    let is_set = match origin {
+        Origin::Column(name) => table.set_column(standard, name),
+        Origin::Expression(sql) => table.set_expression(standard, sql),
+    };
+    if !is_set {
+        checker.reject(
+            key,
+            "cannot be an SQL expression, because the relay finds or updates rows by it: name a column",
+        );
+    }
+}
+
+/// Where a part of the message comes from.
+enum Origin {
+    Column(Identifier),
+    Expression(SqlExpression),
+}
+
+fn read_origin(checker: &mut Checker<'_>, key: &str, value: &Value) -> Option<Origin> {
+    if let Value::String(name) = value {
+        return column(checker, key, name).map(Origin::Column);
+    }
+    let Some(sql) =
+        value.as_table().filter(|keys| keys.len() == 1).and_then(|keys| keys.get("sql")?.as_str())
+    else {
+        checker.reject(
+            key,
+            "must be the name of a column, or an SQL expression such as { sql = \"lower(type)\" }",
+        );
+        return None;
+    };
+    checker.valid(key, SqlExpression::new(sql)).map(Origin::Expression)
 }
 
 fn column(checker: &mut Checker<'_>, key: &str, name: &str) -> Option<Identifier> {
@@ -180,21 +225,29 @@ fn read_conditions(
 fn read_header_columns(
     checker: &mut Checker<'_>,
     key: &str,
-    headers: BTreeMap<String, String>,
-) -> Vec<(String, Identifier)> {
+    table: &mut SourceTable,
+    headers: &BTreeMap<String, Value>,
+) {
     let key = format!("{key}.header_columns");
     if headers.len() > HEADER_COLUMNS_MAX {
         checker.reject(&key, format!("has too many entries: list at most {HEADER_COLUMNS_MAX} columns"));
     }
-    let read = |(header, name): (String, String)| {
+    for (header, value) in headers {
         let is_plain = header.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"_-.".contains(&byte));
         if !is_plain || !(1..=HEADER_NAME_BYTES_MAX).contains(&header.len()) {
             let rule = format!("use 1 to {HEADER_NAME_BYTES_MAX} letters, digits, _, - and .");
             checker.reject(&key, format!("{header:?} is not a valid header name: {rule}"));
         }
-        column(checker, &format!("{key}.{header}"), &name).map(|name| (header, name))
-    };
-    headers.into_iter().filter_map(read).collect()
+        add_header(checker, &format!("{key}.{header}"), table, header.clone(), value);
+    }
+}
+
+fn add_header(checker: &mut Checker<'_>, key: &str, table: &mut SourceTable, header: String, value: &Value) {
+    match read_origin(checker, key, value) {
+        Some(Origin::Column(name)) => table.header_columns.push((header, name)),
+        Some(Origin::Expression(sql)) => table.header_expressions.push((header, sql)),
+        None => {}
+    }
 }
 
 /// Checks each source table against the rest of the config. Ordered mode needs a table with an order, `on_sent` must
@@ -205,7 +258,12 @@ pub fn check(checker: &mut Checker<'_>, outboxes: &[OutboxConfig], mode: &str) {
         let section = if checker.has(&format!("outbox[{index}].source")) { "source" } else { "append_only" };
         let key = format!("outbox[{index}].{section}");
         if mode == "ordered" && !source.has_order() {
-            let text = if section == "source" {
+            let text = if source.expression("aggregate_id").is_some() {
+                format!(
+                    "\"ordered\" needs a column for {key}.columns.aggregate_id, because a row on which an expression \
+                     fails would have no place in the order: name a column, which may be a generated one"
+                )
+            } else if section == "source" {
                 format!(
                     "\"ordered\" needs columns.sequence and columns.aggregate_id in {key}: name these columns"
                 )

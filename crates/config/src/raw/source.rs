@@ -9,15 +9,20 @@ sections! {
         /// Required. Your table, as `table` or `schema.table`.
         pub table: Option<String>,
         /// Your names for the [columns that the relay reads](source-tables.md#columns):
-        /// `{ event_id = "id", payload = "payload" }` unless you name others. Both may also be lists.
+        /// `{ event_id = "id", payload = "payload" }` unless you name others. Both may also be lists. A part of
+        /// the message may be an SQL expression: `{ sql = "lower(type)" }`.
         pub columns: BTreeMap<String, Value>,
         /// The type of all events, for a table without a column for it. Default: the table's name.
         pub event_type: Option<String>,
         /// The field of the JSON payload that has the event's type, such as `"meta.type"`.
         pub event_type_field: Option<String>,
-        /// Up to 32 headers, each with the column that is read as its text: `{ tenant = "tenant_id" }`. NULL
-        /// gives no header.
-        pub header_columns: BTreeMap<String, String>,
+        /// Up to 32 headers, each with the column or SQL expression that gives its text:
+        /// `{ tenant = "tenant_id" }`. NULL gives no header.
+        pub header_columns: BTreeMap<String, Value>,
+        /// The same for RabbitMQ's properties: `app_id`, `content_encoding`, `content_type`, `correlation_id`,
+        /// `expiration` (milliseconds), `message_id`, `priority`, `reply_to`, `timestamp` (Unix seconds) and
+        /// `type`. NULL keeps the default. Other brokers get them as headers named `consign-amqp-PROPERTY`.
+        pub property_columns: BTreeMap<String, Value>,
         /// The rows to publish: each column with its [value](source-tables.md#markers), or a list of up to 32.
         /// Examples are `{ published = false }` and `{ sent_at = "NULL" }`. Without it, every row is pending.
         pub pending: BTreeMap<String, Value>,

@@ -5,12 +5,13 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::time::{Duration, Instant};
 
+use consign_core::internal::NO_SUBSCRIBER;
 use consign_core::lease::{Claim, ClaimRequest, Publish};
 use consign_core::outcome::Outcome;
 use consign_core::ports::{
     Claimed, Destination, OutboxStore, PublishMode, Readiness, ReportOutcome, StoreError,
 };
-use consign_core::route::DestinationName;
+use consign_core::route::{DestinationName, RouteTable};
 use consign_core::settle::{SettleBatch, Settled, SweepRequest, Swept, Transition};
 use consign_core::systemic::{SystemicFailure, SystemicFailureNote};
 
@@ -35,6 +36,17 @@ pub fn measured<S, D>(
     store: Arc<S>,
     destinations: &BTreeMap<DestinationName, Arc<D>>,
 ) -> (MeasuredStore<S>, BTreeMap<DestinationName, Arc<MeasuredDestination<D>>>) {
+    measured_with_routes(registry, outbox, store, destinations, &RouteTable::default())
+}
+
+/// Like [`measured`], but an event that needs no subscriber does not count as unroutable, which would raise an alert.
+pub(crate) fn measured_with_routes<S, D>(
+    registry: &Registry,
+    outbox: &str,
+    store: Arc<S>,
+    destinations: &BTreeMap<DestinationName, Arc<D>>,
+    routes: &RouteTable,
+) -> (MeasuredStore<S>, BTreeMap<DestinationName, Arc<MeasuredDestination<D>>>) {
     let outbox_label = [("outbox", outbox)];
     let database_clock = Arc::new(DatabaseClock { origin: Instant::now(), origin_micros: AtomicI64::new(0) });
     let destinations = destinations.iter().map(|(name, destination)| {
@@ -52,6 +64,7 @@ pub fn measured<S, D>(
             delay: registry.histogram(EVENT_DELAY, &both_labels),
             in_flight: registry.gauge(IN_FLIGHT, &destination_label),
             accepting: registry.gauge(ACCEPTING, &destination_label),
+            routes: routes.clone(),
             ready: AtomicBool::new(false),
             circuit_open: AtomicBool::new(false),
         };
@@ -169,6 +182,7 @@ pub struct MeasuredDestination<D> {
     /// Whether the destination last reported that it accepts publishes.
     ready: AtomicBool,
     circuit_open: AtomicBool,
+    routes: RouteTable,
     spans: Spans,
 }
 
@@ -229,6 +243,7 @@ struct InFlight<'a, D> {
     created_at_micros: Option<i64>,
     /// An index in [`OUTCOMES`]. It stays [`UNKNOWN`] if the publish is cancelled.
     outcome: usize,
+    needs_subscriber: bool,
     span: Option<Box<Span>>,
 }
 
@@ -247,12 +262,21 @@ impl<'a, D> InFlight<'a, D> {
             failure: None,
         });
         let created_at_micros = event.created_at_micros;
-        Self { destination, started, created_at_micros, outcome: UNKNOWN, span: span.map(Box::new) }
+        let needs_subscriber = destination.routes.needs_subscriber(event);
+        Self {
+            destination,
+            started,
+            created_at_micros,
+            needs_subscriber,
+            outcome: UNKNOWN,
+            span: span.map(Box::new),
+        }
     }
 
     fn finish(mut self, outcome: &Outcome) {
         self.outcome = match outcome {
             Outcome::Confirmed(_) => 0,
+            Outcome::Unroutable { code: NO_SUBSCRIBER, .. } if !self.needs_subscriber => 0,
             Outcome::Unroutable { .. } => 1,
             Outcome::Rejected { .. } | Outcome::Declined { .. } => 2,
             Outcome::Refused { .. } => 3,

@@ -8,8 +8,9 @@ use std::time::Duration;
 
 use crate::event::Event;
 use crate::failure::{FailureReason, Verdict};
+use crate::internal::NO_SUBSCRIBER;
 use crate::lease::{Pending, PublishId};
-use crate::outcome::{Outcome, UnknownReason};
+use crate::outcome::{Outcome, Proof, UnknownReason};
 use crate::ports::PublishMode;
 use crate::retry::{RetryPolicy, UnroutablePolicy, exhausted_reason};
 use crate::route::DestinationName;
@@ -71,6 +72,12 @@ impl<D: RandomSource> Relay<D> {
                     self.report(Report::Resumed(route));
                 }
                 self.push_settlement(now, publish.pending.settle(Transition::Sent(proof)));
+            }
+            Outcome::Unroutable { code: NO_SUBSCRIBER, .. }
+                if !self.routes.needs_subscriber(&publish.pending.event) =>
+            {
+                let accepted = Outcome::Confirmed(Proof::AcceptedAs { status: "NO_ROUTE" });
+                self.judge_outcome(now, publish, name, accepted);
             }
             Outcome::Unroutable { code, text } => self.judge_unroutable(now, publish, name, code, &text),
             Outcome::Rejected { reason } => {

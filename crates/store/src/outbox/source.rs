@@ -4,17 +4,21 @@
 //! The leader of an ordinary outbox, the *retry table*, also publishes the source table. It marks or deletes the rows
 //! that were sent, and passes all others to the retry table.
 //!
-//! - The table: `table` has its settings, and `layout` its statements, built from `columns`, `key` and `fragments`.
+//! - The table: `table` has its settings, and `layout` its statements, built from `columns`, `key`, `expression`
+//!   and `fragments`.
 //! - The leader: `term` is its state, `pass` plans its reads, `page` runs them, `row` decodes, `removal` writes, and
 //!   `copies` follows the retry table.
-//! - Operators: `intake` has the table's state, `kept` serves their queries, and `survey` serves `consign init`.
+//! - Operators: `intake` has the table's state, `kept` serves their queries, `survey` serves `consign init`, and
+//!   `latest` serves `consign preview`.
 
 mod columns;
 mod copies;
+mod expression;
 mod fragments;
 mod intake;
 pub(super) mod kept;
 mod key;
+pub(crate) mod latest;
 mod layout;
 mod page;
 mod pass;
@@ -46,6 +50,7 @@ use crate::driver::session::Session;
 use crate::driver::unit::UnitError;
 use crate::table::introspection::catalog;
 use crate::table::mapping::Identifier;
+pub use expression::SqlExpression;
 pub use intake::{ExistingRows, Intake, IntakeStatus, PassedBy, StrandedRows};
 use key::Key;
 use removal::{Leased, Removal};

@@ -141,6 +141,8 @@ pub struct Names {
     statuses: Statuses,
     /// Template text by name; see [`Names::define`].
     fragments: BTreeMap<&'static str, String>,
+    /// SQL from the config; see [`Names::add_verbatim`].
+    verbatim: Vec<String>,
 }
 
 impl Names {
@@ -172,6 +174,15 @@ impl Names {
     /// Defines the macro `@name`. If `name` is that of the outbox table, the text replaces the table instead.
     pub(crate) fn define(&mut self, name: &'static str, template: String) {
         self.fragments.insert(name, template);
+    }
+
+    /// Adds SQL that is not a template. `@verbatim(0)` inserts the first such text unchanged, and so on.
+    pub(crate) fn add_verbatim(&mut self, sql: String) {
+        self.verbatim.push(sql);
+    }
+
+    pub(crate) fn verbatim(&self, number: usize) -> Option<&str> {
+        self.verbatim.get(number).map(String::as_str)
     }
 
     pub(crate) fn fragment(&self, name: &str) -> Option<&str> {

@@ -1,5 +1,6 @@
 //! Source tables that keep their rows, with each kind of sent marker.
 
+mod expressions;
 mod operators;
 mod order;
 mod shapes;

@@ -70,7 +70,7 @@ impl Addresses {
         match self.client.options.service {
             Service::Sqs => Ok(self.client.queue_url(name).await?.into()),
             Service::Sns if self.client.subscriptions(name, |_| true).await?.is_empty() => Err(Failure::new(
-                Kind::Missing,
+                Kind::Unsubscribed,
                 "the topic has no confirmed subscription, so SNS would drop the message: subscribe a queue",
             )),
             Service::Sns => Ok(self.client.options.arn(Service::Sns, name).into()),

@@ -149,7 +149,7 @@ impl<'a, 'r> Batch<'a, 'r> {
     fn send(&mut self, index: usize, unavailable: Option<&str>, is_late: bool) -> Attempt {
         let shared = &self.destination.shared;
         let open = self.open[index].as_mut().expect("an unsent record has no outcome yet");
-        let mut record = match Record::new(&open.publish, &shared.options) {
+        let mut record = match Record::new(&open.publish.event, &open.publish.route.key, &shared.options) {
             Ok(record) => record,
             Err(reason) => return Attempt::Finished(Outcome::Rejected { reason }),
         };
@@ -217,5 +217,7 @@ impl<'a, 'r> Batch<'a, 'r> {
 
 fn undeliverable_reason(destination: &KafkaDestination, publish: &Publish) -> Option<Code> {
     let shared = &destination.shared;
-    shared.topics.undeliverable_reason(&Record::new(publish, &shared.options).ok()?)
+    shared
+        .topics
+        .undeliverable_reason(&Record::new(&publish.event, &publish.route.key, &shared.options).ok()?)
 }

@@ -3,12 +3,12 @@
 use std::borrow::Cow;
 
 use consign_core::event::Event;
-use consign_core::lease::Publish;
-use rdkafka::message::{Header, OwnedHeaders};
+use rdkafka::message::{Header, Headers as _, OwnedHeaders};
 
 use super::DestinationOptions;
 use super::debezium::Converted;
 use crate::envelope::{self, CLOUD_EVENTS_PREFIX};
+use crate::internal::WireMessage;
 use crate::kafka::KafkaError;
 
 /// Checks a topic name against Kafka's rules.
@@ -40,9 +40,11 @@ pub(super) struct Record<'e> {
 
 impl<'e> Record<'e> {
     /// Fails with the reason why Kafka can never take the event.
-    pub(super) fn new(publish: &'e Publish, options: &DestinationOptions) -> Result<Self, String> {
-        let event = &*publish.event;
-        let topic = &publish.route.key;
+    pub(super) fn new(
+        event: &'e Event,
+        topic: &'e str,
+        options: &DestinationOptions,
+    ) -> Result<Self, String> {
         check_topic_name(topic).map_err(|error| error.to_string())?;
         if let Some(format) = &options.debezium {
             let Converted { partition, key, value, headers } = format.convert(event)?;
@@ -50,7 +52,7 @@ impl<'e> Record<'e> {
         }
         // A NULL payload becomes an empty value, unless the options ask for tombstones.
         let value = match event.payload.as_deref() {
-            None if options.tombstone_topics.contains(topic) => None,
+            None if options.tombstone_topics.iter().any(|name| name == topic) => None,
             payload => Some(payload.unwrap_or_default().into()),
         };
         let key = event.aggregate.id.as_deref().map(Cow::from);
@@ -66,6 +68,20 @@ impl<'e> Record<'e> {
             None => cloud_event_headers(self.event, options),
         }
     }
+}
+
+pub fn preview(options: &DestinationOptions, event: &Event, topic: &str) -> Result<WireMessage, String> {
+    let record = Record::new(event, topic, options)?;
+    let text = |header: Header<'_, &[u8]>| {
+        (header.key.to_owned(), String::from_utf8_lossy(header.value.unwrap_or_default()).into_owned())
+    };
+    Ok(WireMessage {
+        address: vec![("topic", topic.into())],
+        headers: record.headers(options).iter().map(text).collect(),
+        key: record.key.map(Cow::into_owned),
+        properties: Vec::from_iter(record.partition.map(|number| ("partition", number.to_string()))),
+        body: record.value.map(Cow::into_owned),
+    })
 }
 
 fn add(headers: OwnedHeaders, name: &str, value: &str) -> OwnedHeaders {

@@ -62,11 +62,12 @@ pub(super) struct Mapping {
 impl Mapping {
     /// Builds the message for `event`, or fails with an outcome that names the invalid field and the fix.
     pub fn message(&self, event: &Event, topic: String) -> Result<Message, Outcome> {
-        check_topic(&topic)?;
+        let code = u16::try_from(Code::ILLEGAL_TOPIC.number()).unwrap_or(u16::MAX);
+        check_topic(&topic).map_err(|text| Outcome::Unroutable { code, text })?;
         self.convert(event, topic).map_err(|reason| Outcome::Rejected { reason })
     }
 
-    fn convert(&self, event: &Event, topic: String) -> Result<Message, String> {
+    pub fn convert(&self, event: &Event, topic: String) -> Result<Message, String> {
         event.check().map_err(|invalid| invalid.to_string())?;
         let id = event.id.as_str();
         if id.chars().all(char::is_whitespace) {
@@ -165,16 +166,14 @@ impl Mapping {
     }
 }
 
-fn check_topic(topic: &str) -> Result<(), Outcome> {
+pub(super) fn check_topic(topic: &str) -> Result<(), String> {
     let valid = |byte: u8| byte.is_ascii_alphanumeric() || b"%|_-".contains(&byte);
     if (1..=TOPIC_BYTES_MAX).contains(&topic.len()) && topic.bytes().all(valid) {
         return Ok(());
     }
-    let code = u16::try_from(Code::ILLEGAL_TOPIC.number()).unwrap_or(u16::MAX);
-    let text = format!(
+    Err(format!(
         "the route key is not a valid topic name: use 1 to {TOPIC_BYTES_MAX} letters, digits, _ and -"
-    );
-    Err(Outcome::Unroutable { code, text })
+    ))
 }
 
 /// Rejects control characters, which the broker uses as separators between properties.

@@ -3,6 +3,8 @@
 use consign::adapters::AnyBroker;
 use consign_broker::admin::{BrokerAdmin, Inspector};
 use consign_broker::embedded;
+use consign_broker::internal::{WireMessage, preview_embedded};
+use consign_core::event::Event;
 use consign_core::finding::Finding;
 use consign_store::sqlite::place;
 
@@ -36,6 +38,10 @@ impl BrokerConfig for EmbeddedConfig {
 
     fn open<'a>(&'a self, _: At<'a>) -> Work<'a, Option<AnyBroker>> {
         Box::pin(async { Ok(Some(AnyBroker::Embedded(open_file(self).await?))) })
+    }
+
+    fn preview(&self, at: At<'_>, event: &Event, key: &str) -> Result<WireMessage, String> {
+        Ok(preview_embedded(&at.sender(), event, key))
     }
 
     fn create_admin(&self, _: At<'_>) -> anyhow::Result<Option<Box<dyn BrokerAdmin>>> {

@@ -5,6 +5,8 @@ use std::time::Duration;
 use consign::adapters::AnyBroker;
 use consign::effects::Options;
 use consign_broker::admin::BrokerAdmin;
+use consign_broker::internal::{WireMessage, preview_http};
+use consign_core::event::Event;
 use consign_core::finding::Finding;
 use consign_core::relay::Order;
 use consign_core::route::DestinationName;
@@ -40,6 +42,10 @@ impl BrokerConfig for Options {
 
     fn open<'a>(&'a self, _: At<'a>) -> Work<'a, Option<AnyBroker>> {
         Box::pin(async { Ok(None) })
+    }
+
+    fn preview(&self, at: At<'_>, event: &Event, _: &str) -> Result<WireMessage, String> {
+        preview_http(self, at.name, event)
     }
 
     fn create_admin(&self, _: At<'_>) -> anyhow::Result<Option<Box<dyn BrokerAdmin>>> {

@@ -105,8 +105,8 @@ pub fn needed_settings(
     let find =
         |name: &Identifier| columns.iter().find(|column| column.name.eq_ignore_ascii_case(name.as_str()));
     let headers = table.header_columns.iter().map(|(name, column)| (Part::Header(name), column));
-    let parts =
-        [(Part::Key, &table.aggregate_id), (Part::Payload, &table.payload)].into_iter().chain(headers);
+    let parts = [(Part::Key, "aggregate_id"), (Part::Payload, "payload")].into_iter();
+    let parts = parts.filter_map(|(part, standard)| Some((part, table.column(standard)?))).chain(headers);
     let mut needed = Vec::new();
     for (part, column) in parts.filter_map(|(part, name)| Some((part, find(name)?))) {
         let key = match part {
@@ -123,8 +123,10 @@ pub fn needed_settings(
     }
     // Only MySQL's columns have a character set, and PostgreSQL's JSON reaches Debezium as a SELECT returns it.
     let is_mysql = columns.iter().any(|column| column.character_set.is_some());
-    if let Some(column) =
-        find(&table.payload).filter(|it| is_mysql && it.kind == ColumnKind::Json && !format.mysql_json)
+    if let Some(column) = table
+        .column("payload")
+        .and_then(find)
+        .filter(|it| is_mysql && it.kind == ColumnKind::Json && !format.mysql_json)
     {
         needed.push(NeededSetting { column: column.clone(), setting: Some("mysql_json = true".into()) });
     }

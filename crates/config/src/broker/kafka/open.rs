@@ -2,7 +2,10 @@
 
 use consign::adapters::AnyBroker;
 use consign_broker::admin::{BrokerAdmin, Inspector};
-use consign_broker::kafka::{Admin, Administration, Group, Topology};
+use consign_broker::internal::{WireMessage, last_records, preview_kafka};
+use consign_broker::kafka::{Admin, Administration, DestinationOptions, Group, Topology};
+use consign_core::delivery::Message;
+use consign_core::event::Event;
 use consign_core::finding::{Finding, Severity};
 use consign_core::relay::Order;
 use consign_core::route::{DestinationName, Route};
@@ -17,6 +20,13 @@ impl KafkaConfig {
     /// Returns a client for topics, groups and offsets. It does not connect yet.
     pub fn admin(&self) -> anyhow::Result<Admin> {
         Ok(Admin::new(self.options.connect.clone())?)
+    }
+
+    fn destination_options(&self, at: At<'_>) -> DestinationOptions {
+        let mut options = self.options.clone();
+        options.content_type = at.config.written.content_type(at.name.as_str());
+        options.source = at.sender().into();
+        options
     }
 
     fn topology(&self, At { config, name }: At<'_>) -> Topology {
@@ -75,15 +85,22 @@ impl BrokerConfig for KafkaConfig {
     }
 
     fn open<'a>(&'a self, At { config, name }: At<'a>) -> Work<'a, Option<AnyBroker>> {
-        let mut options = self.options.clone();
+        let options = self.destination_options(At { config, name });
         let mut groups = self.groups.clone();
-        options.content_type = config.written.content_type(name.as_str());
         for group in &mut groups {
             let reader = config.consumers.iter().find(|it| it.source == *name && it.queue == group.group);
             group.type_header = reader.and_then(|reader| reader.consumer.format().type_header.clone());
             group.event_types = reader.map(|reader| reader.events.clone()).unwrap_or_default();
         }
         Box::pin(async { Ok(Some(AnyBroker::Kafka(Box::new(options), groups))) })
+    }
+
+    fn preview(&self, at: At<'_>, event: &Event, key: &str) -> Result<WireMessage, String> {
+        preview_kafka(&self.destination_options(at), event, key)
+    }
+
+    fn last_records<'a>(&'a self, topic: &'a str, count: u16) -> Work<'a, Option<Vec<Message>>> {
+        Box::pin(async move { Ok(Some(last_records(&self.admin()?, topic, count).await?)) })
     }
 
     fn create_admin(&self, at: At<'_>) -> anyhow::Result<Option<Box<dyn BrokerAdmin>>> {

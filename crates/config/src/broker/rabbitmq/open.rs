@@ -2,7 +2,9 @@
 
 use consign::adapters::AnyBroker;
 use consign_broker::admin::{BrokerAdmin, Inspector};
+use consign_broker::internal::{WireMessage, preview_rabbitmq};
 use consign_broker::rabbitmq::{Administration, ConnectOptions, DestinationOptions, QueueKind, Topology};
+use consign_core::event::Event;
 use consign_core::finding::Finding;
 
 use super::{
@@ -15,6 +17,16 @@ use crate::scratch::description::Scratch;
 impl RabbitMqConfig {
     fn connect(&self) -> anyhow::Result<ConnectOptions> {
         connect_options(&self.url, &self.tls)
+    }
+
+    fn destination_options(&self, at: At<'_>) -> anyhow::Result<DestinationOptions> {
+        let exchange = self.exchange().map_or("", |exchange| &exchange.name);
+        let mut options = DestinationOptions::new(self.connect()?, exchange);
+        options.channels = self.channels;
+        options.content_type = at.config.written.content_type(at.name.as_str());
+        options.message_bytes_max = self.message_bytes_max;
+        options.source = at.sender().into();
+        Ok(options)
     }
 }
 
@@ -100,14 +112,15 @@ impl BrokerConfig for RabbitMqConfig {
             for Finding { subject, text, fix, .. } in errors(name, self) {
                 tracing::error!(destination = %name, subject, text, fix, "the destination is misconfigured");
             }
-            let exchange = self.exchange().map_or("", |exchange| &exchange.name);
-            let mut options = DestinationOptions::new(self.connect()?, exchange);
-            options.channels = self.channels;
-            options.content_type = config.written.content_type(name.as_str());
-            options.message_bytes_max = self.message_bytes_max;
+            let options = self.destination_options(At { config, name })?;
             let broker = if self.lean_properties { AnyBroker::LeanRabbitMq } else { AnyBroker::RabbitMq };
             Ok(Some(broker(Box::new(options))))
         })
+    }
+
+    fn preview(&self, at: At<'_>, event: &Event, key: &str) -> Result<WireMessage, String> {
+        let options = self.destination_options(at).map_err(|error| error.to_string())?;
+        preview_rabbitmq(&options, self.lean_properties, event, key)
     }
 
     fn create_admin(&self, at: At<'_>) -> anyhow::Result<Option<Box<dyn BrokerAdmin>>> {

@@ -2,7 +2,9 @@
 
 use consign::adapters::AnyBroker;
 use consign_broker::admin::{BrokerAdmin, Inspector};
-use consign_broker::rocketmq::{Administration, Filter, Topology};
+use consign_broker::internal::{WireMessage, preview_rocketmq};
+use consign_broker::rocketmq::{Administration, DestinationOptions, Filter, Topology};
+use consign_core::event::Event;
 use consign_core::finding::Finding;
 use consign_core::relay::Order;
 use consign_core::route::{DestinationName, Route};
@@ -11,6 +13,15 @@ use super::connect::{admin, destination_options, order_lost, source_options, top
 use super::{GroupConfig, RocketMqConfig, cluster, consumer};
 use crate::broker::{At, BrokerConfig, Destinations, Reach, Reader, Target, Work};
 use crate::checker::Checker;
+
+impl RocketMqConfig {
+    fn destination_options(&self, at: At<'_>) -> anyhow::Result<DestinationOptions> {
+        let mut options = destination_options(self)?;
+        options.content_type = at.config.written.content_type(at.name.as_str());
+        options.source = at.sender().into();
+        Ok(options)
+    }
+}
 
 impl BrokerConfig for RocketMqConfig {
     fn queue_names(&self) -> Vec<&str> {
@@ -59,11 +70,14 @@ impl BrokerConfig for RocketMqConfig {
 
     fn open<'a>(&'a self, at: At<'a>) -> Work<'a, Option<AnyBroker>> {
         Box::pin(async move {
-            let mut options = destination_options(self)?;
-            options.content_type = at.config.written.content_type(at.name.as_str());
+            let options = self.destination_options(at)?;
             let groups = self.groups.iter().map(|group| source_options(&options.connect, group)).collect();
             Ok(Some(AnyBroker::RocketMq(Box::new(options), groups, admin(self)?.map(Box::new))))
         })
+    }
+
+    fn preview(&self, at: At<'_>, event: &Event, key: &str) -> Result<WireMessage, String> {
+        preview_rocketmq(&self.destination_options(at).map_err(|error| error.to_string())?, event, key)
     }
 
     fn create_admin(&self, At { config, name }: At<'_>) -> anyhow::Result<Option<Box<dyn BrokerAdmin>>> {

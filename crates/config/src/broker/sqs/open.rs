@@ -4,9 +4,11 @@ use consign::adapters::AnyBroker;
 use consign_broker::admin::{BrokerAdmin, Inspector};
 use consign_broker::aws::{self, Administration, Service, check_name, is_fifo};
 use consign_broker::custom::CustomBroker;
+use consign_broker::internal::{WireMessage, preview_aws};
+use consign_core::event::Event;
 use consign_core::finding::Finding;
 use consign_core::relay::Order;
-use consign_core::route::{DestinationName, Route, Template};
+use consign_core::route::{DestinationName, Route, RouteTable, Rule, Template};
 
 use super::AwsConfig;
 use crate::TlsFiles;
@@ -47,6 +49,16 @@ impl AwsConfig {
             checker.reject(key, text);
         }
     }
+}
+
+/// Returns false if every route that can lead to the topic has optional subscribers.
+fn needs_subscriber(routes: &RouteTable, destination: &DestinationName, topic: &str) -> bool {
+    let leads_here = |rule: &&Rule| {
+        let key = rule.key.to_string();
+        rule.destination == *destination && (key == topic || key.contains('{'))
+    };
+    let rules: Vec<&Rule> = routes.rules().iter().filter(leads_here).collect();
+    rules.is_empty() || rules.iter().any(|rule| !routes.has_optional_subscribers(rule))
 }
 
 impl BrokerConfig for AwsConfig {
@@ -133,8 +145,27 @@ impl BrokerConfig for AwsConfig {
         Box::pin(async { Ok(Some(AnyBroker::Custom(CustomBroker::new(self.broker.clone())))) })
     }
 
+    fn preview(&self, at: At<'_>, event: &Event, key: &str) -> Result<WireMessage, String> {
+        preview_aws(&self.broker, &at.sender(), event, key)
+    }
+
     fn create_admin(&self, _: At<'_>) -> anyhow::Result<Option<Box<dyn BrokerAdmin>>> {
         Ok(Some(Box::new(self.administration())))
+    }
+
+    fn check<'a>(&'a self, At { config, name }: At<'a>) -> Work<'a, Vec<Finding>> {
+        Box::pin(async move {
+            let mut findings = self.administration().check_topology(name).await?;
+            for topic in &self.broker.topics {
+                let has_queue = self.broker.queues.iter().any(|queue| queue.topics.contains(topic));
+                if !has_queue && !needs_subscriber(&config.routes, name, topic) {
+                    findings.retain(|it| {
+                        it.code != "subscription-missing" || it.subject != format!("topic {topic:?}")
+                    });
+                }
+            }
+            Ok(findings)
+        })
     }
 
     fn create_inspector(&self) -> anyhow::Result<Option<Box<dyn Inspector>>> {

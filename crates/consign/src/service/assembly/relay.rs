@@ -12,7 +12,7 @@ use super::tasks::{Ended, Service, TaskKind};
 use super::{Monitor, RelayOptions};
 use crate::adapters::AnyDestination;
 use crate::clock::ProcessClock;
-use crate::metrics::measured::measured;
+use crate::metrics::measured::measured_with_routes;
 use crate::partitions::{self, RelayOutbox};
 use crate::pause::Pauses;
 use crate::relay::RelayRuntime;
@@ -80,8 +80,13 @@ impl<B: Backend> RelaySpec<B> {
         self.start_reporting(service, shutdown.clone());
         let name = self.options.outbox_name;
         let table = self.outbox.table().clone();
-        let (store, destinations) =
-            measured(monitor.registry(), &name, Arc::new(self.outbox), &self.destinations);
+        let (store, destinations) = measured_with_routes(
+            monitor.registry(),
+            &name,
+            Arc::new(self.outbox),
+            &self.destinations,
+            &self.routes,
+        );
         let runtime = RelayRuntime {
             name: name.clone(),
             store: Arc::new(store),

@@ -10,9 +10,10 @@ use crate::table::introspection::{Column, ColumnKind, catalog};
 use crate::table::mapping::{Identifier, OutboxMapping};
 
 /// The names that statements replace, and that a column therefore cannot have.
-const RESERVED: [&str; 7] = [
+const RESERVED: [&str; 8] = [
     OutboxMapping::TABLE,
     "append_only_table",
+    "source_table_alias",
     "key_index",
     "pending_index",
     "new_index",

@@ -17,6 +17,7 @@ use consign_failpoint as failpoint;
 use futures_util::FutureExt;
 use uuid::Uuid;
 
+use super::expression::UNEVALUATED;
 use super::intake::Intake;
 use super::key::Key;
 use super::layout::{Layout, ROWS_MAX};
@@ -303,7 +304,9 @@ impl Leased {
         // marker for failed rows. The read finds only pending rows, and `measured` leaves their payloads out.
         let must_end_pending =
             change.state == State::Sent || change.state == State::Failed && layout.has_flag("resettable");
-        if must_end_pending && !layout.fetch_where(session, rows, &[("measured", true)]).await?.is_empty() {
+        if must_end_pending
+            && !layout.fetch_where(session, rows, &[("measured", true), UNEVALUATED]).await?.is_empty()
+        {
             return Err(StoreError::Mismatch(UPDATE_IGNORED.into()).into());
         }
         Ok(())

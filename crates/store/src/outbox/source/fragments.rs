@@ -4,11 +4,13 @@
 //!
 //! A source table is the application's own outbox, so its columns and its markers for pending, sent and
 //! failed rows come from the config. For example, a row may be pending while its column `status` is `'new'`,
-//! and `@is_pending` then tests that. In the text, `intake` is the table's alias, `@name` calls a macro, and
+//! and `@is_pending` then tests that. In the text, `@intake` is the table's alias, `@name` calls a macro, and
 //! `:name` is a parameter. A *pass* is the leader's scan of the pending rows, page by page.
 
 use super::columns::{Columns, is_binary_uuid};
+use super::expression::SqlExpression;
 use super::key::ID_PARTS;
+use super::row::{Field, Origin};
 use super::table::{ColumnValue, ID_COLUMNS_MAX, SourceTable, TypeSource};
 use crate::table::introspection::ColumnKind;
 use crate::table::mapping::Identifier;
@@ -22,10 +24,12 @@ pub(super) struct Fragments<'a> {
     pub(super) columns: &'a Columns,
     /// The lower-case names of the timestamps that every UPDATE changes unless it assigns them.
     pub(super) on_update: &'a [String],
+    /// Whether the payload's expression has a type that must be converted to text.
+    pub(super) payload_needs_cast: bool,
 }
 
 fn qualified(name: &Identifier) -> String {
-    format!("intake.\"{name}\"")
+    format!("@intake.\"{name}\"")
 }
 
 fn unqualified(name: &Identifier) -> String {
@@ -34,6 +38,10 @@ fn unqualified(name: &Identifier) -> String {
 
 fn join(items: impl IntoIterator<Item = String>, separator: &str) -> String {
     items.into_iter().collect::<Vec<_>>().join(separator)
+}
+
+fn object(entries: impl IntoIterator<Item = String>) -> String {
+    format!("@json_object({})", join(entries, ", "))
 }
 
 /// Joins conditions with AND, or returns `otherwise` if there are none.
@@ -49,12 +57,25 @@ pub(super) fn sort_columns(table: &SourceTable) -> Vec<&Identifier> {
 }
 
 impl Fragments<'_> {
-    /// Returns all fragments by name. `texts` are the columns that the relay reads as text.
-    pub(super) fn write(&self, texts: &[&Identifier]) -> Vec<(&'static str, String)> {
+    /// Returns all fragments by name. The relay reads `fields` as text, and `inputs` only to compute a checksum.
+    pub(super) fn write(
+        &self,
+        fields: &[(Field, Origin)],
+        inputs: &[Identifier],
+    ) -> Vec<(&'static str, String)> {
         let table = self.table;
         let time =
             |name: &Option<Identifier>| name.as_ref().map_or("@timestamp(NULL)".into(), |it| self.time(it));
-        let text_columns = texts.iter().map(|name| format!("@intake_text({}),", self.text(name)));
+        let fields = fields.iter().map(|(_, origin)| format!("@intake_text({}),", self.value(origin)));
+        let inputs =
+            inputs.iter().map(|name| format!("-- ? !sql_checksum: @bytes({}) AS input,", qualified(name)));
+        let kind_columns = ["event_type", "route_key"].map(|standard| {
+            format!(
+                "@left(@text({}), 255) AS {standard}",
+                table.column(standard).map_or("NULL".into(), qualified)
+            )
+        });
+        let by_age = table.created_at.iter().filter(|_| table.sequence.is_none()).chain(sort_columns(table));
         let sequence = table.sequence.as_ref().map_or("NULL".into(), |name| self.as_text(name));
         let mut fragments = vec![
             ("id_value", self.id_value()),
@@ -64,7 +85,13 @@ impl Fragments<'_> {
             ("available_at", time(&table.available_at)),
             ("aggregate_id", qualified(&table.aggregate_id)),
             ("sequence_text", sequence),
-            ("text_columns", join(text_columns, "\n")),
+            ("text_columns", join(fields.chain(inputs), "\n")),
+            (
+                "stored_payload",
+                if table.expression("payload").is_some() { "NULL" } else { "@payload" }.into(),
+            ),
+            ("kind_columns", join(kind_columns, ", ")),
+            ("latest_first", join(by_age.map(|name| format!("{} DESC", qualified(name))), ", ")),
             ("is_pending", self.has_values(&table.pending, qualified, "TRUE")),
             ("index_condition", self.has_values(&table.pending, unqualified, "TRUE")),
             ("is_ignored", self.has_values(&table.ignored, qualified, "FALSE")),
@@ -143,6 +170,27 @@ impl Fragments<'_> {
         }
     }
 
+    fn computed(&self, expression: &SqlExpression) -> String {
+        let number = self.table.all_expressions().position(|(_, other)| other == expression);
+        format!("@computed({})", number.expect("the expression belongs to the table"))
+    }
+
+    fn value(&self, origin: &Origin) -> String {
+        match origin {
+            Origin::Column(name) => self.text(name),
+            Origin::Expression { sql, .. } => self.computed(sql),
+        }
+    }
+
+    /// A standard column or its expression, for the queries of operators.
+    fn shown(&self, standard: &str) -> String {
+        match Origin::of(self.table, standard) {
+            Some(Origin::Column(name)) => self.text(&name),
+            Some(Origin::Expression { sql, .. }) => format!("@unless_passed_by({})", self.computed(&sql)),
+            None => "NULL".into(),
+        }
+    }
+
     /// A column as a timestamp. An integer column holds a Unix time.
     fn time(&self, name: &Identifier) -> String {
         let convert =
@@ -150,19 +198,21 @@ impl Fragments<'_> {
         format!("@{convert}({})", qualified(name))
     }
 
-    /// A JSON object with these keys and columns. Bytes other than UUIDs are written in hexadecimal.
-    fn object<'n>(&self, fields: impl Iterator<Item = (&'n str, &'n Identifier)>) -> String {
-        let value = |name| match self.columns[name].kind {
+    /// A key of a JSON object, with a column as its value. Bytes other than UUIDs are written in hexadecimal.
+    fn entry(&self, key: &str, name: &Identifier) -> String {
+        let value = match self.columns[name].kind {
             ColumnKind::Bytes if !is_binary_uuid(&self.columns[name]) => self.as_text(name),
             _ => self.text(name),
         };
-        format!("@json_object({})", join(fields.map(|(key, name)| format!("'{key}', {}", value(name))), ", "))
+        format!("'{key}', {value}")
     }
 
     fn payload(&self) -> String {
-        match &self.table.payload_columns[..] {
-            [] => qualified(&self.table.payload),
-            columns => self.object(columns.iter().map(|name| (name.as_str(), name))),
+        match (self.table.expression("payload"), &self.table.payload_columns[..]) {
+            (Some(sql), _) if self.payload_needs_cast => format!("@text({})", self.computed(sql)),
+            (Some(sql), _) => self.computed(sql),
+            (None, []) => qualified(&self.table.payload),
+            (None, columns) => object(columns.iter().map(|name| self.entry(name.as_str(), name))),
         }
     }
 
@@ -274,22 +324,26 @@ impl Fragments<'_> {
     /// operators (`@kept_rows`). A column that the table lacks is NULL.
     fn kept_columns(&self) -> String {
         let table = self.table;
-        let text =
-            |standard| format!("@text({})", table.column(standard).map_or("NULL".into(), |it| self.text(it)));
-        let number =
-            |standard| format!("@integer({})", table.column(standard).map_or("NULL".into(), qualified));
+        let text = |standard| format!("@text({})", self.shown(standard));
+        let number = |standard| format!("@integer({})", self.shown(standard));
+        let is_computed = table.expression("payload").is_some();
+        let payload = if is_computed { "@unless_passed_by(@payload)" } else { "@payload" };
         let event_type = match &table.type_source {
             TypeSource::Column => text("event_type"),
             TypeSource::Constant(name) => format!("@text('{name}')"),
             TypeSource::PayloadField(path) => {
-                let is_bytes =
-                    table.column("payload").is_some_and(|it| self.columns[it].kind == ColumnKind::Bytes);
-                let json = if is_bytes { "@utf8(@payload)" } else { "@text(@payload)" };
-                format!("@json_field({json}, '{path}')")
+                let is_bytes = is_computed && !self.payload_needs_cast
+                    || table.column("payload").is_some_and(|it| self.columns[it].kind == ColumnKind::Bytes);
+                let convert = if is_bytes { "utf8" } else { "text" };
+                format!("@json_field(@{convert}({payload}), '{path}')")
             }
         };
-        let headers = if table.headers.is_none() && !table.header_columns.is_empty() {
-            self.object(table.header_columns.iter().map(|(header, name)| (header.as_str(), name)))
+        let stored = table.header_columns.iter().map(|(header, name)| self.entry(header, name));
+        let computed = (table.header_expressions.iter())
+            .map(|(header, sql)| format!("'{header}', @unless_passed_by({})", self.computed(sql)));
+        let entries: Vec<String> = stored.chain(computed).collect();
+        let headers = if Origin::of(table, "headers").is_none() && !entries.is_empty() {
+            object(entries)
         } else {
             text("headers")
         };
@@ -297,6 +351,7 @@ impl Fragments<'_> {
         // The time of sending is the best estimate of a missing creation time.
         let created_at = table.created_at.as_ref().or(sent_at.map(|(name, _)| name));
         let columns = [
+            ("payload", payload.into()),
             // The column itself, so that a search can use its index.
             (
                 "aggregate_id",

@@ -20,6 +20,7 @@ use futures_util::FutureExt;
 
 use super::key::Key;
 use super::layout::{Layout, ROWS_MAX, Reading};
+use super::row::Found;
 use super::table::SourceTable;
 use crate::driver::database::{Backend, Purpose};
 use crate::driver::session::{Query, Row};
@@ -362,6 +363,19 @@ impl Intake {
         read: impl Fn(&Row) -> Result<T, sqlx::Error>,
     ) -> Result<Vec<T>, StoreError> {
         self.layout.reset_if_stale(self.outbox.store().list(select, read).await)
+    }
+
+    /// Reads the rows with these ids in any state. A row on which an SQL expression fails is unreadable.
+    pub(super) async fn read_rows(
+        &self,
+        layout: &Arc<Layout>,
+        keys: Vec<Key>,
+    ) -> Result<Vec<Found>, StoreError> {
+        let layout = Arc::clone(layout);
+        let reading = self.outbox.store().read(move |session| {
+            async move { layout.select_isolating(session, &keys, &[("any_state", true)]).await }.boxed()
+        });
+        reading.await
     }
 
     async fn finds_any_row(&self, select: Query) -> Result<bool, StoreError> {

@@ -21,6 +21,7 @@ use super::copies::{self, Arrival};
 use super::intake::Intake;
 use super::key::Key;
 use super::layout::Layout;
+use super::row::Origin;
 use super::table::SourceTable;
 use crate::driver::database::{Backend, Purpose};
 use crate::operators::audit;
@@ -98,7 +99,12 @@ impl Intake {
     async fn replay(&self, ids: &[EventId], audit: &Audit) -> Result<Vec<EventId>, StoreError> {
         let layout = self.layout().await?;
         let retries = self.outbox.prepared().await?;
-        let keys: Vec<Key> = ids.iter().map(|id| Key::of(id.as_str())).collect();
+        let mut keys: Vec<Key> = ids.iter().map(|id| Key::of(id.as_str())).collect();
+        if self.table.has_expressions() {
+            // An expression that fails on one row would abort the transaction for all.
+            let rows = self.read_rows(&layout, keys.clone()).await?;
+            keys.retain(|key| rows.iter().any(|row| row.key.id == key.id && row.event.is_ok()));
+        }
         let this = self.clone();
         let audit = audit.clone();
         let replaying = self.outbox.store().transact(Purpose::General, move |session| {
@@ -208,7 +214,7 @@ impl KeptRows {
         Box::pin(async move {
             let mut found = self.retries().search(sought, depth, limit).await?;
             let column = if matches!(sought, Sought::Key(_)) { "business_key" } else { "aggregate_id" };
-            if self.intake.table.column(column).is_some() {
+            if Origin::of(&self.intake.table, column).is_some() {
                 let kept = self.view.search(sought, depth, limit).await?;
                 found.events.extend(kept.events);
                 found.more |= kept.more || found.events.len() > limit as usize;

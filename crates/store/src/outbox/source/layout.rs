@@ -6,9 +6,10 @@ use std::sync::{Arc, Mutex, PoisonError};
 use consign_core::json::Json;
 
 use super::columns::{Columns, unfit};
+use super::expression::{self, UNEVALUATED};
 use super::fragments::{CURSOR_PARTS, Fragments, sort_columns};
 use super::key::{ID_PARTS, Key, KeyFormat, bind_text};
-use super::row::{Field, Found, text_fields};
+use super::row::{Field, Found, Origin, text_fields};
 use super::table::SourceTable;
 use crate::driver::dialect::Dialect;
 use crate::driver::session::{Query, Session, query};
@@ -56,8 +57,10 @@ pub(super) struct Layout {
     /// Whether `intake_read.sql` returns the columns `sequence_text` and `copy_failed`.
     pub(super) reads_sequence: bool,
     pub(super) reads_copy_failed: bool,
-    /// The columns that are read as text, in the order of the result.
-    pub(super) fields: Vec<(Field, Identifier)>,
+    /// The fields that are read as text, in the order of the result.
+    pub(super) fields: Vec<(Field, Origin)>,
+    /// The columns from which the SQL expressions compute.
+    pub(super) inputs: Vec<Identifier>,
     pub(super) names: Names,
     flags: BTreeSet<String>,
     texts: Mutex<HashMap<(&'static str, Vec<String>), Text>>,
@@ -105,10 +108,11 @@ impl Layout {
         } else {
             Vec::new()
         };
-        let texts: Vec<&Identifier> = fields.iter().map(|(_, column)| column).collect();
-        for (fragment, text) in
-            (Fragments { table: &table, columns: &columns, on_update: &on_update }).write(&texts)
-        {
+        let payload_needs_cast = expression::prepare(session, &table, &mut names).await?;
+        let inputs = expression::input_columns(&table, &actual, &on_update);
+        let fragments =
+            Fragments { table: &table, columns: &columns, on_update: &on_update, payload_needs_cast };
+        for (fragment, text) in fragments.write(&fields, &inputs) {
             names.define(fragment, text);
         }
         // A validated name contains no quote.
@@ -134,6 +138,7 @@ impl Layout {
             has_unique_id,
             reading,
             fields,
+            inputs,
             names,
             flags,
             texts,
@@ -151,7 +156,8 @@ impl Layout {
             |(_, words)| {
                 let present = self.flags.iter().chain(words).cloned().collect();
                 let rendering = self.dialect.rendering().names(&self.names).present(&present);
-                let checked = self.fields.iter().map(|(_, column)| column).collect();
+                let stored = self.fields.iter().filter_map(|(_, origin)| origin.column());
+                let checked = stored.chain(&self.inputs).collect();
                 Text::rendered(self.dialect, &rendering.list("column", checked), file)
             },
         );
@@ -169,7 +175,7 @@ impl Layout {
     /// Returns the flag of `intake_read.sql` that takes payloads without measuring them. SQLite measures cheaply,
     /// and its checksum depends on how a payload is read.
     pub(super) fn unmeasured_flag(&self) -> (&'static str, bool) {
-        ("unmeasured", !self.dialect.locks_all && !self.reading.is_ordered)
+        ("unmeasured", !self.dialect.locks_all && !self.reading.is_ordered && !self.has_flag("computed"))
     }
 
     /// Returns how many bytes of each payload a read with that flag takes; `None` if the flag is never set.
@@ -283,7 +289,7 @@ impl Layout {
         if self.has_flag("sql_checksum") {
             return Ok(rows.to_vec());
         }
-        let found = self.fetch_where(session, rows, &[("any_state", true)]).await?;
+        let found = self.fetch_where(session, rows, &[("any_state", true), UNEVALUATED]).await?;
         Ok(found.into_iter().map(|row| row.key).collect())
     }
 }
@@ -300,6 +306,7 @@ fn flags(
     let has_copies = table.keeps_rows() && reading.is_migrated;
     let flags = [
         ("json", table.column("payload").is_some_and(|name| columns[name].kind == ColumnKind::Json)),
+        ("computed", table.expression("payload").is_some()),
         ("created_at", table.created_at.is_some()),
         ("available_at", table.available_at.is_some()),
         ("sequence", has_sequence),

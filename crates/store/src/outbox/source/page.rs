@@ -8,6 +8,7 @@ use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use super::expression::UNEVALUATED;
 use super::key::Key;
 use super::layout::{Cursor, Layout};
 use super::row::Found;
@@ -19,6 +20,8 @@ use crate::sql;
 pub(super) const EXCLUDED_MAX: usize = 1024;
 /// The sizes of an event that is too large for the usual read, but small enough to be read unmeasured.
 const MEDIUM_BYTES: std::ops::Range<usize> = 4096..128 << 10;
+/// The number of rows that are read at once where the size of their events is unknown.
+pub(super) const UNMEASURED_ROWS_MAX: usize = 32;
 
 pub(super) struct Read {
     pub(super) after: Option<Cursor>,
@@ -62,15 +65,11 @@ impl Read {
     pub(super) async fn run(&self, session: &mut Session<'_>, layout: &Layout) -> Result<Page, UnitError> {
         let began = Instant::now();
         let cut = self.expects_medium_rows.then(|| layout.unmeasured_bytes(MEDIUM_BYTES.end)).flatten();
-        let mut page = match self.select(session, layout, cut).await? {
+        let mut page = match self.select(session, layout, cut, &[]).await? {
             Some(page) => page,
-            None => self.select(session, layout, None).await?.expect("no payload is cut"),
+            None => self.select(session, layout, None, &[]).await?.expect("no payload is cut"),
         };
         page.took = began.elapsed();
-        if !layout.has_unique_id {
-            let mut ids = HashSet::new();
-            page.rows.retain(|row| ids.insert(row.key.id.clone()));
-        }
         // In ordered mode, the transaction that copies the rows to the retry table reads their payloads.
         if !layout.reading.is_ordered {
             let large: Vec<Key> = page.rows.extract_if(.., |row| row.is_partial).map(|row| row.key).collect();
@@ -79,12 +78,42 @@ impl Read {
         Ok(page)
     }
 
+    /// Repeats a read that an SQL expression has failed. It lists the rows first, and then evaluates a few at a time.
+    pub(super) async fn run_isolating(
+        &self,
+        session: &mut Session<'_>,
+        layout: &Layout,
+    ) -> Result<Page, UnitError> {
+        let listed = self.select(session, layout, None, &[UNEVALUATED]).await?.expect("no payload is cut");
+        let keys: Vec<Key> = listed.rows.into_iter().map(|row| row.key).collect();
+        let mut page = Page { hit_byte_limit: true, ..Page::default() };
+        for keys in keys.chunks(UNMEASURED_ROWS_MAX) {
+            let mut found = layout.select_isolating(session, keys, &[]).await?;
+            for key in keys {
+                // The page ends before a row that has changed, so that no later row overtakes it.
+                let place =
+                    found.iter().position(|row| row.key.id == key.id && row.key.checksum == key.checksum);
+                let Some(mut row) = place.map(|place| found.swap_remove(place)) else { return Ok(page) };
+                if page.bytes + row.key.bytes > self.bytes_max && page.seen > 0 {
+                    return Ok(page);
+                }
+                row.key.tries = key.tries;
+                page.seen += 1;
+                page.bytes += row.key.bytes;
+                page.last = Some(Cursor { id: Arc::clone(&key.id), sequence: row.sequence.take() });
+                page.rows.push(row);
+            }
+        }
+        Ok(Page { seen: listed.seen, last: listed.last, hit_byte_limit: listed.hit_byte_limit, ..page })
+    }
+
     /// Runs the query. With `cut`, it takes that many bytes of each payload, and returns `None` if one is that long.
     async fn select(
         &self,
         session: &mut Session<'_>,
         layout: &Layout,
         cut: Option<usize>,
+        words: &[(&str, bool)],
     ) -> Result<Option<Page>, UnitError> {
         let (excluded, other_held) = self.held.split_at(self.held.len().min(EXCLUDED_MAX));
         let other_held: HashSet<&Arc<str>> = other_held.iter().collect();
@@ -110,19 +139,29 @@ impl Read {
             }
             Ok(())
         };
-        self.query(layout, excluded, cut).each(session, take).await?;
+        self.query(layout, excluded, cut, words).each(session, take).await?;
+        if !layout.has_unique_id {
+            let mut ids = HashSet::new();
+            page.rows.retain(|row| ids.insert(row.key.id.clone()));
+        }
         page.last = last_id.map(|id| Cursor { id, sequence: last_sequence });
         Ok((!has_cut_payload).then_some(page))
     }
 
-    fn query(&self, layout: &Layout, excluded: &[Arc<str>], cut: Option<usize>) -> Query {
+    fn query(
+        &self,
+        layout: &Layout,
+        excluded: &[Arc<str>],
+        cut: Option<usize>,
+        words: &[(&str, bool)],
+    ) -> Query {
         let flags = [
             ("onward", self.after.is_some()),
             ("excluding", !excluded.is_empty()),
             ("passing", self.has_skipped_rows),
             ("unmeasured", cut.is_some()),
         ];
-        let mut select = (layout.query(sql::INTAKE_READ, &flags).set("limit", self.limit))
+        let mut select = (layout.query(sql::INTAKE_READ, &[&flags, words].concat()).set("limit", self.limit))
             .cases("held", layout.pad_list(excluded).map(|id| layout.key.bind(id)));
         if let Some(cut) = cut {
             select = select.set("cut", cut as u64);

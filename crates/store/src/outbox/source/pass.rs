@@ -20,6 +20,7 @@ use consign_failpoint as failpoint;
 use futures_util::FutureExt;
 
 use super::SourceOutbox;
+use super::expression::failure_of_expression;
 use super::key::Key;
 use super::layout::Layout;
 use super::page::{EXCLUDED_MAX, Page, Read};
@@ -304,7 +305,18 @@ impl<D: Backend> SourceOutbox<D> {
         }
         let needs_no_transaction = layout.dialect.autocommits || layout.dialect.locks_all;
         let purpose = if needs_no_transaction { Purpose::Poll } else { Purpose::Claim };
-        store.transact(purpose, move |session| async move { read.run(session, &layout).await }.boxed()).await
+        let again = Arc::clone(&read);
+        let reading =
+            store.transact(purpose, move |session| async move { read.run(session, &layout).await }.boxed());
+        match reading.await {
+            Err(error) if self.table().has_expressions() && failure_of_expression(&error).is_some() => {
+                let layout = Arc::clone(&leased.layout);
+                store
+                    .read(move |session| async move { again.run_isolating(session, &layout).await }.boxed())
+                    .await
+            }
+            page => page,
+        }
     }
 
     /// Forgets the rows that were passed by and then deleted by somebody else. Call it after a whole pass

@@ -12,6 +12,7 @@ use consign_failpoint as failpoint;
 use futures_util::FutureExt;
 
 use super::copies::{self, Arrival};
+use super::expression::UNEVALUATED;
 use super::intake::Intake;
 use super::key::Key;
 use super::layout::{Layout, ROWS_MAX};
@@ -210,7 +211,8 @@ impl Leased {
         let layout = Arc::clone(&self.layout);
         let listed = rows.clone();
         let reading = self.intake.outbox.store().read(|session| {
-            async move { layout.fetch_where(session, &listed, &[("measured", true)]).await }.boxed()
+            async move { layout.fetch_where(session, &listed, &[("measured", true), UNEVALUATED]).await }
+                .boxed()
         });
         let remaining = reading.await?;
         if !remaining.is_empty() {

@@ -1,14 +1,16 @@
 //! Converts a row of a source table to an event.
 
+use std::fmt;
 use std::time::Duration;
 
 use consign_core::event::{Event, REPEAT};
 use consign_core::json::Json;
 use sha2::{Digest, Sha256};
 
+use super::expression::SqlExpression;
 use super::key::Key;
 use super::layout::Layout;
-use super::table::{SourceTable, TypeSource};
+use super::table::{SourceTable, TypeSource, header_setting};
 use crate::driver::session::Row;
 use crate::outbox::row::StoredRow;
 use crate::outbox::settling::count;
@@ -52,16 +54,47 @@ impl Found {
     }
 }
 
-/// Returns the columns that are read as text. Stored checksums depend on their order.
-pub(super) fn text_fields(table: &SourceTable) -> Vec<(Field, Identifier)> {
-    let mapped = |(field, standard)| Some((field, table.column(standard)?.clone()));
+/// Where the text of a field comes from. It displays as the name that an error gives it.
+#[derive(Clone, Debug)]
+pub(super) enum Origin {
+    Column(Identifier),
+    Expression { setting: String, sql: SqlExpression },
+}
+
+impl Origin {
+    pub(super) fn of(table: &SourceTable, standard: &str) -> Option<Self> {
+        match table.expression(standard) {
+            Some(sql) => Some(Self::Expression { setting: format!("columns.{standard}"), sql: sql.clone() }),
+            None => table.column(standard).cloned().map(Self::Column),
+        }
+    }
+
+    pub(super) const fn column(&self) -> Option<&Identifier> {
+        if let Self::Column(name) = self { Some(name) } else { None }
+    }
+}
+
+impl fmt::Display for Origin {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Column(name) => name.fmt(formatter),
+            Self::Expression { setting, .. } => write!(formatter, "the value of {setting}"),
+        }
+    }
+}
+
+/// Returns the fields that are read as text. Stored checksums depend on their order.
+pub(super) fn text_fields(table: &SourceTable) -> Vec<(Field, Origin)> {
+    let mapped = |(field, standard)| Some((field, Origin::of(table, standard)?));
     let before = [
         (Field::AggregateType, "aggregate_type"),
         (Field::AggregateId, "aggregate_id"),
         (Field::EventType, "event_type"),
     ];
-    let headers =
-        table.header_columns.iter().map(|(name, column)| (Field::Header(name.clone()), column.clone()));
+    let stored = table.header_columns.iter().map(|(name, column)| (name, Origin::Column(column.clone())));
+    let computed = (table.header_expressions.iter())
+        .map(|(name, sql)| (name, Origin::Expression { setting: header_setting(name), sql: sql.clone() }));
+    let headers = stored.chain(computed).map(|(name, origin)| (Field::Header(name.clone()), origin));
     let after = [
         (Field::Headers, "headers"),
         (Field::RouteKey, "route_key"),
@@ -87,7 +120,7 @@ impl Layout {
             (0..self.fields.len()).map(|place| row.get(place)).collect::<Result<_, _>>()?;
         let checksum = match row.get("checksum")? {
             Some(checksum) => checksum,
-            None => checksum(texts.iter().chain([&payload]), size),
+            None => self.checksum_of(row, &texts, payload.as_deref(), size)?,
         };
         let is_ordering = |(field, _): &&(Field, _)| self.reading.is_ordered && *field == Field::AggregateId;
         let aggregate =
@@ -120,6 +153,25 @@ impl Layout {
             read_bytes,
             is_partial: measured.is_some() && event.is_ok(),
             event,
+        })
+    }
+
+    /// Computes the checksum of the stored values. The inputs of expressions follow the fields in `row`.
+    fn checksum_of(
+        &self,
+        row: &Row,
+        texts: &[Option<Vec<u8>>],
+        payload: Option<&[u8]>,
+        payload_bytes: u64,
+    ) -> Result<i64, sqlx::Error> {
+        let inputs: Vec<Option<Vec<u8>>> =
+            (0..self.inputs.len()).map(|place| row.get(texts.len() + place)).collect::<Result<_, _>>()?;
+        let stored =
+            self.fields.iter().zip(texts).filter_map(|((_, origin), text)| origin.column().map(|_| text));
+        let values = stored.chain(&inputs).map(Option::as_deref);
+        Ok(match self.table.expression("payload") {
+            Some(_) => checksum(values, 0),
+            None => checksum(values.chain([payload]), payload_bytes),
         })
     }
 
@@ -157,6 +209,16 @@ impl Layout {
                 }
             }
         }
+        // MySQL and SQLite give NULL for many errors, and so does a subquery that finds nothing.
+        for (standard, is_null) in
+            [("payload", stored.payload.is_none()), ("event_type", stored.event_type.is_none())]
+        {
+            if is_null && self.table.expression(standard).is_some() {
+                return Err(format!(
+                    "the SQL expression of columns.{standard} gives NULL: correct the row, or the expression"
+                ));
+            }
+        }
         match &self.table.type_source {
             TypeSource::Constant(name) => stored.event_type = Some(name.clone().into()),
             TypeSource::PayloadField(path) if !is_partial => {
@@ -183,11 +245,11 @@ fn string_field(payload: &[u8], path: &str) -> Result<String, String> {
 }
 
 /// Stands in for `@intake_checksum` in a database without a hash function. Tables store the result.
-fn checksum<'v>(values: impl Iterator<Item = &'v Option<Vec<u8>>>, payload_bytes: u64) -> i64 {
+fn checksum<'v>(values: impl Iterator<Item = Option<&'v [u8]>>, payload_bytes: u64) -> i64 {
     let mut digest = Sha256::new_with_prefix(payload_bytes.to_be_bytes());
     for value in values {
-        digest.update(value.as_ref().map_or(u64::MAX, |bytes| bytes.len() as u64).to_be_bytes());
-        digest.update(value.as_deref().unwrap_or_default());
+        digest.update(value.map_or(u64::MAX, |bytes| bytes.len() as u64).to_be_bytes());
+        digest.update(value.unwrap_or_default());
     }
     i64::from_be_bytes(*digest.finalize().first_chunk().expect("a digest has 32 bytes"))
 }

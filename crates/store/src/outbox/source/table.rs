@@ -1,6 +1,11 @@
 //! The description of a source table: which columns make an event, which rows are pending, and what marks a row
 //! as sent.
 
+use std::collections::BTreeMap;
+
+use consign_core::internal::AMQP_PROPERTY_PREFIX;
+
+use super::expression::SqlExpression;
 use crate::table::ids::IdSettings;
 use crate::table::mapping::Identifier;
 
@@ -61,6 +66,10 @@ pub struct SourceTable {
     pub ignored: Vec<(Identifier, Vec<ColumnValue>)>,
     /// The prefix of event ids, and the byte order of binary UUIDs.
     pub ids: IdSettings,
+    /// Header names, each with the expression that gives its text. NULL gives no header.
+    pub header_expressions: Vec<(String, SqlExpression)>,
+    /// The expressions that stand in place of columns, by standard name.
+    expressions: BTreeMap<&'static str, SqlExpression>,
 }
 
 /// Where an event's type comes from.
@@ -163,6 +172,8 @@ impl SourceTable {
             failed: Vec::new(),
             ignored: Vec::new(),
             ids: IdSettings::default(),
+            header_expressions: Vec::new(),
+            expressions: BTreeMap::new(),
         }
     }
 
@@ -225,12 +236,49 @@ impl SourceTable {
             "last_error" => self.last_error = Some(column),
             _ => return false,
         }
+        self.expressions.remove(standard);
         true
+    }
+
+    /// Computes a part of the message with `expression` instead of reading a column. Returns false unless `standard`
+    /// is `payload`, `event_type`, `aggregate_id`, `aggregate_type`, `aggregate_version`, `route_key`, `business_key`
+    /// or `headers`.
+    #[must_use]
+    pub fn set_expression(&mut self, standard: &str, expression: SqlExpression) -> bool {
+        let stored = ["event_id", "created_at", "sequence", "available_at", "attempts", "last_error"];
+        let Some(standard) = Self::COLUMNS.into_iter().find(|it| *it == standard && !stored.contains(it))
+        else {
+            return false;
+        };
+        match standard {
+            "event_type" => self.type_source = TypeSource::Column,
+            // A row whose key cannot be computed would have no place in any order.
+            "aggregate_id" => self.has_aggregate_id = false,
+            _ => {}
+        }
+        self.expressions.insert(standard, expression);
+        true
+    }
+
+    /// Returns the expression that stands in place of a standard column.
+    pub fn expression(&self, standard: &str) -> Option<&SqlExpression> {
+        self.expressions.get(standard)
+    }
+
+    pub(crate) fn has_expressions(&self) -> bool {
+        !self.expressions.is_empty() || !self.header_expressions.is_empty()
+    }
+
+    /// Returns each expression with its key in `[outbox.source]`.
+    pub(super) fn all_expressions(&self) -> impl Iterator<Item = (String, &SqlExpression)> {
+        let columns = self.expressions.iter().map(|(standard, it)| (format!("columns.{standard}"), it));
+        columns.chain(self.header_expressions.iter().map(|(header, it)| (header_setting(header), it)))
     }
 
     /// Returns the column that has the meaning of a standard column, or the first column of a composite id.
     pub fn column(&self, standard: &str) -> Option<&Identifier> {
         match standard {
+            _ if self.expressions.contains_key(standard) => None,
             "event_id" => Some(&self.event_id),
             "aggregate_type" => self.has_aggregate_type.then_some(&self.aggregate_type),
             "aggregate_id" => self.has_aggregate_id.then_some(&self.aggregate_id),
@@ -266,6 +314,7 @@ impl SourceTable {
         let (required, others) = Self::COLUMNS.split_at(5);
         self.is_append_only()
             && self.more_id_columns.is_empty()
+            && !self.has_expressions()
             && required.iter().all(|standard| self.column(standard).is_some())
             && others[2..].iter().all(|standard| self.column(standard).is_none())
     }
@@ -380,6 +429,14 @@ impl SourceTable {
             })?;
         }
         Ok(())
+    }
+}
+
+/// Returns the key of `[outbox.source]` that sets a header.
+pub(super) fn header_setting(header: &str) -> String {
+    match header.strip_prefix(AMQP_PROPERTY_PREFIX) {
+        Some(property) => format!("property_columns.{property}"),
+        None => format!("header_columns.{header}"),
     }
 }
 

@@ -3,7 +3,7 @@
 -- Locks: none. With `unlocked`, it returns and briefly locks only the rows that no other transaction has locked.
 -- Index: for `listed` rows, the key on the id.
 SELECT @intake_id AS event_id
--- ? !listed: FROM "append_only_table" AS intake WHERE @has_state AND @usable_id(@id_value) LIMIT :limit
+-- ? !listed: FROM "append_only_table" AS @intake WHERE @has_state AND @usable_id(@id_value) LIMIT :limit
 -- ? listed: FROM @intake_table WHERE @is_listed
 -- ? listed !unlocked: AND @recheck(@has_state)
 -- ? unlocked !kept: @skip_undeletable

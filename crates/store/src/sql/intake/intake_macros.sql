@@ -1,20 +1,36 @@
--- Purpose: the fragments of the statements on a source table, which has the alias `intake`. The list `column` holds the columns
---   that are read as text. outbox/source/fragments.rs writes the macros that depend on the table's settings:
+-- Purpose: the fragments of the statements on a source table, which has the alias @intake. The list `column` holds the columns
+--   of the checksum. outbox/source/fragments.rs writes the macros that depend on the table's settings:
 --   @id_value, @payload, @created_at, @available_at, @aggregate_id, @sequence_text and @text_columns read a row.
+--   @stored_payload is NULL if an SQL expression computes the payload. @kind_columns and @latest_first serve the preview.
 --   @is_listed, @is_pending, @is_sent, @has_failed_values and @is_ignored are conditions.
 --   @set_sent, @set_failed and @set_retrying are assignments.
 --   @sort_columns, @cursor_values, @is_after_expanded, @is_page_row and the two that begin with `page` belong to a pass.
 --   @index_columns, @deciding_columns and @index_condition describe the index of the pending rows.
 
+-- A table with SQL expressions has its own name as the alias, by which their subqueries refer to the row.
+
+-- @define intake
+intake
+
+-- A configured SQL expression. Operators see NULL for a row that the relay passes by, because the expression may fail on it.
+
+-- @define computed(number)
+-- ? !unevaluated: @verbatim({number})
+-- ? unevaluated: NULL
+-- @define unless_passed_by(value)
+CASE WHEN @passed(1) IS NULL THEN {value} END
+-- @define needs_cast(value)
+FALSE
+
 -- @define intake_table
-"append_only_table" AS intake
+"append_only_table" AS @intake
 -- ? key_index: @force_index("key_index")
 
 -- The table in a search for pending rows.
 
 -- @define searched_table
 -- ? !paged: @intake_table
--- ? paged: "append_only_table" AS intake
+-- ? paged: "append_only_table" AS @intake
 -- ? paged pending_index: @force_index("pending_index")
 
 -- The id as the relay reads it. A number is read as text, so that it cannot be misread after its column's type has changed.
@@ -29,6 +45,7 @@
 @left(@text({value}), 65536)
 
 -- Whether a payload is read together with its row. A read of `listed` rows takes any payload that may be published.
+-- A `computed` payload is always read, because measuring it would evaluate it twice, possibly with different results.
 
 -- @define is_read
 -- ? unmeasured: @payload_size(@payload) < :cut
@@ -38,7 +55,8 @@
 -- @define payload_columns
 -- ? unmeasured json: SUBSTR(@json_bytes(@payload), 1, :cut) AS payload, NULL AS payload_bytes
 -- ? unmeasured !json: @payload_or_size
--- ? !unmeasured: @payload_or_size
+-- ? !unmeasured !computed: @payload_or_size
+-- ? computed: @left(@bytes(@payload), :cut) AS payload, NULL AS payload_bytes
 -- @define payload_or_size
 CASE WHEN @is_read THEN @bytes(@payload) END AS payload,
     CASE WHEN @is_read THEN NULL ELSE @payload_size(@payload) END AS payload_bytes
@@ -101,7 +119,7 @@ COALESCE(@passed(passed.retry_at > @utc_now), FALSE)
 -- ? onward: AND @is_after
 -- ? excluding: AND NOT COALESCE(@id_value IN (:held), FALSE)
 -- ? passing: AND NOT @is_passed_by
--- ? passing ordered: AND COALESCE(@aggregate_id NOT IN (SELECT @aggregate_id FROM "append_only_table" AS intake
+-- ? passing ordered: AND COALESCE(@aggregate_id NOT IN (SELECT @aggregate_id FROM "append_only_table" AS @intake
 -- ? passing ordered:     WHERE @aggregate_id IS NOT NULL AND @is_unsent AND @is_passed_by), TRUE)
 -- @define is_after
 (@sort_columns) > (@cursor_values)
@@ -118,12 +136,11 @@ EXISTS (SELECT 1 FROM consign_partition AS lease
 
 -- @define kept_rows
 (SELECT @id_value AS event_id,
-    @payload AS payload,
     CASE WHEN @is_sent THEN 'SENT' WHEN @is_pending THEN 'NEW' WHEN @has_failed_values THEN 'failed' ELSE 'neither pending nor sent' END
         AS status,
     @timestamp(NULL) AS locked_until,
     @kept_columns
-FROM "append_only_table" AS intake
+FROM "append_only_table" AS @intake
 WHERE @copy_failed IS NULL
 -- ? NEW !indexed: AND @is_pending
 -- ? SENT: AND @is_sent

@@ -2,7 +2,7 @@
 -- Needs: append_only_table
 -- Locks: none.
 -- ? !kept: @explain DELETE FROM "append_only_table" WHERE 1 = 0
--- ? kept: @explain UPDATE "append_only_table" AS intake
+-- ? kept: @explain UPDATE "append_only_table" AS @intake
 -- ? kept !failed: SET @set_sent WHERE 1 = 0
 -- ? kept failed: SET @set_failed WHERE 1 = 0
 ;

@@ -5,7 +5,7 @@
 -- Guards: the rows are still pending. `fenced` requires the leader's lease, and `checked` an unchanged checksum.
 -- Why: if an IN list names most rows of a table, both servers scan it despite FORCE INDEX, and wait for the uncommitted rows of
 --   producers. A join looks up each row by itself, provided that the id has the collation of its column.
-DELETE intake
+DELETE @intake
 -- ? composite: FROM @intake_table WHERE @is_listed
 -- ? composite checked: AND @intake_checksum IN (:checksums)
 -- ? !composite: FROM JSON_TABLE(:rows, '$[*]'

@@ -19,9 +19,9 @@ CAST(@id_value AS BINARY)
 
 -- @define content_checksum
 CRC32(CONCAT_WS(' ', CRC32(@id_value),
--- * column: COALESCE(CRC32(intake."column"), -1),
+-- * column: COALESCE(CRC32(@intake."column"), -1),
 -- ? created_at: @created_at,
-    COALESCE(CRC32(@payload), -1)))
+    COALESCE(CRC32(@stored_payload), -1)))
 
 -- Neither server seeks with a comparison of rows.
 

@@ -5,6 +5,9 @@
 -- @define is_light(payload)
 (pg_column_size({payload}) <= 4096 AND pg_column_compression({payload}) IS NULL)
 
+-- @define needs_cast(value)
+pg_typeof({value}) <> CAST('bytea' AS regtype)
+
 -- @define row_key
 LEFT(@exact_text(@id_value), 255)
 
@@ -12,9 +15,9 @@ LEFT(@exact_text(@id_value), 255)
 
 -- @define content_checksum
 hash_record_extended(ROW(@exact_text(@id_value),
--- * column: @exact_text(intake."column"),
+-- * column: @exact_text(@intake."column"),
 -- ? created_at: @created_at,
-    @exact_text(@payload)), 0)
+    @exact_text(@stored_payload)), 0)
 
 -- @define unix_time(value)
 to_timestamp(@unix_seconds({value}))

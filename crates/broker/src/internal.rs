@@ -1,0 +1,32 @@
+//! Plumbing between consign's own crates. It is not part of the API, and may change in any release.
+//!
+//! Each adapter has a `preview` function, which builds a message with the code that publishes it. Its error is the
+//! reason why the adapter would reject the event.
+
+use consign_core::event::Headers;
+
+#[cfg(feature = "aws")]
+pub use crate::aws::destination::preview as preview_aws;
+#[cfg(feature = "embedded")]
+pub use crate::embedded::destination::preview as preview_embedded;
+#[cfg(feature = "http")]
+pub use crate::http::request::preview as preview_http;
+#[cfg(feature = "kafka")]
+pub use crate::kafka::{destination::record::preview as preview_kafka, inspect::last_records};
+#[cfg(feature = "rabbitmq")]
+pub use crate::rabbitmq::{properties::SETTABLE as AMQP_PROPERTIES, publisher::preview as preview_rabbitmq};
+#[cfg(feature = "rocketmq")]
+pub use crate::rocketmq::destination::preview as preview_rocketmq;
+
+/// A message as a broker receives it.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct WireMessage {
+    /// Where it goes, in the broker's terms: `topic`, `queue`, `exchange`, `routing_key` or `url`.
+    pub address: Vec<(&'static str, String)>,
+    /// Kafka's record key, or the message group of a FIFO queue or topic.
+    pub key: Option<String>,
+    pub headers: Headers,
+    pub properties: Vec<(&'static str, String)>,
+    /// `None` is Kafka's tombstone.
+    pub body: Option<Vec<u8>>,
+}

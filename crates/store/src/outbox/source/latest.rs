@@ -1,0 +1,192 @@
+//! Reads the latest events of an outbox, sent or not, for `consign preview`. Nothing here writes, and nothing needs
+//! consign's own tables.
+
+use std::collections::HashSet;
+use std::sync::Arc;
+
+use consign_core::event::{Event, REPEAT};
+use consign_core::ports::StoreError;
+
+use super::expression::SqlExpression;
+use super::intake::Intake;
+use super::key::Key;
+use super::layout::Layout;
+use super::page::UNMEASURED_ROWS_MAX;
+use super::table::{SourceTable, TypeSource, WhenSent};
+use crate::driver::session::{Row, query};
+use crate::operators::walk::OutboxRow;
+use crate::outbox::Outbox;
+use crate::outbox::prepared::Prepared;
+use crate::sql;
+use crate::statement::text::Text;
+
+/// The number of rows that are searched for types and route keys.
+const SEARCHED_ROWS_MAX: u32 = 100_000;
+/// The most types, and the most route keys, of which an older event is read.
+const KINDS_MAX: usize = 500;
+/// The newest rows are read whatever their type, up to this number and this size.
+const RECENT_ROWS_MAX: usize = 1000;
+const RECENT_BYTES_MAX: usize = 64 << 20;
+
+/// The newest events, followed by the latest one of each other type and route key.
+#[derive(Debug, Default)]
+pub struct LatestEvents {
+    pub rows: Vec<LatestRow>,
+    /// The number of rows whose types were seen, if the table has more.
+    pub searched_only: Option<usize>,
+    /// Whether an SQL expression can give one row different payloads.
+    pub payload_varies: bool,
+}
+
+#[derive(Debug)]
+pub struct LatestRow {
+    pub id: String,
+    /// The event as the relay reads it, or why the relay could not.
+    pub event: Result<Event, String>,
+}
+
+/// A row's id, with its stored type and route key.
+struct Listed {
+    id: String,
+    kinds: [Option<Vec<u8>>; 2],
+}
+
+enum Reader {
+    Source(Intake, Arc<Layout>),
+    Outbox(Outbox, Arc<Prepared>),
+}
+
+/// Reads the latest events of `source` if the outbox has one, and otherwise of `outbox`. With `id`, reads only
+/// that event.
+pub async fn latest_events(
+    outbox: &Outbox,
+    source: Option<&SourceTable>,
+    id: Option<&str>,
+) -> Result<LatestEvents, StoreError> {
+    let Some(reader) = Reader::open(outbox, source).await? else { return Ok(LatestEvents::default()) };
+    let mut latest = match id {
+        Some(id) => LatestEvents { rows: reader.read(&[id]).await?, ..LatestEvents::default() },
+        None => reader.search().await?,
+    };
+    let expression = source.and_then(|table| table.expression("payload"));
+    latest.payload_varies = expression.is_some_and(SqlExpression::reads_changing_state);
+    if let Some(first) = expression.and_then(|_| latest.rows.iter().find_map(|row| row.event.as_ref().ok())) {
+        let again = reader.read(&[first.id.as_str()]).await?;
+        latest.payload_varies |=
+            again.iter().flat_map(|row| &row.event).any(|it| it.payload != first.payload);
+    }
+    Ok(latest)
+}
+
+impl Reader {
+    /// Returns `None` if `consign migrate` has yet to create the outbox.
+    async fn open(outbox: &Outbox, source: Option<&SourceTable>) -> Result<Option<Self>, StoreError> {
+        let table = match source {
+            Some(table) => Some(table.clone()),
+            None => match outbox.prepared().await {
+                Err(StoreError::Schema(_)) => describe_unmigrated(outbox).await?,
+                prepared => return Ok(Some(Self::Outbox(outbox.clone(), prepared?))),
+            },
+        };
+        let Some(table) = table else { return Ok(None) };
+        let intake = outbox.intake(table);
+        let layout = intake.read_layout(false).await?;
+        Ok(Some(Self::Source(intake, Arc::new(layout))))
+    }
+
+    async fn search(&self) -> Result<LatestEvents, StoreError> {
+        let listed = match self.list(false).await {
+            Err(StoreError::Contended(_)) => self.list(true).await?,
+            listed => listed?,
+        };
+        let mut rows = Vec::new();
+        let mut seen = [HashSet::new(), HashSet::new()];
+        let mut bytes = 0;
+        for chunk in listed.chunks(UNMEASURED_ROWS_MAX) {
+            let is_recent = rows.len() < RECENT_ROWS_MAX && bytes < RECENT_BYTES_MAX;
+            let mut ids = Vec::new();
+            for row in chunk {
+                let mut is_new_kind = false;
+                for (seen, kind) in seen.iter_mut().zip(&row.kinds) {
+                    is_new_kind |= seen.len() < KINDS_MAX && seen.insert(kind);
+                }
+                ids.extend((is_recent || is_new_kind).then_some(row.id.as_str()));
+            }
+            let read = self.read(&ids).await?;
+            bytes += read.iter().flat_map(|row| &row.event).map(Event::weight).sum::<usize>();
+            rows.extend(read);
+        }
+        // A type that is not stored in a column is known only for the rows that were read.
+        let searched_only = if self.computes_types() || seen[0].len() == KINDS_MAX {
+            (rows.len() < listed.len()).then_some(rows.len())
+        } else {
+            (listed.len() >= SEARCHED_ROWS_MAX as usize).then_some(listed.len())
+        };
+        Ok(LatestEvents { rows, searched_only, payload_varies: false })
+    }
+
+    fn computes_types(&self) -> bool {
+        let Self::Source(_, layout) = self else { return false };
+        layout.table.column("event_type").is_none()
+            && !matches!(layout.table.type_source, TypeSource::Constant(_))
+    }
+
+    async fn list(&self, is_unsorted: bool) -> Result<Vec<Listed>, StoreError> {
+        let words = [("unsorted", is_unsorted)];
+        let decode =
+            |id, row: &Row| Ok(Listed { id, kinds: [row.get("event_type")?, row.get("route_key")?] });
+        match self {
+            Self::Source(intake, layout) => {
+                let select = layout.query(sql::INTAKE_LATEST, &words).set("limit", SEARCHED_ROWS_MAX);
+                intake.list(select, |row| decode(layout.key.read_id(row)?, row)).await
+            }
+            Self::Outbox(outbox, table) => {
+                let text =
+                    Text::with_words(outbox.dialect(), sql::EVENT_LATEST, &table.names, &table.shape, words);
+                let select = query(&text).set("limit", SEARCHED_ROWS_MAX);
+                outbox.store().list(select, |row| decode(table.ids.read(row, "event_id")?, row)).await
+            }
+        }
+    }
+
+    /// Reads the rows that still exist, in the order of `ids`.
+    async fn read(&self, ids: &[&str]) -> Result<Vec<LatestRow>, StoreError> {
+        let mut rows: Vec<LatestRow> = match self {
+            _ if ids.is_empty() => Vec::new(),
+            Self::Source(intake, layout) => {
+                let found = intake.read_rows(layout, ids.iter().copied().map(Key::of).collect()).await?;
+                found
+                    .into_iter()
+                    .map(|row| LatestRow { id: row.key.id.to_string(), event: row.event })
+                    .collect()
+            }
+            Self::Outbox(outbox, _) => {
+                let convert = |row: OutboxRow| {
+                    let mut event = row.walked.event;
+                    // Show the first publication of a sent row, and not its replay.
+                    event.headers.retain(|(name, _)| name != REPEAT);
+                    LatestRow { id: event.id.to_string(), event: row.problem.map_or(Ok(event), Err) }
+                };
+                outbox.revisit_rows(ids).await?.into_iter().map(convert).collect()
+            }
+        };
+        rows.sort_by_key(|row| ids.iter().position(|id| *id == row.id));
+        Ok(rows)
+    }
+}
+
+/// Describes an outbox that lacks consign's own columns as a source table, which needs none of them to be read.
+async fn describe_unmigrated(outbox: &Outbox) -> Result<Option<SourceTable>, StoreError> {
+    let mapping = outbox.mapping();
+    let columns = outbox.store().table_columns(mapping.table().clone()).await?;
+    let mut table = SourceTable::minimal(mapping.table().clone(), Vec::new(), WhenSent::Delete);
+    table.ids = mapping.ids().clone();
+    for (standard, name) in mapping.names().iter() {
+        let exists = columns.iter().any(|(column, _)| column.name.eq_ignore_ascii_case(name.as_str()));
+        if exists && !["attempts", "last_error"].contains(&standard) {
+            // This ignores the columns that are no part of a message.
+            let _ = table.set_column(standard, name.clone());
+        }
+    }
+    Ok((!columns.is_empty()).then_some(table))
+}
