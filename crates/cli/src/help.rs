@@ -7,7 +7,7 @@ use clap::Command;
 /// The subcommands under each heading. Those that are missing from this build are skipped.
 pub const GROUPS: [(&str, &[&str]); 5] = [
     ("Run", &["run", "relay", "consume", "dashboard", "init", "migrate", "adopt", "topology", "purge"]),
-    ("Inspect", &["status", "doctor", "health", "trace", "sql"]),
+    ("Inspect", &["status", "doctor", "health", "preview", "trace", "sql"]),
     ("Repair", &["pause", "resume", "retry", "dead", "conflicts", "calls", "reconcile", "replay", "skip"]),
     ("Test and measure", &["demo", "bench", "lab", "sim", "stub"]),
     ("Shell and editor", &["completions", "schema"]),

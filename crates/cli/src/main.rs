@@ -67,7 +67,9 @@ enum Command {
     /// Run only the consumers, check their setup, or dry-run one message.
     Consume(command::consume::Arguments),
     /// Inspect a database and a broker, and write a config for them.
-    Init(command::init::Arguments),
+    Init(Box<command::init::Arguments>),
+    /// Show the messages that the relay would publish, or compare them with those of your poller.
+    Preview(command::preview::Arguments),
     /// Create missing tables, columns and indexes.
     Migrate(command::migrate::Arguments),
     /// Choose whether the rows already in an append-only table are published or deleted.
@@ -179,7 +181,8 @@ async fn dispatch(command: Command) -> anyhow::Result<Exit> {
         Command::Run(arguments) => command::run::run(arguments, Role::Both).await,
         Command::Relay(arguments) => command::run::run(arguments, Role::Relay).await,
         Command::Consume(arguments) => command::consume::run(arguments).await,
-        Command::Init(arguments) => Box::pin(command::init::run(arguments)).await,
+        Command::Init(arguments) => Box::pin(command::init::run(*arguments)).await,
+        Command::Preview(arguments) => command::preview::run(arguments).await,
         Command::Migrate(arguments) => command::migrate::run(arguments).await,
         Command::Adopt(arguments) => command::adopt::run(arguments).await,
         Command::Status(arguments) => command::status::run(arguments).await,

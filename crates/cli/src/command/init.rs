@@ -2,11 +2,12 @@
 //!
 //! `draft` collects the text and asks questions. `table` chooses the outbox. `source` describes an
 //! application's own table, and `columns` and `statuses` map one that consign may change. `schema` offers a
-//! separate schema, and `broker` writes the destination.
+//! separate schema, and `broker` writes the destination: a new one, or with `poller` the one that is in use.
 
 mod broker;
 mod columns;
 mod draft;
+mod poller;
 mod schema;
 mod source;
 mod statuses;
@@ -19,10 +20,12 @@ use std::path::Path;
 
 use anyhow::{Context, anyhow, ensure};
 use consign_config::{Config, ConfigArguments, Database, parts};
-use consign_operations::output::{self, Exit};
+use consign_operations::output::{self, Exit, Table};
 use serde_json::json;
 
-use crate::command::doctor;
+use crate::command::preview::messages::{self, Preview};
+use crate::command::{doctor, usage};
+use broker::Destination;
 use draft::{Draft, Usage};
 
 #[derive(Debug, clap::Args)]
@@ -31,11 +34,14 @@ use draft::{Draft, Usage};
     consign init --database mysql://app@db/shop --broker amqp://app@mq/%2f --yes\n  \
     consign init --database postgres://app@db/shop --broker kafka://kafka-1:9092,kafka-2:9092 --yes\n  \
     consign init --database sqlite:shop.db --broker embedded:queues.db --yes\n  \
+    consign init --table outbox --queue orders --yes\n  \
+    consign init --table outbox --topic orders --route PaymentFailed=payments\n  \
+    consign init --table outbox --exchange shop --routing-key '{event_type}'\n  \
     consign init --table outbox --column payload=body --status NEW=pending --status SENT=done\n\n\
-    An existing outbox table is published as it is. The command shows what it has inferred about the table, and asks \
+    An existing outbox table is published as it is, to the topic, queue or exchange that you name. The command shows what it has inferred about the table, and asks \
     wherever a mistake would resend, skip or delete events.\n\n\
     Writes only the config file, and no password into it. Exits with 2 if it needs an answer, and with 3 if it \
-    wrote the config but the outbox table needs a change.")]
+    wrote the config but the table, the broker or a route needs a change.")]
 pub struct Arguments {
     #[command(flatten)]
     config: ConfigArguments,
@@ -45,7 +51,9 @@ pub struct Arguments {
     #[arg(long, env = "AMQP_URL", hide_env_values = true, value_name = "URL")]
     #[arg(help = format!("Where events go: {}", broker::KINDS))]
     broker: Option<String>,
-    /// The name of the exchange or topic, and of the first queue [default: DATABASE-events].
+    #[command(flatten)]
+    poller: poller::Arguments,
+    /// The name of a new exchange or topic, and of its first queue [default: DATABASE-events].
     #[arg(long)]
     name: Option<String>,
     /// The outbox table. If it does not exist, `consign migrate` creates it.
@@ -115,10 +123,7 @@ fn pair(text: &str) -> Result<(String, String), &'static str> {
 }
 
 pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
-    init(&arguments).await.or_else(|error| {
-        output::print_error(error.downcast::<Usage>()?);
-        Ok(Exit::Usage)
-    })
+    init(&arguments).await.or_else(usage::report)
 }
 
 /// Builds the config section by section, and writes the file only if every step has succeeded.
@@ -160,54 +165,81 @@ async fn init(arguments: &Arguments) -> anyhow::Result<Exit> {
     let name: String =
         name.chars().filter(|it| it.is_ascii_alphanumeric() || "_-".contains(*it)).take(48).collect();
     let name = if name.is_empty() { "app" } else { &name };
-    // Write `[[outbox]]`. The block lets the database be closed after an error too.
-    let outbox = async {
+    // Write `[[outbox]]` and the destination. The block lets the database be closed after an error too.
+    let sections = async {
         schema::offer(&mut draft, arguments, database.as_ref()).await?;
-        table::section(&mut draft, arguments, &store.database, database.as_ref(), name).await
+        draft.errors =
+            table::section(&mut draft, arguments, &store.database, database.as_ref(), name).await?;
+        broker::section(&mut draft, arguments, database.as_ref(), name).await
     };
-    let outbox = outbox.await;
+    let destination = sections.await;
     if let Some(database) = database {
         database.close().await;
     }
-    let errors = outbox?;
-    broker::section(&mut draft, arguments, name).await?;
-    let mut config = draft.config()?;
-    let summary = draft.survey.as_ref().map(|survey| source::Summary::new(&config, survey));
-    let outbox = config.outboxes.remove(0);
-    let table = outbox.append_only.map_or(outbox.table, |it| it.table.to_string());
+    let destination = destination?;
+    let config = draft.config()?;
+    let mut preview = Preview::default();
+    match messages::read(&config, &config.outboxes[0], None).await {
+        Ok(latest) => preview.add(&config, &config.outboxes[0], latest),
+        Err(error) => draft.notes.push(format!("no message can be shown yet: {error:#}.")),
+    }
     write(file, &draft.text, arguments.force).with_context(|| format!("cannot write {}", file.display()))?;
+    report(arguments, &draft, &config, &preview, destination)
+}
 
-    // Report the result and the next steps.
-    let exit = if errors.is_empty() { Exit::Fine } else { Exit::Findings };
+/// Prints the result and the next steps.
+fn report(
+    arguments: &Arguments,
+    draft: &Draft,
+    config: &Config,
+    preview: &Preview,
+    destination: Destination,
+) -> anyhow::Result<Exit> {
+    let file = &arguments.config.config;
+    let summary = draft.survey.as_ref().map(|survey| source::Summary::new(config, survey));
+    let outbox = &config.outboxes[0];
+    let table = outbox.append_only.as_ref().map_or(outbox.table.as_str(), |it| it.table.as_str());
+    let exit = if draft.errors.is_empty() { Exit::Fine } else { Exit::Findings };
     if arguments.json {
-        let errors = errors
-            .iter()
+        let errors = (draft.errors.iter())
             .map(|it| json!({ "code": it.code, "subject": it.subject, "text": it.text, "fix": it.fix }));
         output::print_json(&json!({
             "file": file.display().to_string(), "table": table, "variables": draft.unset, "notes": draft.notes,
             "errors": errors.collect::<Vec<_>>(), "source": summary.map(|summary| summary.document),
+            "preview": preview.document(),
         }))?;
         return Ok(exit);
     }
-    let mut lines = vec![format!("Wrote {} for the outbox table {table}.", file.display())];
-    lines.extend(summary.into_iter().flat_map(|summary| summary.lines));
-    lines.extend(draft.notes.iter().map(|note| format!("Note: {note}")));
-    lines.extend(
-        draft.unset.iter().map(|(name, value)| {
-            format!("Set the variable {name} to {value}. The file does not contain it.")
-        }),
-    );
-    output::print(lines.iter().map(|line| output::printable(line) + "\n").collect::<String>())?;
-    if !errors.is_empty() {
+    let print_line = |line: &str| output::print(output::printable(line) + "\n");
+    print_line(&format!("Wrote {} for the outbox table {table}.", file.display()))?;
+    summary.iter().flat_map(|summary| &summary.lines).try_for_each(|line| print_line(line))?;
+    if !preview.messages.is_empty() {
+        let mut types = Table::new(["event type", "destination"]);
+        for (event_type, place) in preview.destinations() {
+            types.row([event_type, &place]);
+        }
+        output::print(format!("\n{}\n{types}\n", preview.text()))?;
+    }
+    draft.notes.iter().try_for_each(|note| print_line(&format!("Note: {note}")))?;
+    for (name, value) in &draft.unset {
+        print_line(&format!("Set the variable {name} to {value}. The file does not contain it."))?;
+    }
+    if !draft.errors.is_empty() {
         output::print(format!(
-            "Change the table first:\n{}",
-            errors.iter().map(doctor::lines).collect::<String>()
+            "Fix this first:\n{}",
+            draft.errors.iter().map(doctor::lines).collect::<String>()
         ))?;
     }
+    let steps = match destination {
+        Destination::New => "consign migrate && consign topology apply && consign doctor && consign run",
+        Destination::Existing => {
+            "consign preview --compare FILE, with a message that your poller has sent. If the poller wraps the payload \
+             or adds headers, your consumers cannot use these messages yet.\n\
+             Then stop the poller, and run: consign migrate && consign doctor && consign run"
+        }
+    };
     let config = if file == Path::new("consign.toml") { "" } else { ", with the same --config" };
-    output::print(format!(
-        "Next{config}: consign migrate && consign topology apply && consign doctor && consign run\n"
-    ))?;
+    output::print(format!("Next{config}: {steps}\n"))?;
     Ok(exit)
 }
 

@@ -17,7 +17,7 @@ fn assert_dummy_credentials() {
 }
 
 /// Returns an emulator's URL.
-fn endpoint(variable: &str) -> String {
+pub fn endpoint(variable: &str) -> String {
     assert_dummy_credentials();
     environment(variable)
 }
@@ -123,4 +123,27 @@ async fn init_writes_a_topic_whose_events_wait_until_it_has_a_subscription() {
     run_command(&["topology", "apply"], config).assert_success();
     deployment.until_sent(PATIENCE, 1).await;
     assert_eq!(run_json(&["status"], config, 0)["queues"][0]["ready"], 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs SNS"]
+async fn optional_subscribers_excuse_a_missing_subscription_but_not_a_missing_topic() {
+    let deployment = Deployment::on_sqlite(Broker::Embedded);
+    let config = &deployment.config;
+    deployment.write_config(&format!(
+        "store.url = '{}'\nroute = [{{ event_type = '*', destination = 'main', key = '{name}', subscribers = 'optional' }}]\n\
+         [destination.main]\ntype = 'sns'\nurl = 'sns://us-east-1/123456789012?endpoint={}'\ntopic = [{{ name = '{name}' }}]",
+        deployment.store_url(),
+        endpoint("CONSIGN_TEST_SNS_URL"),
+        name = deployment.name,
+    ));
+    run_command(&["migrate"], config).assert_success();
+    deployment.insert_event("e-1", "OrderPaid", "{}").await;
+
+    let _relay = Child::start("relay", config, &[]);
+
+    deployment.until(PATIENCE, "SELECT COUNT(*) FROM outbox_event WHERE last_error LIKE '%404%'", 1).await;
+    run_command(&["topology", "apply"], config).assert_success();
+    deployment.until_sent(PATIENCE, 1).await;
+    run_command(&["topology", "check"], config).assert_success();
 }

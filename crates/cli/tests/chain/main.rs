@@ -5,7 +5,7 @@
 //! - Faults: `crash`, `consumer_kills`, `lost_confirms`, `recovery`, `row_locks`, `constraints`, `clock`,
 //!   `signals`
 //! - Systemic failures: `route_circuit`, `consumer_circuit`
-//! - Existing systems and data: `init`, `interop`, `upgrade`, `migrate`, `languages`
+//! - Existing systems and data: `init`, `pollers`, `preview`, `interop`, `upgrade`, `migrate`, `languages`
 //! - Operator tools: `commands`, `operations`, `replaying`, `browser`, `metrics`, `telemetry`, `security`,
 //!   `rotation`, `lab`
 //! - PostgreSQL: `postgres` (poolers, TLS and notifications)
@@ -43,7 +43,9 @@ mod migrate;
 mod migration_tools;
 mod operations;
 mod ordered;
+mod pollers;
 mod postgres;
+mod preview;
 mod recovery;
 mod reloading;
 mod replaying;

@@ -4,44 +4,83 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
-use consign_config::{ConnectionUrl, DestinationConfig, topology};
-use consign_core::finding::Severity;
+use consign_config::{ConnectionUrl, DestinationConfig, RocketMqConfig, topology};
+use consign_core::finding::{Finding, Severity};
+use consign_store::Database;
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
 use super::Arguments;
 use super::draft::{Draft, Usage, usage};
+use super::poller::{self, Broker};
 use crate::command::doctor;
 
 pub const DUPLICATES: [&str; 2] = ["harmful", "harmless"];
 
 pub const KINDS: &str = "amqp://…, kafka://…, rocketmq://…, sqs://…, sns://…, https://… or embedded:FILE";
 
-/// Writes `[destination.main]` for the scheme of the broker's URL, and one route for all events. `database` is the
-/// database's name, from which the default names are made.
-pub async fn section(draft: &mut Draft, arguments: &Arguments, database: &str) -> anyhow::Result<()> {
+/// Whether the config's destination already has its consumers.
+#[derive(Clone, Copy)]
+pub enum Destination {
+    New,
+    Existing,
+}
+
+/// Writes the destinations and routes. `name` is the database's name, from which the default names are made.
+pub async fn section(
+    draft: &mut Draft,
+    arguments: &Arguments,
+    database: Option<&Database>,
+    name: &str,
+) -> anyhow::Result<Destination> {
     let given = draft.ask(
         arguments.broker.as_deref(),
         &format!("Where do events go ({KINDS})?"),
         "--broker URL",
         None,
     )?;
+    let scheme = draft.resolved(&given).split(':').next().unwrap_or_default().to_owned();
+    reject_unused_flags(draft, arguments, &scheme)?;
+    if let Some(broker) = Broker::of(&scheme)
+        && poller::section(draft, arguments, database, broker, &given).await?
+    {
+        return Ok(Destination::Existing);
+    }
+    write_new(draft, arguments, &given, name).await?;
+    check(draft).await.map(|()| Destination::New)
+}
+
+/// Writes `[destination.main]` for the scheme of the broker's URL, and one route for all events.
+#[cfg_attr(
+    not(feature = "kafka"),
+    expect(clippy::unused_async, reason = "only Kafka is asked about its topic")
+)]
+async fn write_new(
+    draft: &mut Draft,
+    arguments: &Arguments,
+    given: &str,
+    database: &str,
+) -> anyhow::Result<()> {
     // `given` may be `${NAME}`, which the config keeps. `url` is its value.
-    let url = draft.resolved(&given).to_owned();
+    let url = draft.resolved(given).to_owned();
     let ask_name = |draft: &Draft, what: &str| {
         let question = format!("What is the name of the {what}?");
         let default = format!("{database}-events");
-        draft.ask(arguments.name.as_deref(), &question, "--name NAME", Some(&default))
+        draft.ask(
+            arguments.name.as_deref().or(arguments.poller.queue.as_deref()),
+            &question,
+            "--name NAME",
+            Some(&default),
+        )
     };
     let quoted = |text: &str| toml::Value::from(text).to_string();
-    reject_unused_flags(draft, arguments, url.split(':').next().unwrap_or_default())?;
     let mut topic = None;
     draft.add("\n[destination.main]");
     match url.split_once(':').unwrap_or_default() {
         ("amqp" | "amqps", _) => {
             let name = ask_name(draft, "exchange and its first queue")?;
             let (name, dead) = (quoted(&name), quoted(&format!("{name}-dead")));
-            server(draft, arguments, "rabbitmq", &given)?;
+            server(draft, arguments, "rabbitmq", given)?;
             draft.add(&format!(
                 "exchange = {{ name = {name}, type = \"topic\" }}\n\n\
                  # Keeps every event until a consumer takes it. Give each consuming service a queue like this one.\n\
@@ -52,14 +91,7 @@ pub async fn section(draft: &mut Draft, arguments: &Arguments, database: &str) -
         }
         ("rocketmq" | "rocketmqs", _) => {
             let name = ask_name(draft, "topic and its first consumer group")?;
-            server(draft, arguments, "rocketmq", &given)?;
-            let question = "What is the address of a name server? `consign topology apply` needs one.";
-            let address =
-                draft.ask(arguments.name_server.as_deref(), question, "--name-server HOST:PORT", None)?;
-            draft.set("name_servers", vec![address]);
-            if url.starts_with("rocketmqs") {
-                draft.set("remoting_tls", "verified");
-            }
+            server(draft, arguments, "rocketmq", given)?;
             draft.add(&format!(
                 "topic = [{{ name = {0} }}]\ngroup = [{{ name = {0}, topic = {0} }}]",
                 quoted(&name)
@@ -67,12 +99,12 @@ pub async fn section(draft: &mut Draft, arguments: &Arguments, database: &str) -
             topic = Some(name);
         }
         ("kafka" | "kafkas", _) if draft.debezium.is_some() && arguments.name.is_none() => {
-            server(draft, arguments, "kafka", &given)?;
+            server(draft, arguments, "kafka", given)?;
             debezium(draft, arguments)?;
             topic = Some("outbox.event.{aggregate_type}".into());
         }
         ("kafka" | "kafkas", _) => {
-            server(draft, arguments, "kafka", &given)?;
+            server(draft, arguments, "kafka", given)?;
             // This fails in a build without Kafka.
             draft.config()?;
             let name = ask_name(draft, "topic")?;
@@ -82,11 +114,11 @@ pub async fn section(draft: &mut Draft, arguments: &Arguments, database: &str) -
         }
         (kind @ ("sqs" | "sns"), _) => {
             let name = ask_name(draft, if kind == "sqs" { "queue" } else { "topic and its first queue" })?;
-            server(draft, arguments, kind, &given)?;
+            server(draft, arguments, kind, given)?;
             draft.add(&aws_topology(kind, &quoted(&name)));
             topic = Some(name);
         }
-        ("http" | "https", _) => http(draft, arguments, &given, &url)?,
+        ("http" | "https", _) => http(draft, arguments, given, &url)?,
         ("embedded", path) => {
             let name = quoted(&ask_name(draft, "first queue")?);
             draft.set("type", "embedded");
@@ -99,7 +131,7 @@ pub async fn section(draft: &mut Draft, arguments: &Arguments, database: &str) -
     if let Some(topic) = topic {
         draft.set("key", topic);
     }
-    check(draft).await
+    Ok(())
 }
 
 /// Fails if a flag would have no effect on a broker with this URL scheme.
@@ -108,7 +140,17 @@ fn reject_unused_flags(draft: &Draft, arguments: &Arguments, scheme: &str) -> an
     let is_kafka = scheme.starts_with("kafka");
     let imitates_debezium = is_kafka && draft.debezium.is_some() && arguments.name.is_none();
     let debezium = "Debezium's table with Kafka, and without --name";
+    let is_amqp = scheme.starts_with("amqp");
+    let has_topics = Broker::of(scheme).is_some_and(|broker| broker.noun() == "topic");
+    let poller = &arguments.poller;
+    let route = poller.route.first().map(|(_, name)| name.clone());
     for (flag, value, applies, purpose) in [
+        ("--topic", &poller.topic, has_topics, "Kafka, RocketMQ and SNS"),
+        ("--queue", &poller.queue, !has_topics && !is_http, "RabbitMQ, SQS and the embedded queue"),
+        ("--exchange", &poller.exchange, is_amqp, "RabbitMQ"),
+        ("--exchange-column", &poller.exchange_column, is_amqp, "RabbitMQ"),
+        ("--routing-key", &poller.routing_key, is_amqp, "RabbitMQ"),
+        ("--route", &route, Broker::of(scheme).is_some(), "a broker on a server"),
         ("--name", &arguments.name, !is_http, "a broker"),
         ("--name-server", &arguments.name_server, scheme.starts_with("rocketmq"), "RocketMQ"),
         ("--sasl-mechanism", &arguments.sasl_mechanism, is_kafka, "Kafka"),
@@ -123,8 +165,9 @@ fn reject_unused_flags(draft: &Draft, arguments: &Arguments, scheme: &str) -> an
     Ok(())
 }
 
-/// Writes the keys that all destinations with a URL have.
-fn server(draft: &mut Draft, arguments: &Arguments, kind: &str, url: &str) -> anyhow::Result<()> {
+/// Writes the keys with which a destination connects.
+pub fn server(draft: &mut Draft, arguments: &Arguments, kind: &str, url: &str) -> anyhow::Result<()> {
+    let is_encrypted_rocketmq = draft.resolved(url).starts_with("rocketmqs");
     let url = draft.url(url, "BROKER")?;
     draft.set("type", kind);
     draft.set("url", url);
@@ -135,11 +178,20 @@ fn server(draft: &mut Draft, arguments: &Arguments, kind: &str, url: &str) -> an
             draft.set(key, value.as_str());
         }
     }
+    if kind == "rocketmq" {
+        let question = "What is the address of a name server? consign needs one to check and create topics.";
+        let address =
+            draft.ask(arguments.name_server.as_deref(), question, "--name-server HOST:PORT", None)?;
+        draft.set("name_servers", vec![address]);
+        if is_encrypted_rocketmq {
+            draft.set("remoting_tls", "verified");
+        }
+    }
     Ok(())
 }
 
 /// Writes the settings under which Kafka records equal those of the user's Debezium connector.
-fn debezium(draft: &mut Draft, arguments: &Arguments) -> anyhow::Result<()> {
+pub fn debezium(draft: &mut Draft, arguments: &Arguments) -> anyhow::Result<()> {
     draft.add("\n# Debezium's record format. docs/guides/debezium.md maps your connector's settings to it.\n[destination.main.debezium]");
     for (part, given) in [("key", &arguments.key_converter), ("value", &arguments.value_converter)] {
         let question = format!("What is the connector's {part}.converter: string, json or json-with-schema?");
@@ -223,18 +275,13 @@ fn http(draft: &mut Draft, arguments: &Arguments, given: &str, url: &str) -> any
 
 /// Fails if a broker is unreachable, or has objects that conflict with the config.
 async fn check(draft: &mut Draft) -> anyhow::Result<()> {
-    const CONNECT_TIMEOUT: Duration = Duration::from_secs(15);
     let config = draft.config()?;
     let (name, destination) = config.destinations.first_key_value().expect("the section was just written");
     let mut errors = match destination {
         DestinationConfig::RabbitMq(_) => topology::check(&config).await?,
         _ if matches!(destination.kind(), "kafka" | "sqs" | "sns") => topology::check(&config).await?,
         DestinationConfig::RocketMq(cluster) => {
-            // The topology's check reaches only the name server and the brokers.
-            let proxy = timeout(CONNECT_TIMEOUT, TcpStream::connect(cluster.proxies[0].to_string()));
-            async { anyhow::Ok(proxy.await??) }
-                .await
-                .context("cannot connect to the proxy: correct --broker")?;
+            check_proxy(cluster).await?;
             topology::errors_if_applied(&config)
                 .await
                 .context("correct --name-server, or the credentials in --broker")?
@@ -248,12 +295,34 @@ async fn check(draft: &mut Draft) -> anyhow::Result<()> {
             Vec::new()
         }
     };
+    let is_missing = |finding: &Finding| finding.code.ends_with("-missing");
+    let is_new = match destination {
+        DestinationConfig::Embedded(file) => !file.path.exists(),
+        DestinationConfig::RocketMq(_) => topology::check(&config).await?.iter().any(is_missing),
+        _ => errors.iter().any(is_missing),
+    };
+    if is_new {
+        draft.notes.push(
+            "the destination is new, and nothing reads it yet. Events wait there for a consumer.".into(),
+        );
+    }
     // Missing objects are expected: `consign topology apply` creates them.
-    errors.retain(|finding| finding.severity == Severity::Error && !finding.code.ends_with("-missing"));
+    errors.retain(|finding| finding.severity == Severity::Error && !is_missing(finding));
     let lines: String = errors.iter().map(doctor::lines).collect();
     ensure!(
         errors.is_empty(),
-        "cannot use the broker, so nothing was written\n{lines}Check --broker and --name."
+        "cannot use the broker, so nothing was written\n{lines}Check --broker and --name. To use an existing topic, queue \
+         or exchange as it is, pass --topic, --queue or --exchange instead of --name."
     );
     Ok(())
+}
+
+/// Connects to RocketMQ's proxy. The topology's check reaches only the name server and the brokers.
+pub async fn check_proxy(cluster: &RocketMqConfig) -> anyhow::Result<()> {
+    const CONNECT_TIMEOUT: Duration = Duration::from_secs(15);
+    let proxy = timeout(CONNECT_TIMEOUT, TcpStream::connect(cluster.proxies[0].to_string()));
+    async { anyhow::Ok(proxy.await??) }
+        .await
+        .map(drop)
+        .context("cannot connect to the proxy: correct --broker")
 }

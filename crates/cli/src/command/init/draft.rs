@@ -1,39 +1,29 @@
 //! The config while it is being written, and the questions whose answers go into it.
 
 use std::collections::BTreeMap;
-use std::fmt;
 use std::io::{BufRead, IsTerminal, Read, stderr, stdin};
 use std::path::PathBuf;
 
 use anyhow::{bail, ensure};
 use consign_config::{Config, ConnectionUrl, Environment, Secret, writes_password};
-use consign_core::finding::Severity;
+use consign_core::finding::{Finding, Severity};
 use consign_operations::output::printable;
 use consign_store::SourceSurvey;
 use consign_store::introspection::Column;
 
+pub use crate::command::usage::{Usage, usage};
+
 /// Maximum length of an answer, in bytes.
 const ANSWER_MAX: usize = 4096;
 
-/// A missing or invalid argument or answer.
-#[derive(Debug)]
-pub struct Usage(pub String);
-
-impl fmt::Display for Usage {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.write_str(&self.0)
-    }
-}
-
-pub fn usage(text: impl fmt::Display) -> anyhow::Error {
-    anyhow::Error::msg(Usage(text.to_string()))
-}
-
 /// The text of the new config, and what `init` has learned while writing it.
+#[derive(Clone)]
 pub struct Draft {
     pub text: String,
     /// What the user should know or do afterwards.
     pub notes: Vec<String>,
+    /// The errors that the user has to fix before the start.
+    pub errors: Vec<Finding>,
     /// The variables that the user has to set, each with a description of its value.
     pub unset: BTreeMap<String, String>,
     /// Set for Debezium's table: its columns, whose types decide some settings of the Kafka preset.
@@ -56,6 +46,7 @@ impl Draft {
         Self {
             text: text.into(),
             notes: Vec::new(),
+            errors: Vec::new(),
             unset: BTreeMap::new(),
             debezium: None,
             survey: None,
@@ -72,6 +63,12 @@ impl Draft {
 
     pub fn set(&mut self, key: &str, value: impl Into<toml::Value>) {
         self.add(&format!("{key} = {}", value.into()));
+    }
+
+    /// Removes a key that [`Self::set`] has written.
+    pub fn remove(&mut self, key: &str) {
+        let start = format!("{key} = ");
+        self.text = self.text.split_inclusive('\n').filter(|line| !line.starts_with(&start)).collect();
     }
 
     pub fn comment(&mut self, text: &str) {

@@ -302,7 +302,7 @@ impl<'t> Content<'t> {
 
     /// Returns whether this is Debezium's outbox table. It must have Debezium's five columns, and `--column` must
     /// name no others. Unless a converter flag shows that Debezium is in use, the columns must also have Debezium's
-    /// names, and the table no route key.
+    /// names, and neither a column nor a flag may name the destination.
     pub fn is_debeziums(&self, arguments: &Arguments) -> bool {
         let names_converter = arguments.key_converter.is_some() || arguments.value_converter.is_some();
         let is_debezium_column =
@@ -313,7 +313,8 @@ impl<'t> Content<'t> {
                 names_converter || joined == *name || *standard == "event_type" && joined == "eventtype"
             })
         };
-        let is_routed = self.others.contains_key("route_key") && !names_converter;
+        let is_routed = (self.others.contains_key("route_key") || arguments.poller.names_destination())
+            && !names_converter;
         DEBEZIUM.iter().all(has) && arguments.column.iter().all(is_debezium_column) && !is_routed
     }
 

@@ -7,7 +7,7 @@ use consign_store::mapping::Identifier;
 use consign_store::{ColumnValue, SourceSurvey, SourceTable, StrandedRows, WhenSent};
 use serde_json::{Value, json};
 
-/// The part of the first payload that is shown.
+/// The part of the first payload that `--json` shows in `first_message`.
 const PAYLOAD_BYTES_MAX: usize = 300;
 
 pub struct Summary {
@@ -25,17 +25,6 @@ impl Summary {
             Ok(event) => message(config, event),
             Err(problem) => json!({ "problem": problem }),
         });
-        if let Some(Value::Object(fields)) = &first {
-            lines.push("The first message:".into());
-            let order = ["problem", "id", "type", "route_key", "aggregate_id", "headers", "payload"];
-            for (name, value) in order.into_iter().filter_map(|name| Some((name, fields.get(name)?))) {
-                match value {
-                    Value::Null => {}
-                    Value::String(text) => lines.push(format!("  {name:13}{text}")),
-                    other => lines.push(format!("  {name:13}{other}")),
-                }
-            }
-        }
         if let Some(statement) = &survey.missing_index {
             lines.push(format!(
                 "The pending rows have no index. Before the table grows large, run: {statement}"

@@ -1,0 +1,244 @@
+//! Checks that the poller's topics, queues and exchanges exist, and writes them into the config as they are.
+
+use std::collections::BTreeSet;
+
+use anyhow::{Context, bail, ensure};
+use consign_config::{DestinationConfig, RocketMqConfig, parts, topology};
+use consign_core::finding::{Finding, Severity};
+use toml::Table;
+
+use super::rows::{Rows, resolve};
+use super::{Broker, Route};
+use crate::command::init::draft::{Draft, Usage, usage};
+use crate::command::init::{Arguments, broker};
+
+/// Each exchange needs a destination, and each destination a connection.
+const EXCHANGES_MAX: usize = 64;
+
+/// A broker that has answered.
+pub struct Server {
+    broker: Broker,
+    /// The config's lines for the connection.
+    keys: String,
+    /// A draft that ends with a destination without any objects.
+    probe: Draft,
+}
+
+impl Server {
+    pub async fn connect(
+        draft: &mut Draft,
+        arguments: &Arguments,
+        broker: Broker,
+        url: &str,
+    ) -> anyhow::Result<Self> {
+        let end = draft.text.len();
+        broker::server(draft, arguments, broker.kind(), url)?;
+        let keys = draft.text.split_off(end).trim_end().to_owned();
+        let mut probe = draft.clone();
+        probe.add(&format!("[destination.main]\n{keys}"));
+        let config = probe.config()?;
+        for (name, destination) in &config.destinations {
+            if let DestinationConfig::RocketMq(cluster) = destination {
+                broker::check_proxy(cluster).await?;
+            }
+            if let Some(reason) = topology::unreachable(&config, name).await {
+                bail!("cannot use the broker, so nothing was written: {reason}\nCheck --broker.");
+            }
+        }
+        Ok(Self { broker, keys, probe })
+    }
+
+    /// Returns the config's entry for an object of which only the name is known.
+    fn entry(&self, name: &str) -> Table {
+        let mut entry = Table::from_iter([("name".into(), name.into())]);
+        if self.broker == Broker::RabbitMq {
+            entry.insert("declared_elsewhere".into(), true.into());
+        }
+        entry
+    }
+
+    /// Returns the names of the topics, queues or exchanges about which the broker's check reports `code`.
+    async fn with_finding(
+        &self,
+        noun: &str,
+        names: &BTreeSet<String>,
+        code: &str,
+    ) -> anyhow::Result<BTreeSet<String>> {
+        if names.is_empty() {
+            return Ok(BTreeSet::new());
+        }
+        let mut probe = self.probe.clone();
+        let key = if noun == "exchange" { "other_exchange" } else { noun };
+        probe.set(key, names.iter().map(|name| self.entry(name)).collect::<Vec<_>>());
+        let config = probe.config().map_err(|error| {
+            usage(format!(
+                "{error}\nPass the {noun}'s plain name, without a URL or an ARN. If a column holds those, add \
+                 --column route_key= and afterwards set columns.route_key to an SQL expression."
+            ))
+        })?;
+        let findings = topology::check(&config).await?;
+        let is_reported = |name: &&String| {
+            findings.iter().any(|it| it.code == code && it.subject.starts_with(&format!("{noun} {name:?}")))
+        };
+        Ok(names.iter().filter(is_reported).cloned().collect())
+    }
+
+    pub async fn missing(&self, noun: &str, names: &BTreeSet<String>) -> anyhow::Result<BTreeSet<String>> {
+        self.with_finding(noun, names, &format!("{noun}-missing")).await
+    }
+
+    async fn require(&self, noun: &str, names: &BTreeSet<String>) -> anyhow::Result<()> {
+        let Some(name) = self.missing(noun, names).await?.pop_first() else { return Ok(()) };
+        Err(usage(format!(
+            "the {noun} {name:?} does not exist, so nothing was written: correct its name or --broker, or start the \
+             consumer that creates it"
+        )))
+    }
+
+    /// Writes a destination for each exchange, and the routes.
+    pub async fn write(&self, draft: &mut Draft, routes: &[Route], rows: &Rows<'_>) -> anyhow::Result<()> {
+        let exchanges: BTreeSet<String> = routes.iter().map(|route| route.exchange.clone()).collect();
+        ensure!(
+            exchanges.len() <= EXCHANGES_MAX,
+            Usage(format!("{} exchanges are too many: init writes at most {EXCHANGES_MAX}", exchanges.len()))
+        );
+        self.require("exchange", &exchanges.iter().filter(|name| !name.is_empty()).cloned().collect())
+            .await?;
+        let targets = self.find_targets(draft, routes, rows).await?;
+        let destination = |exchange: &String| match exchanges.iter().position(|other| other == exchange) {
+            Some(place @ 1..) => format!("exchange-{}", place + 1),
+            _ => "main".into(),
+        };
+        for exchange in &exchanges {
+            draft.add(&format!(
+                "\n# Where your poller publishes.\n[destination.{}]\n{}",
+                destination(exchange),
+                self.keys
+            ));
+            if exchange.is_empty() {
+                self.write_targets(draft, &targets).await?;
+            } else {
+                draft.set("exchange", self.entry(exchange));
+            }
+        }
+        for route in routes {
+            draft.add("\n[[route]]");
+            draft.set("event_type", route.event_type.as_str());
+            draft.set("destination", destination(&route.exchange));
+            draft.set("key", route.key());
+        }
+        if exchanges.iter().any(|name| !name.is_empty()) {
+            draft.notes.push(
+                "an event waits in the table if no queue is bound to its routing key. If a type needs no subscriber, \
+                 give it a [[route]] with subscribers = \"optional\"."
+                    .into(),
+            );
+        }
+        let findings = topology::check(&draft.config()?).await?;
+        draft.errors.extend(findings.into_iter().filter(|finding| finding.severity == Severity::Error));
+        Ok(())
+    }
+
+    /// Returns the topics or queues to which the routes and the rows lead. A flag's must exist. A row may be old, so
+    /// its missing target is only reported.
+    async fn find_targets(
+        &self,
+        draft: &mut Draft,
+        routes: &[Route],
+        rows: &Rows<'_>,
+    ) -> anyhow::Result<BTreeSet<String>> {
+        let noun = self.broker.noun();
+        let direct = routes.iter().filter(|route| route.exchange.is_empty());
+        let named: BTreeSet<String> =
+            direct.map(Route::key).filter(|key| !key.contains('{')).map(Into::into).collect();
+        self.require(noun, &named).await?;
+        let mut derived = BTreeSet::new();
+        let mut unrouted = BTreeSet::new();
+        let mut unused: BTreeSet<&str> = routes.iter().map(|route| route.event_type.as_str()).collect();
+        unused.remove("*");
+        for event in &rows.events {
+            if let Some((route, key)) = resolve(routes, event)? {
+                unused.remove(route.event_type.as_str());
+                derived.extend(Some(key).filter(|_| route.exchange.is_empty()));
+            } else {
+                unrouted.insert(&event.event_type);
+            }
+        }
+        if !unused.is_empty() && !rows.events.is_empty() {
+            draft.notes.push(format!("no row has one of the routed types {unused:?}. Check their spelling."));
+        }
+        let table = rows.table.as_str();
+        if !unrouted.is_empty() {
+            let text = format!("the event types {unrouted:?} have no route, so their events would wait");
+            let fix = "run init again with --force, and --route TYPE=NAME for each";
+            draft.errors.push(Finding::error("route-missing", table, text, fix));
+        }
+        let missing = self.missing(noun, &derived).await?;
+        if !missing.is_empty() {
+            let text = format!("rows of {table} lead to the {noun}s {missing:?}, which do not exist");
+            let fix = match &rows.key_column {
+                Some(column) => format!(
+                    "if {column} does not hold {noun} names, pass --column route_key= and --{noun} NAME"
+                ),
+                None => format!("correct --{noun}, or add --route TYPE=NAME"),
+            };
+            ensure!(
+                missing != derived || !rows.is_in_use && rows.key_column.is_some(),
+                Usage(format!("{text}, so nothing was written: check --broker; {fix}"))
+            );
+            draft.notes.push(format!("{text}, so such events will wait: create them; or {fix}."));
+        }
+        Ok(&named | &(&derived - &missing))
+    }
+
+    /// Declares the topics or queues with the settings that they have, so that no check finds a difference.
+    async fn write_targets(&self, draft: &mut Draft, names: &BTreeSet<String>) -> anyhow::Result<()> {
+        let mut entries: Vec<Table> = names.iter().map(|name| self.entry(name)).collect();
+        match self.probe.config()?.destinations.values().next() {
+            #[cfg(feature = "kafka")]
+            Some(DestinationConfig::Kafka(cluster)) => {
+                let compacted = self.with_finding("topic", names, "topic-compacted").await?;
+                let admin = cluster.admin()?;
+                for (name, entry) in names.iter().zip(&mut entries) {
+                    let topic = admin.topic_or_default(name).await?;
+                    entry.insert("partitions".into(), topic.partitions.into());
+                    entry.insert("replicas".into(), u32::from(topic.replicas).into());
+                    if compacted.contains(name) {
+                        entry.extend(["compacted", "tombstones"].map(|key| (key.into(), true.into())));
+                    }
+                }
+            }
+            Some(DestinationConfig::RocketMq(cluster)) => {
+                for (name, entry) in names.iter().zip(&mut entries) {
+                    describe_rocketmq_topic(cluster, name, entry).await?;
+                }
+            }
+            _ => {}
+        }
+        let is_fifo = entries.iter().any(|entry| entry.get("type") == Some(&"fifo".into()));
+        draft.set(self.broker.noun(), entries);
+        if is_fifo {
+            draft.add(
+                "message_type = \"fifo\"\n\n# A FIFO topic needs ordered mode.\n[relay]\nmode = \"ordered\"",
+            );
+        }
+        Ok(())
+    }
+}
+
+async fn describe_rocketmq_topic(
+    cluster: &RocketMqConfig,
+    name: &str,
+    entry: &mut Table,
+) -> anyhow::Result<()> {
+    let admin = parts::rocketmq::admin(cluster)?.context("--name-server is missing")?;
+    for master in admin.masters().await? {
+        if let Some(topic) = admin.topic(&master.address, name).await? {
+            entry.insert("queues".into(), topic.write_queues.into());
+            // The topology's check explains how to give a type to a topic that has none.
+            let kind = Some(topic.kind().to_string().to_lowercase()).filter(|kind| kind != "unspecified");
+            entry.extend(kind.map(|kind| ("type".into(), kind.into())));
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,125 @@
+//! What a table's rows say about its destinations.
+
+use std::collections::BTreeSet;
+
+use consign_core::event::Event;
+use consign_core::route::{DestinationName, RouteTable, Rule, Template};
+use consign_store::Database;
+use consign_store::introspection::Column;
+use consign_store::mapping::Identifier;
+
+use super::Route;
+use crate::command::init::draft::{Draft, usage};
+use crate::command::preview::messages;
+
+/// The number of rows from which a column's values are taken.
+const SAMPLED_ROWS: u64 = 100_000;
+
+pub struct Rows<'a> {
+    database: Option<&'a Database>,
+    pub table: Identifier,
+    pub columns: Vec<Column>,
+    pub exists: bool,
+    /// Whether the table has sent rows, or would lose its rows once they are sent.
+    pub is_in_use: bool,
+    /// The column that overrides the route key.
+    pub key_column: Option<String>,
+    /// The latest events, with one of each type and route key.
+    pub events: Vec<Event>,
+}
+
+impl<'a> Rows<'a> {
+    /// Reads the table that the draft describes.
+    pub async fn read(draft: &Draft, database: Option<&'a Database>) -> anyhow::Result<Self> {
+        let config = draft.config()?;
+        let outbox = &config.outboxes[0];
+        let source = outbox.append_only.as_ref();
+        let table = source.map_or_else(|| Identifier::table(&outbox.table), |it| Ok(it.table.clone()))?;
+        let columns = match database {
+            Some(database) => database.table_columns(table.clone()).await?,
+            None => Vec::new(),
+        };
+        let latest = match messages::read(&config, outbox, None).await {
+            // A table that gets consign's columns may be unreadable until it is migrated, which the report notes.
+            Err(_) if source.is_none() => Vec::new(),
+            latest => latest?.rows,
+        };
+        let mut rows = Self {
+            database,
+            table,
+            exists: !columns.is_empty(),
+            columns: columns.into_iter().map(|(column, _)| column).collect(),
+            is_in_use: false,
+            key_column: None,
+            events: latest.into_iter().flat_map(|row| row.event).collect(),
+        };
+        if let Some(source) = source {
+            let has_sent_rows = draft.survey.as_ref().is_some_and(|survey| survey.sent != Some(0));
+            rows.is_in_use = has_sent_rows || !source.keeps_rows();
+            rows.key_column = source.route_key.as_ref().map(Identifier::to_string);
+        } else {
+            let name = |standard: &'static str| outbox.columns.get(standard).map_or(standard, String::as_str);
+            rows.is_in_use = rows.values(name("status")).await?.contains(outbox.statuses.word("SENT"));
+            let is_keyed =
+                !rows.events.is_empty() && rows.events.iter().all(|event| event.route_key.is_some());
+            rows.key_column = is_keyed.then(|| name("route_key").into());
+        }
+        Ok(rows)
+    }
+
+    pub fn column(&self, name: &str) -> Option<&Column> {
+        self.columns.iter().find(|column| column.name.eq_ignore_ascii_case(name))
+    }
+
+    /// Returns the most frequent values of a column, without NULL; none if the column does not exist.
+    pub async fn values(&self, name: &str) -> anyhow::Result<BTreeSet<String>> {
+        let Some((database, column)) = self.database.zip(self.column(name)) else {
+            return Ok(BTreeSet::new());
+        };
+        let counts = database.value_counts(&self.table, &[column], &[], SAMPLED_ROWS).await?;
+        Ok(counts.into_iter().filter_map(|(mut values, _)| values.pop()?).collect())
+    }
+
+    pub fn types(&self) -> BTreeSet<&str> {
+        self.events.iter().map(|event| event.event_type.as_str()).collect()
+    }
+
+    /// Returns the route keys that rows name.
+    pub fn keys(&self) -> BTreeSet<String> {
+        self.events.iter().filter_map(|event| event.route_key.clone()).collect()
+    }
+
+    /// Fails if the inferred key column would send a row elsewhere than the flags say.
+    pub fn reject_overridden(&self, routes: &[Route]) -> anyhow::Result<()> {
+        let Some(column) = &self.key_column else { return Ok(()) };
+        for event in &self.events {
+            let Some(own) = &event.route_key else { continue };
+            if let Some((route, key)) = resolve(routes, &Event { route_key: None, ..event.clone() })?
+                && route.key.is_some()
+                && key != *own
+            {
+                return Err(usage(format!(
+                    "an answer is needed, and nothing was written. Does the poller publish event {} to {key:?}, or to \
+                     {own:?} from the column {column}?\nPass --column route_key= to leave the column unused, or \
+                     --column route_key={column} to prefer it.",
+                    event.id
+                )));
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Returns an event's route and route key, as the relay would find them.
+pub fn resolve<'r>(routes: &'r [Route], event: &Event) -> anyhow::Result<Option<(&'r Route, String)>> {
+    let destination = DestinationName::new("main");
+    for route in routes {
+        let key = Template::parse(route.key()).map_err(usage)?;
+        let rule =
+            Rule { event_type: route.event_type.clone(), destination: destination.clone(), key, retry: None };
+        if let Ok(found) = RouteTable::new(vec![rule], vec![destination.clone()]).resolve(event) {
+            return Ok(Some((route, found.key)));
+        }
+    }
+    Ok(None)
+}

@@ -1,0 +1,254 @@
+//! Compares a message of the old poller with consign's, and names the setting that removes each difference.
+//! Headers and properties that only consign sends are no difference.
+
+use std::collections::BTreeSet;
+
+use consign_broker::internal::{AMQP_PROPERTIES, WireMessage};
+use consign_core::json::Json;
+
+use super::recorded::{Recorded, text};
+
+/// The number of a body's differences that are reported.
+const FIELDS_MAX: usize = 10;
+/// The beginnings of headers that RabbitMQ adds to a delivery.
+const BROKER_HEADERS: [&str; 6] =
+    ["x-death", "x-first-death-", "x-last-death-", "x-delivery-count", "x-acquired-count", "x-stream-offset"];
+const PAYLOAD_FIX: &str = "set columns.payload = { sql = \"…\" } in [outbox.source]";
+
+#[derive(Debug)]
+pub struct Difference {
+    /// The part of the message, such as `header task` or `body /data/id`.
+    pub part: String,
+    pub old: Option<String>,
+    pub new: Option<String>,
+    pub fix: String,
+}
+
+impl Difference {
+    pub fn is_in_body(&self) -> bool {
+        self.part.starts_with("body")
+    }
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Rules<'a> {
+    /// Names of headers and properties, `key`, and JSON pointers into the body.
+    pub ignored: &'a [String],
+    /// Whether values may differ, except for the destination.
+    pub is_shape_only: bool,
+}
+
+fn find<'p>(pairs: &'p [(impl AsRef<str>, String)], name: &str) -> Option<&'p String> {
+    pairs.iter().rfind(|(own, _)| own.as_ref() == name).map(|(_, value)| value)
+}
+
+fn setting_fix(table: &str, name: &str) -> String {
+    let key = if name.contains('.') { format!("{name:?}") } else { name.into() };
+    format!("set {table}.{key} in [outbox.source] to a column, or to {{ sql = \"…\" }}")
+}
+
+impl Rules<'_> {
+    pub fn differences(self, old: &Recorded, new: &WireMessage) -> Vec<Difference> {
+        let is_amqp = find(&new.properties, "delivery_mode").is_some();
+        let mut all = address_differences(old, new, is_amqp);
+        let mut add = |part: String, old: &Json, new: Option<&String>, fix: String| {
+            all.push(Difference { part, old: text(old), new: new.cloned(), fix });
+        };
+        if let Some(key) = old.key.as_ref().filter(|_| !self.ignores("key")) {
+            // The bytes of a key select its partition, so it is not compared as JSON.
+            let is_same =
+                text(key) == new.key || self.is_shape_only && text(key).is_some() && new.key.is_some();
+            let fix = match key {
+                Json::Null => "remove columns.aggregate_id from [outbox.source]".into(),
+                _ => setting_fix("columns", "aggregate_id"),
+            };
+            if !is_same {
+                add("key".into(), key, new.key.as_ref(), fix);
+            }
+        }
+        for (name, value) in old.headers.iter().filter(|(name, _)| !self.ignores(name)) {
+            let own = find(&new.headers, name);
+            if *value == Json::Null || BROKER_HEADERS.iter().any(|start| name.starts_with(start)) {
+                continue;
+            }
+            if is_amqp && !matches!(value, Json::Text(_)) {
+                let fix =
+                    format!("none: the poller sends {}, and header_columns gives only text", value.kind());
+                add(format!("header {name}"), value, own, fix);
+            } else if !self.is_same_value(value, own) {
+                add(format!("header {name}"), value, own, setting_fix("header_columns", name));
+            }
+        }
+        for (name, value) in old.properties.iter().filter(|(name, _)| !self.ignores(name)) {
+            let own = find(&new.properties, name);
+            // consign's messages are always persistent, and RabbitMQ treats a missing priority as 0.
+            let is_default = name == "priority" && own.is_none() && text(value).as_deref() == Some("0");
+            if *value == Json::Null || name == "delivery_mode" || is_default || self.is_same_value(value, own)
+            {
+                continue;
+            }
+            let fix = match name.as_str() {
+                name if is_amqp && AMQP_PROPERTIES.contains(&name) => setting_fix("property_columns", name),
+                "tag" | "type" => setting_fix("columns", "event_type"),
+                _ => "none: consign cannot set this property".into(),
+            };
+            add(format!("property {name}"), value, own, fix);
+        }
+        all.extend(self.body_differences(old.body.as_deref(), new.body.as_deref()));
+        all
+    }
+
+    fn ignores(self, name: &str) -> bool {
+        self.ignored.iter().any(|ignored| ignored == name)
+    }
+
+    fn is_same_value(self, old: &Json, new: Option<&String>) -> bool {
+        let (Some(old), Some(new)) = (text(old), new) else { return false };
+        let document =
+            |text: &str| Json::parse(text.as_bytes()).ok().filter(|_| text.starts_with(['{', '[']));
+        self.is_shape_only || old == *new || document(&old).is_some_and(|old| Some(old) == document(new))
+    }
+
+    fn body_differences(self, old: Option<&[u8]>, new: Option<&[u8]>) -> Vec<Difference> {
+        let parse = |body: Option<&[u8]>| Json::parse(body?).ok();
+        let fix = match (parse(old), parse(new), old) {
+            _ if old == new => return Vec::new(),
+            (Some(old), Some(new), _) => {
+                let mut found = Vec::new();
+                self.compare_json("", Some(&old), Some(&new), &mut found);
+                let is_wrapped = |outer, inner| field_with(outer, inner).filter(|_| !found.is_empty());
+                match (is_wrapped(&old, &new), is_wrapped(&new, &old)) {
+                    (Some(field), _) => {
+                        format!("the poller wraps the payload in the field {field:?}: {PAYLOAD_FIX}")
+                    }
+                    (_, Some(field)) => format!("the poller sends only the field {field:?}: {PAYLOAD_FIX}"),
+                    (None, None) => return found,
+                }
+            }
+            (.., None) => "set tombstones = true for the topic, and store NULL as the payload".into(),
+            (.., Some([0xac, 0xed, ..])) => "none: consign cannot produce Java serialization".into(),
+            (.., Some([0, 0, ..])) => "none: consign cannot encode for a schema registry".into(),
+            (.., Some(old)) if Some(old.trim_ascii_end()) == new => {
+                format!("only trailing white space differs: remove it from the file, or {PAYLOAD_FIX}")
+            }
+            _ => PAYLOAD_FIX.into(),
+        };
+        let shown =
+            |body: Option<&[u8]>| body.map(|body| String::from_utf8_lossy(body).trim_end().to_owned());
+        vec![Difference { part: "body".into(), old: shown(old), new: shown(new), fix }]
+    }
+
+    fn compare_json(
+        self,
+        pointer: &str,
+        old: Option<&Json>,
+        new: Option<&Json>,
+        found: &mut Vec<Difference>,
+    ) {
+        if old == new || found.len() >= FIELDS_MAX || self.ignores(pointer) {
+            return;
+        }
+        match (old, new) {
+            (Some(old @ Json::Object(old_fields)), Some(new @ Json::Object(new_fields))) => {
+                for name in old_fields.iter().chain(new_fields).map(|(name, _)| name).collect::<BTreeSet<_>>()
+                {
+                    let step = format!("/{}", name.replace('~', "~0").replace('/', "~1"));
+                    self.compare_json(
+                        &format!("{pointer}{step}"),
+                        old.pointer(&step),
+                        new.pointer(&step),
+                        found,
+                    );
+                }
+            }
+            (Some(Json::Array(old)), Some(Json::Array(new))) => {
+                let length =
+                    if self.is_shape_only { old.len().min(new.len()) } else { old.len().max(new.len()) };
+                for index in 0..length {
+                    self.compare_json(&format!("{pointer}/{index}"), old.get(index), new.get(index), found);
+                }
+            }
+            (Some(old), Some(new)) if self.is_shape_only && old.kind() == new.kind() => {}
+            _ => found.push(Difference {
+                part: format!("body {pointer}").trim_end().into(),
+                old: old.map(Json::canonical),
+                new: new.map(Json::canonical),
+                fix: PAYLOAD_FIX.into(),
+            }),
+        }
+    }
+}
+
+/// Returns the name of the field of `outer` that has the value `inner`.
+fn field_with<'j>(outer: &'j Json, inner: &Json) -> Option<&'j str> {
+    let Json::Object(fields) = outer else { return None };
+    fields.iter().find(|(_, value)| value == inner).map(|(name, _)| name.as_str())
+}
+
+fn address_differences(old: &Recorded, new: &WireMessage, is_amqp: bool) -> Vec<Difference> {
+    let mut address = new.address.clone();
+    if let Some(queue) = find(&new.address, "queue").filter(|_| is_amqp) {
+        address.extend([("exchange", String::new()), ("routing_key", queue.clone())]);
+    }
+    // Behind an exchange or a topic, the queue is only the place where the old message was read.
+    let is_forwarded = ["exchange", "topic"].iter().any(|kind| find(&old.address, kind).is_some());
+    let compared = old.address.iter().filter(|(kind, _)| *kind != "queue" || !is_forwarded);
+    let differences = compared.filter(|(kind, name)| find(&address, kind) != Some(name)).map(|(kind, name)| Difference {
+        part: (*kind).into(),
+        old: Some(format!("{name:?}")),
+        new: find(&address, kind).map(|name| format!("{name:?}")),
+        fix: match *kind {
+            "exchange" if name.is_empty() => "remove exchange from the destination".into(),
+            "exchange" => format!("set exchange = {{ name = {name:?}, declared_elsewhere = true }} in the destination"),
+            _ => format!("set key = {name:?} in the type's [[route]], or correct columns.route_key, which overrides it"),
+        },
+    });
+    differences.collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn parts(rules: Rules<'_>, old: &str, new: &str) -> Vec<String> {
+        let differences = rules.body_differences(Some(old.as_bytes()), Some(new.as_bytes()));
+        differences.into_iter().map(|difference| difference.part).collect()
+    }
+
+    #[test]
+    fn json_is_compared_by_its_exact_value() {
+        let parts = |old, new| parts(Rules::default(), old, new);
+
+        assert_eq!(parts(r#"{"a":1.50,"b":"\u00e9"}"#, r#"{"b": "é", "a": 1.5}"#), [""; 0]);
+        assert_eq!(parts("[9007199254740993]", "[9007199254740992]"), ["body /0"]);
+        assert_eq!(
+            parts(r#"{"a/b":"1","c":null}"#, r#"{"a/b":1,"d":2}"#),
+            ["body /a~1b", "body /c", "body /d"]
+        );
+    }
+
+    #[test]
+    fn a_shape_has_names_and_types_and_an_ignored_field_is_left_out() {
+        let rules = Rules { ignored: &["/at".to_owned()], is_shape_only: true };
+
+        let parts =
+            parts(rules, r#"{"at":1,"id":1,"items":[1,2],"total":"5"}"#, r#"{"id":2,"items":[3],"total":5}"#);
+
+        assert_eq!(parts, ["body /total"]);
+    }
+
+    #[test]
+    fn an_amqp_header_of_another_type_differs_although_its_text_is_equal() {
+        let number = Json::parse(b"1").unwrap();
+        let headers = vec![("retries".into(), number.clone()), ("x-delivery-count".into(), number)];
+        let new = WireMessage {
+            headers: vec![("retries".into(), "1".into())],
+            properties: vec![("delivery_mode", "2".into())],
+            ..WireMessage::default()
+        };
+
+        let differences = Rules::default().differences(&Recorded { headers, ..Recorded::default() }, &new);
+
+        assert!(matches!(&differences[..], [only] if only.part == "header retries"), "{differences:?}");
+    }
+}

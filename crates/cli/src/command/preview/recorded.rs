@@ -1,0 +1,212 @@
+//! Reads the messages that the old poller sent, in the forms in which the brokers' tools save them.
+
+use std::fs::File;
+use std::io::Read;
+use std::path::Path;
+
+use anyhow::{Context, bail, ensure};
+use base64::Engine;
+use base64::prelude::BASE64_STANDARD;
+use consign_core::delivery::Message;
+use consign_core::json::Json;
+
+const FILE_BYTES_MAX: u64 = 16 << 20;
+const MESSAGES_MAX: usize = 100;
+const ADDRESS_KEYS: [&str; 4] = ["topic", "queue", "exchange", "routing_key"];
+const CONTENT_KEYS: [&str; 4] = ["body", "key", "headers", "properties"];
+
+const BODY_ONLY: &str = "the file was read as a body alone, so the destination, key, headers and properties were not \
+                         compared; `consign help preview` lists the forms that have them";
+const OTHER_DEDUPLICATION_ID: &str = "consign sends its own deduplication id, so the FIFO queue keeps both messages \
+                                      if the poller sends an event too: stop the poller first";
+
+/// A message of the old poller. What its source does not show is not compared.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub struct Recorded {
+    pub address: Vec<(&'static str, String)>,
+    /// `Json::Null` means that the message had no key.
+    pub key: Option<Json>,
+    pub headers: Vec<(String, Json)>,
+    pub properties: Vec<(String, Json)>,
+    pub body: Option<Vec<u8>>,
+    pub warning: Option<&'static str>,
+}
+
+pub fn read_file(path: &Path) -> anyhow::Result<Vec<Recorded>> {
+    let mut bytes = Vec::new();
+    File::open(path)?.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes)?;
+    ensure!(bytes.len() as u64 <= FILE_BYTES_MAX, "the file is larger than 16 MiB: save a smaller message");
+    parse(bytes)
+}
+
+fn parse(bytes: Vec<u8>) -> anyhow::Result<Vec<Recorded>> {
+    ensure!(
+        !matches!(bytes.trim_ascii(), b"" | b"[]"),
+        "the file has no message: save one while the queue has some"
+    );
+    ensure!(
+        !matches!(bytes[..], [0xff, 0xfe, ..] | [0xfe, 0xff, ..]),
+        "the file is in UTF-16: save it as UTF-8"
+    );
+    let documents = if let Ok(json) = Json::parse(&bytes) {
+        match json.pointer("/Messages").unwrap_or(&json) {
+            Json::Array(items) => items.clone(),
+            _ => vec![json],
+        }
+    } else {
+        let lines = bytes.trim_ascii().split(|byte| *byte == b'\n');
+        lines.map(Json::parse).collect::<Result<_, _>>().unwrap_or_default()
+    };
+    match documents.iter().map(Recorded::from_json).collect::<anyhow::Result<Option<Vec<_>>>>()? {
+        Some(all) if all.len() > MESSAGES_MAX => {
+            bail!("the file has more than {MESSAGES_MAX} messages: keep fewer")
+        }
+        Some(all) if !all.is_empty() => Ok(all),
+        _ => Ok(vec![Recorded { body: Some(bytes), warning: Some(BODY_ONLY), ..Recorded::default() }]),
+    }
+}
+
+/// Returns a string as it is, any other value as JSON, and `None` for null.
+pub fn text(value: &Json) -> Option<String> {
+    match value {
+        Json::Null => None,
+        Json::Text(text) => Some(text.clone()),
+        other => Some(other.canonical()),
+    }
+}
+
+fn text_at(json: &Json, pointer: &str) -> Option<String> {
+    text(json.pointer(pointer)?)
+}
+
+/// Reads an object, or kcat's list in which names and values alternate.
+fn entries_at(json: &Json, pointer: &str) -> anyhow::Result<Vec<(String, Json)>> {
+    let pair = |pair: &[Json]| match pair {
+        [Json::Text(name), value] => Some((name.clone(), value.clone())),
+        _ => None,
+    };
+    let entries = match json.pointer(pointer) {
+        None | Some(Json::Null) => Some(Vec::new()),
+        Some(Json::Object(entries)) => Some(entries.clone()),
+        Some(Json::Array(items)) => items.chunks(2).map(pair).collect(),
+        Some(_) => None,
+    };
+    entries.with_context(|| format!("{pointer} must be an object of names and values"))
+}
+
+impl Recorded {
+    /// Returns `None` for a Kafka record that consign wrote.
+    pub fn from_record(record: Message) -> Option<Self> {
+        if record.last_header("ce_source").is_some_and(|source| source.starts_with("consign/")) {
+            return None;
+        }
+        let key = record.key().map_or(Json::Null, |key| Json::Text(key.into()));
+        let body = (!record.is_tombstone()).then(|| record.body.to_vec());
+        let headers = record.headers.into_iter().filter(|(name, _)| !name.starts_with("consign-"));
+        let headers = headers.map(|(name, value)| (name, Json::Text(value))).collect();
+        Some(Self {
+            address: vec![("topic", record.source)],
+            key: Some(key),
+            headers,
+            body,
+            ..Self::default()
+        })
+    }
+
+    /// Returns `None` if the value does not describe a message, and so must be a body.
+    fn from_json(json: &Json) -> anyhow::Result<Option<Self>> {
+        let Json::Object(fields) = json else { return Ok(None) };
+        let has = |names: &[&str]| names.iter().all(|name| fields.iter().any(|(own, _)| own == name));
+        let is_known = |name: &str| ADDRESS_KEYS.contains(&name) || CONTENT_KEYS.contains(&name);
+        let body = if has(&["Body", "MessageId"]) {
+            return Self::from_sqs(json).map(Some);
+        } else if has(&["payload", "payload_encoding"]) || has(&["payload", "partition", "offset"]) {
+            "/payload"
+        } else if has(&["body"]) && fields.iter().all(|(name, _)| is_known(name)) {
+            "/body"
+        } else {
+            return Ok(None);
+        };
+        let mut body = text_at(json, body).map(String::into_bytes);
+        if text_at(json, "/payload_encoding").as_deref() == Some("base64") {
+            let mut encoded = body.unwrap_or_default();
+            encoded.retain(|byte| !byte.is_ascii_whitespace());
+            body = Some(BASE64_STANDARD.decode(encoded).context("the payload is not valid Base64")?);
+        }
+        let mut properties = entries_at(json, "/properties")?;
+        properties.retain(|(name, _)| name != "headers");
+        let address =
+            ADDRESS_KEYS.into_iter().filter_map(|key| Some((key, text_at(json, &format!("/{key}"))?)));
+        Ok(Some(Self {
+            address: address.collect(),
+            key: json.pointer("/key").cloned(),
+            headers: [entries_at(json, "/headers")?, entries_at(json, "/properties/headers")?].concat(),
+            properties,
+            body,
+            warning: None,
+        }))
+    }
+
+    /// Reads an SQS message, or the SNS notification in its body.
+    fn from_sqs(json: &Json) -> anyhow::Result<Self> {
+        let body = text_at(json, "/Body").unwrap_or_default();
+        let notification = Json::parse(body.as_bytes()).ok().filter(|it| it.pointer("/TopicArn").is_some());
+        let message = notification.as_ref().unwrap_or(json);
+        let topic = text_at(message, "/TopicArn").and_then(|arn| Some(arn.rsplit_once(':')?.1.to_owned()));
+        let mut headers = entries_at(message, "/MessageAttributes")?;
+        for (_, attribute) in &mut headers {
+            let value = attribute.pointer("/StringValue").or(attribute.pointer("/Value"));
+            *attribute = value.unwrap_or(attribute).clone();
+        }
+        Ok(Self {
+            address: Vec::from_iter(topic.map(|name| ("topic", name))),
+            key: json.pointer("/Attributes/MessageGroupId").cloned(),
+            headers,
+            properties: Vec::from_iter(
+                message.pointer("/Subject").map(|text| ("Subject".into(), text.clone())),
+            ),
+            body: Some(text_at(message, "/Message").unwrap_or(body).into()),
+            warning: json.pointer("/Attributes/MessageDeduplicationId").map(|_| OTHER_DEDUPLICATION_ID),
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_tools_output_gives_the_same_body_and_header() {
+        for file in [
+            "\u{feff}{\"body\": [1],\r\n\"headers\": {\"a\": \"b\"}}\r\n",
+            r#"[{"payload": "WzFd", "payload_encoding": "base64", "properties": {"headers": {"a": "b"}}}]"#,
+            &"{\"partition\": 0, \"offset\": 4, \"headers\": [\"a\", \"b\"], \"payload\": \"[1]\"}\n"
+                .repeat(2),
+            r#"{"Messages": [{"MessageId": "m", "Body": "[1]", "MessageAttributes": {"a": {"StringValue": "b"}}}]}"#,
+            r#"{"MessageId": "m",
+                "Body": "{\"TopicArn\": \"x:t\", \"Message\": \"[1]\", \"MessageAttributes\": {\"a\": {\"Value\": \"b\"}}}"}"#,
+        ] {
+            let message = parse(file.into()).unwrap().remove(0);
+
+            assert_eq!(message.body.unwrap(), b"[1]", "{file}");
+            assert_eq!(message.headers, [("a".to_owned(), Json::Text("b".into()))], "{file}");
+        }
+    }
+
+    #[test]
+    fn any_other_content_is_a_body_with_a_warning() {
+        for file in [r#"{"body": "Hello", "subject": "Hi"}"#, r#"{"payload": 1}"#, "[[42], {}]", "<a/>"] {
+            let wanted =
+                Recorded { body: Some(file.into()), warning: Some(BODY_ONLY), ..Recorded::default() };
+
+            assert_eq!(parse(file.into()).unwrap(), [wanted]);
+        }
+    }
+
+    #[test]
+    fn a_file_that_would_be_misread_is_rejected() {
+        for file in [&b"\n"[..], b"[]", b"\xff\xfe{\0}\0", br#"{"body": 1, "headers": "a=b"}"#] {
+            assert!(parse(file.into()).is_err(), "{file:?}");
+        }
+    }
+}

@@ -1,0 +1,134 @@
+//! `consign preview`. `pollers.rs` compares its output with what real brokers deliver.
+
+use crate::harness::command::{run_command, run_json, set_up};
+use crate::harness::{Broker, Database, Deployment, path_text};
+
+fn init(deployment: &Deployment, flags: &[&str]) -> String {
+    let store = deployment.store_url();
+    let arguments =
+        [&["init", "--database", &store, "--broker", "embedded:queue.db", "--yes"], flags].concat();
+    let output = run_command(&arguments, &deployment.config);
+    output.assert_success();
+    output.stdout
+}
+
+/// Creates a table of sent rows: one of the type Rare, and then 1,499 of the type Paid. Returns `init`'s output.
+async fn deploy() -> (Deployment, String) {
+    let deployment = Deployment::on_sqlite(Broker::Embedded);
+    deployment
+        .run(
+            "CREATE TABLE outbox (id INTEGER PRIMARY KEY, type TEXT, payload TEXT, sent_at TEXT);
+             WITH RECURSIVE numbers (n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM numbers WHERE n < 1500)
+             INSERT INTO outbox SELECT n, iif(n = 1, 'Rare', 'Paid'), json_object('order', 7000 + n), CURRENT_TIMESTAMP
+             FROM numbers",
+        )
+        .await;
+    let output = init(&deployment, &["--id-prefix", "n-"]);
+    (deployment, output)
+}
+
+fn compute_payload(deployment: &Deployment, sql: &str) {
+    deployment.replace_in_config(
+        "columns.payload = \"payload\"",
+        &format!("columns.payload = {{ sql = {sql:?} }}"),
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn init_and_preview_show_the_latest_message_of_each_type_and_write_nothing() {
+    let (deployment, init_output) = deploy().await;
+    let config = &deployment.config;
+
+    let output = run_command(&["preview"], config);
+
+    output.assert_stdout(
+        0,
+        &["Paid (event n-1500 of outbox)", "{\"order\":8500}", "Rare (event n-1 of outbox)"],
+    );
+    assert_eq!(output.stdout.matches("  destination").count(), 2);
+    assert!(init_output.contains(&output.stdout), "{init_output}");
+    assert_eq!(deployment.lines("SELECT name FROM sqlite_schema").await, ["outbox"]);
+    assert!(!deployment.folder.path().join("queue.db").exists());
+    assert_eq!(
+        run_json(&["preview", "--id", "7"], config, 0)["messages"][0]["body"]["content"],
+        "{\"order\":7007}"
+    );
+    run_command(&["preview", "--type", "None"], config).assert_rejected(1, &["found no event"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn compare_finds_the_row_of_an_old_message_and_names_the_setting() {
+    let (deployment, _) = deploy().await;
+    let old = deployment.write_file("old.json", r#"{"data": {"order": 8234}, "at": "2025-01-01"}"#);
+    let compare = |flags: &[&str]| {
+        run_command(&[&["preview", "--compare", path_text(&old)], flags].concat(), &deployment.config)
+    };
+
+    compare(&[]).assert_stdout(3, &["n-1234", "wraps the payload in the field \"data\"", "columns.payload"]);
+    compute_payload(&deployment, "json_object('at', date('now'), 'data', json(payload))");
+    compare(&[]).assert_stdout(3, &["n-1234", "body /at", "a duplicate or a replay can differ"]);
+    compare(&["--ignore", "/at"]).assert_stdout(0, &["n-1234", "read as a body alone"]);
+    deployment.run("DELETE FROM outbox WHERE id = 1234").await;
+    compare(&["--ignore", "/at"]).assert_stdout(3, &["body /data/order"]);
+    compare(&["--shape"]).assert_success();
+    run_command(&["preview", "--compare"], &deployment.config).assert_rejected(2, &["pass --compare FILE"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_row_that_cannot_be_published_is_shown_beside_the_others_and_its_text_is_escaped() {
+    let (deployment, _) = deploy().await;
+    compute_payload(&deployment, "json(payload)");
+    deployment.run("UPDATE outbox SET payload = '{' WHERE id = 1400; UPDATE outbox SET type = char(27) || '[2J' WHERE id = 9").await;
+
+    let output = run_command(&["preview"], &deployment.config);
+
+    output.assert_stdout(3, &["n-1400", "malformed JSON", "{\"order\":8500}", "\\u{1b}[2J (event n-9"]);
+    assert!(!output.stdout.contains('\u{1b}'));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_expression_where_none_can_stand_is_a_config_error() {
+    let (deployment, _) = deploy().await;
+    deployment.replace_in_config("[store]", "relay.mode = 'ordered'\n[store]");
+    deployment.replace_in_config(
+        "columns.event_id = \"id\"",
+        "columns.event_id.sql = 'id'\ncolumns.aggregate_id.sql = 'id'\ncolumns.route_key.sq = 'id'\nproperty_columns.priorty = 'id'",
+    );
+
+    run_command(&["preview"], &deployment.config).assert_rejected(
+        2,
+        &[
+            "cannot be an SQL expression",
+            "no place in the order",
+            "or an SQL expression such as",
+            "\"priority\"",
+        ],
+    );
+}
+
+async fn consigns_own_table_is_previewed_before_and_after_its_creation(database: Database) {
+    let deployment = Deployment::new(database, Broker::Embedded).await;
+    let config = &deployment.config;
+    init(&deployment, &[]);
+    run_command(&["preview"], config).assert_stdout(0, &["no events to show"]);
+    set_up(config);
+
+    deployment.insert_event("e-1", "OrderPaid", "[1]").await;
+    deployment.insert_event("e-2", "OrderPaid", "[2]").await;
+
+    let messages = &run_json(&["preview"], config, 0)["messages"];
+    assert_eq!(messages.as_array().unwrap().len(), 1);
+    assert_eq!(messages[0]["body"]["content"], "[2]");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_ordinary_outbox_is_previewed_on_sqlite() {
+    consigns_own_table_is_previewed_before_and_after_its_creation(Database::Sqlite).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and PostgreSQL"]
+async fn an_ordinary_outbox_is_previewed_on_servers() {
+    consigns_own_table_is_previewed_before_and_after_its_creation(Database::MySql).await;
+    consigns_own_table_is_previewed_before_and_after_its_creation(Database::Postgres).await;
+}
