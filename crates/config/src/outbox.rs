@@ -16,6 +16,7 @@ use super::server::{inherit_from_store, server_url};
 use super::store::{DAYS_MAX, StoreConfig, columns, days, sqlite_file};
 
 pub mod source;
+mod time_value;
 
 /// The standard column names of an outbox table, with the optional columns last.
 pub const OUTBOX_COLUMNS: [&str; 20] = [

@@ -213,6 +213,8 @@ sections! {
         /// Up to 32 headers, each with the column that is read as its text: `{ tenant = "tenant_id" }`. NULL
         /// gives no header. A header's name has up to 128 letters, digits, `_`, `-` and `.`.
         pub header_columns: BTreeMap<String, toml::Value>,
+        /// Columns whose values `doctor` should not report, as in `[outbox.source]`.
+        pub accepted: Vec<String>,
     }
 
     pub struct RawInbox {

@@ -1,3 +1,9 @@
 //! Plumbing between consign's own crates. It is not part of the API, and may change in any release.
 
+pub use crate::operators::source::contradictions::{
+    Contradiction, ContradictionKind, contradiction_findings, find_contradictions,
+};
+pub use crate::operators::source::spellings::{
+    PENDING_VALUES, SENT_VALUES, TRUTHS, is_boolean, is_version, truth,
+};
 pub use crate::outbox::source::latest::{LatestEvents, LatestRow, latest_events};

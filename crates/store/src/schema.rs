@@ -263,7 +263,11 @@ impl Tables {
             let mut migration = Migration::default();
             let server = session.features().await?;
             if let Some(mapping) = &self.outbox {
-                let mapped = *mapping != OutboxMapping::default();
+                // A retry table is meant to be new, whereas its source table must exist.
+                let mapped = self.source.is_none() && *mapping != OutboxMapping::default();
+                if let Some(source) = &self.source {
+                    migration.notes.extend(notes::source_note(session, &source.table).await?);
+                }
                 migration
                     .notes
                     .extend(notes::table_notes(session, server, mapping.table(), mapped, &statements).await?);

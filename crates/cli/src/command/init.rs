@@ -59,6 +59,9 @@ pub struct Arguments {
     /// The outbox table. If it does not exist, `consign migrate` creates it.
     #[arg(long)]
     table: Option<String>,
+    /// Plan a new table under that name, although the database has one that may be the outbox.
+    #[arg(long)]
+    new_table: bool,
     /// PostgreSQL: a separate schema for consign's tables, or "none" [default: consign if the outbox is new and a
     /// migration tool manages the database].
     #[arg(long, value_name = "NAME")]
@@ -70,6 +73,19 @@ pub struct Arguments {
     /// The meaning of a status value: NEW, SENDING, SENT, DEAD, DISCARDED or ignore. Can be repeated.
     #[arg(long, value_name = "MEANING=VALUE", value_parser = pair)]
     status: Vec<(String, String)>,
+    /// Publish only the rows with one of these values, such as blocked=false,NULL. For a column of the sent marker,
+    /// these are further values of pending rows. Can be repeated.
+    #[arg(long, value_name = "COLUMN=VALUES", value_parser = pair)]
+    pending: Vec<(String, String)>,
+    /// A further value to write to a sent row, such as 'expires_at=NOW + 1 day'. Can be repeated.
+    #[arg(long, value_name = "COLUMN=VALUE", value_parser = pair, conflicts_with = "delete_sent")]
+    sent: Vec<(String, String)>,
+    /// Keep the mapping although this column's values seem to contradict it. Can be repeated.
+    #[arg(long, value_name = "COLUMN", value_delimiter = ',')]
+    accept: Vec<String>,
+    /// The time zone in which producers write times without a zone, such as +08:00 [default: the database's].
+    #[arg(long, value_name = "ZONE", allow_hyphen_values = true)]
+    time_zone: Option<String>,
     /// The type of all events, for a table without a column for it [default: the table's name].
     #[arg(long, value_name = "TYPE", conflicts_with = "event_type_field")]
     event_type: Option<String>,
@@ -141,6 +157,9 @@ async fn init(arguments: &Arguments) -> anyhow::Result<Exit> {
     let url = draft.url(&url, "DATABASE")?;
     draft.add("[store]");
     draft.set("url", url);
+    if let Some(zone) = &arguments.time_zone {
+        draft.set("time_zone", zone.as_str());
+    }
     let Config { store, findings, .. } = draft.config()?;
     let ambiguous = findings.iter().filter(|finding| finding.code == "sqlite-path-absolute");
     draft.notes.extend(ambiguous.map(|finding| format!("{}: {}.", finding.text, finding.fix)));
@@ -157,7 +176,7 @@ async fn init(arguments: &Arguments) -> anyhow::Result<Exit> {
                     "{url}: {error:#}\nCheck the address, user and password, and that the database exists."
                 )
             })?;
-            session_settings(&mut draft, &opened).await?;
+            let opened = session_settings(&mut draft, arguments, opened).await?;
             (url.path.clone().unwrap_or_default(), Some(opened))
         }
     };
@@ -243,19 +262,26 @@ fn report(
     Ok(exit)
 }
 
-/// Writes the settings under which consumers' statements mean what they mean in the role's other sessions.
-async fn session_settings(draft: &mut Draft, database: &consign_store::Database) -> anyhow::Result<()> {
-    let consign_store::Database::Postgres(server) = database else { return Ok(()) };
+/// Writes the settings under which consumers' statements mean what they mean in the role's other sessions. Returns
+/// the database with that time zone, so that `init` reads times as the relay will.
+async fn session_settings(
+    draft: &mut Draft,
+    arguments: &Arguments,
+    mut database: consign_store::Database,
+) -> anyhow::Result<consign_store::Database> {
+    let consign_store::Database::Postgres(server) = &database else { return Ok(database) };
     let defaults = server.session_defaults().await?;
-    if let Some(zone) = defaults.time_zone {
+    if let Some(zone) = defaults.time_zone.filter(|_| arguments.time_zone.is_none()) {
         draft.comment("The time zone of this role's other sessions. It applies to columns without a zone.");
         draft.set("time_zone", zone);
+        database.close().await;
+        database = parts::open_to_look(&draft.config()?.store, None).await?;
     }
     if let Some(schemas) = defaults.schema {
         draft.comment("The URL's schema, and the schemas with the operators of extensions such as citext.");
         draft.set("schema", schemas);
     }
-    Ok(())
+    Ok(database)
 }
 
 fn folder(file: &Path) -> &Path {

@@ -5,7 +5,7 @@
 //! - Faults: `crash`, `consumer_kills`, `lost_confirms`, `recovery`, `row_locks`, `constraints`, `clock`,
 //!   `signals`
 //! - Systemic failures: `route_circuit`, `consumer_circuit`
-//! - Existing systems and data: `init`, `pollers`, `preview`, `interop`, `upgrade`, `migrate`, `languages`
+//! - Existing systems and data: `init`, `source_rows`, `pollers`, `preview`, `interop`, `upgrade`, `migrate`, `languages`
 //! - Operator tools: `commands`, `operations`, `replaying`, `browser`, `metrics`, `telemetry`, `security`,
 //!   `rotation`, `lab`
 //! - PostgreSQL: `postgres` (poolers, TLS and notifications)
@@ -59,6 +59,7 @@ mod security;
 mod shards;
 mod shared_queue;
 mod signals;
+mod source_rows;
 mod source_table;
 mod statement_checks;
 mod telemetry;

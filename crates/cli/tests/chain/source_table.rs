@@ -102,7 +102,7 @@ async fn deploy(database: Database, rows: u32) -> Deployment {
             values.collect::<Vec<_>>().join(", ")
         ))
         .await;
-    init(&deployment, "outbox", "--id-prefix n- --column sequence=id");
+    init(&deployment, "outbox", "--id-prefix n- --column sequence=id --accept payload");
     deployment
 }
 

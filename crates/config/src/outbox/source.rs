@@ -45,6 +45,7 @@ pub fn read_table(
 fn read_append_only(checker: &mut Checker<'_>, key: &str, raw: &RawAppendOnly) -> Option<SourceTable> {
     checker.identifier(&format!("{key}.table"), &raw.table, Named::Table);
     let mut table = SourceTable::new(Identifier::table(&raw.table).ok()?);
+    table.accepted = read_accepted(checker, key, &raw.accepted);
     for (standard, name) in &raw.columns {
         map_column(
             checker,
@@ -77,6 +78,7 @@ fn read_source(checker: &mut Checker<'_>, key: &str, raw: RawSource) -> Option<S
         }
     };
     let mut table = SourceTable::minimal(Identifier::table(&name).ok()?, pending, sent);
+    table.accepted = read_accepted(checker, key, &raw.accepted);
     table.failed = read_assignments(checker, &format!("{key}.failed"), &raw.failed);
     table.ignored = read_conditions(checker, &format!("{key}.ignored"), &raw.ignored);
     read_header_columns(checker, key, &mut table, &raw.header_columns);
@@ -176,17 +178,19 @@ fn column(checker: &mut Checker<'_>, key: &str, name: &str) -> Option<Identifier
     Identifier::column(name).ok()
 }
 
+fn read_accepted(checker: &mut Checker<'_>, key: &str, names: &[String]) -> Vec<Identifier> {
+    names.iter().filter_map(|name| column(checker, &format!("{key}.accepted"), name)).collect()
+}
+
 fn read_value(checker: &mut Checker<'_>, key: &str, value: &Value) -> Option<ColumnValue> {
     match value {
         Value::Boolean(truth) => Some(ColumnValue::Boolean(*truth)),
         Value::Integer(number) => Some(ColumnValue::Integer(*number)),
-        Value::String(text) => Some(match text.as_str() {
-            "NULL" => ColumnValue::Null,
-            "NOW" => ColumnValue::Now,
-            "NOW_UNIX_SECONDS" => ColumnValue::NowUnixSeconds,
-            "NOW_UNIX_MILLIS" => ColumnValue::NowUnixMillis,
-            _ => ColumnValue::Text(text.clone()),
-        }),
+        Value::String(text) if text == "NULL" => Some(ColumnValue::Null),
+        Value::String(text) => match super::time_value::parse(text) {
+            Some(time) => time.map_err(|problem| checker.reject(key, problem)).ok(),
+            None => Some(ColumnValue::Text(text.clone())),
+        },
         Value::Float(_) | Value::Datetime(_) | Value::Array(_) | Value::Table(_) => {
             checker.reject(key, "must be a string, a whole number, true or false");
             None

@@ -290,6 +290,11 @@ impl Store {
         findings.extend(store.findings().await?);
         if let Some(table) = &outbox.append_only {
             findings.extend(store.append_only_findings(table).await?);
+            // The rows cannot be read while the config does not fit the table.
+            if findings.iter().all(|finding| finding.code != "append-only-table") {
+                findings
+                    .extend(consign_store::internal::contradiction_findings(store.database(), table).await?);
+            }
             if config.destinations.values().any(|destination| destination.imitates_debezium()) {
                 findings.extend(debezium::findings(config, store.database(), table).await?);
             }

@@ -27,7 +27,8 @@ sections! {
         /// Examples are `{ published = false }` and `{ sent_at = "NULL" }`. Without it, every row is pending.
         pub pending: BTreeMap<String, Value>,
         /// Required. The values that the relay writes after the broker has confirmed an event, such as
-        /// `{ status = "done", sent_at = "NOW" }`, or `"delete"` to delete the row.
+        /// `{ status = "done", sent_at = "NOW" }`, or `"delete"` to delete the row. A time may have an
+        /// interval, as in `"NOW + 1 day"`.
         pub sent: Option<Value>,
         /// The values that the relay writes when an event becomes a dead letter: `{ status = "failed" }`. Without
         /// it, the row stays pending.
@@ -35,5 +36,8 @@ sections! {
         /// Rows that are neither pending nor sent on purpose, and that `status` and `doctor` should not report:
         /// `{ status = ["cancelled"] }`.
         pub ignored: BTreeMap<String, Value>,
+        /// Columns whose values `doctor` should not report, because you have confirmed that the config treats them
+        /// correctly: `["expires_at"]`. This includes the rows that such a column holds back through `pending`.
+        pub accepted: Vec<String>,
     }
 }

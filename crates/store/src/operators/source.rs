@@ -20,8 +20,10 @@ use crate::table::introspection::{ColumnKind, catalog};
 use crate::table::mapping::{Identifier, OutboxMapping};
 use crate::{Backend, Outbox, SourceTable};
 
+pub(crate) mod contradictions;
 mod deletes;
 mod marker;
+pub(crate) mod spellings;
 
 pub use deletes::DeleteWatch;
 

@@ -10,6 +10,7 @@
 //!   `copies` follows the retry table.
 //! - Operators: `intake` has the table's state, `kept` serves their queries, `survey` serves `consign init`, and
 //!   `latest` serves `consign preview`.
+//!   `sample` reads the rows that `init` and `doctor` compare with the settings.
 
 mod columns;
 mod copies;
@@ -24,6 +25,7 @@ mod page;
 mod pass;
 mod removal;
 mod row;
+pub(crate) mod sample;
 mod survey;
 mod table;
 mod term;

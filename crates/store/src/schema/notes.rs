@@ -7,6 +7,18 @@ use crate::findings::names;
 use crate::table::introspection::catalog;
 use crate::table::mapping::Identifier;
 
+/// Returns a note if a source table is missing.
+pub(super) async fn source_note(
+    session: &mut Session<'_>,
+    table: &Identifier,
+) -> Result<Option<String>, UnitError> {
+    let note = format!(
+        "the source table {table} does not exist, and consign does not create it. Create it, or correct its `table` \
+         key or the database in the url"
+    );
+    Ok((!catalog::exists(session, table).await?).then_some(note))
+}
+
 /// Returns the notes for one of the application's tables. `mapped` means that the config customizes it.
 pub(super) async fn table_notes(
     session: &mut Session<'_>,

@@ -2,7 +2,7 @@
 //!
 //! `content` finds the columns of a message, and `marker` those that show whether it was sent, with the meanings of
 //! their values from `values`. `name` takes column names apart, `cursor` recognises tables that cannot be published,
-//! and `summary` shows the result.
+//! `rows` asks about data that contradicts the settings, and `summary` shows the result.
 //!
 //! A *standard column* is a meaning that consign knows, such as `payload`. `--column payload=body` maps one to a
 //! column of the table.
@@ -11,6 +11,7 @@ mod content;
 mod cursor;
 mod marker;
 mod name;
+mod rows;
 mod summary;
 mod values;
 
@@ -87,11 +88,11 @@ pub async fn section(
     // Debezium's table has no marker and gets the shorter section `[outbox.append_only]`.
     let is_debezium = marker.pending.is_empty() && !table.is_file && content.is_debeziums(arguments);
     // Without a marker the relay deletes published rows, so first rule out that the table needs them.
-    if marker.pending.is_empty() && !arguments.delete_sent {
+    if !marker.keeps_rows() && !arguments.delete_sent {
         if !is_debezium {
             cursor::reject(table, tables).await?;
         }
-        marker::confirm_absence(draft, table, &content.used())?;
+        marker::confirm_absence(draft, table, &content).await?;
     }
 
     draft.add("\n# Events that fail are retried from this table. `consign migrate` creates it.\n[[outbox]]");
@@ -116,6 +117,7 @@ pub async fn section(
         draft.text.insert_str(outbox_end, &format!("id_bytes = \"{}\"\n", order.word()));
         survey = run_survey(draft, table).await?;
     }
+    rows::confirm(draft, arguments, table, &marker).await?;
     draft.survey = Some(survey);
     Ok(())
 }

@@ -3,6 +3,7 @@
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 use anyhow::ensure;
+use consign_core::declared::nearest_name;
 use consign_core::finding::Finding;
 use consign_store::Database;
 use consign_store::introspection::Column;
@@ -81,6 +82,7 @@ pub async fn section(
     let found =
         if let Some(database) = database { database.table_columns(table.clone()).await? } else { Vec::new() };
     let Some(database) = database.filter(|_| !found.is_empty()) else {
+        confirm_new_table(draft, arguments, &table, &names)?;
         write_new_table(draft, arguments, place, &table)?;
         return Ok(Vec::new());
     };
@@ -104,6 +106,42 @@ pub async fn section(
     }
     source::section(draft, arguments, &table, &names).await?;
     Ok(Vec::new())
+}
+
+/// Fails if `--table` may be a mistake for one of the tables in `names`, unless the user says otherwise. The relay
+/// would watch an empty table while the events wait in the other.
+fn confirm_new_table(
+    draft: &Draft,
+    arguments: &Arguments,
+    table: &Identifier,
+    names: &[String],
+) -> anyhow::Result<()> {
+    let mut candidates = named_like(names, &["outbox", &table.local().to_lowercase()]);
+    let nearest = nearest_name(table.as_str(), application_tables(names));
+    candidates.extend(nearest.filter(|name| !candidates.contains(name)));
+    if arguments.table.is_none() || arguments.new_table || candidates.is_empty() {
+        return Ok(());
+    }
+    let question = format!(
+        "The table {table} does not exist, but the database has {candidates:?}. Create a new, empty outbox (yes)?"
+    );
+    let flags = format!("--table with the name of the existing table, or --new-table to create {table}");
+    ensure!(
+        draft.ask(None, &question, &flags, None)? == "yes",
+        Usage(format!("nothing was written: pass {flags}"))
+    );
+    Ok(())
+}
+
+fn application_tables(names: &[String]) -> impl Iterator<Item = &str> {
+    names.iter().map(String::as_str).filter(|name| !name.contains("consign_"))
+}
+
+/// Returns the first tables whose names contain one of `words`.
+fn named_like<'n>(names: &'n [String], words: &[&str]) -> Vec<&'n str> {
+    const SHOWN_MAX: usize = 10;
+    let is_like = |name: &&str| words.iter().any(|word| name.to_lowercase().contains(word));
+    application_tables(names).filter(is_like).take(SHOWN_MAX).collect()
 }
 
 fn write_new_table(
@@ -140,21 +178,18 @@ fn reject_source_flags(arguments: &Arguments, reason: &str) -> anyhow::Result<()
             "{reason}, so --delete-sent, --event-type and --event-type-field do not apply: remove them"
         ))
     );
+    ensure!(
+        arguments.pending.is_empty() && arguments.sent.is_empty() && arguments.accept.is_empty(),
+        Usage(format!("{reason}, so --pending, --sent and --accept do not apply: remove them"))
+    );
     Ok(())
 }
 
 /// Chooses the outbox among the tables in `names`. Only a table that is called an outbox is a default: a table of
 /// `events` may be an inbox or a log.
 fn choose(draft: &mut Draft, arguments: &Arguments, names: &[String]) -> anyhow::Result<Identifier> {
-    const SHOWN_MAX: usize = 10;
-    let like = |words: &[&str]| -> Vec<&str> {
-        let is_like = |name: &&str| {
-            !name.contains("consign_") && words.iter().any(|word| name.to_lowercase().contains(word))
-        };
-        names.iter().map(String::as_str).filter(is_like).take(SHOWN_MAX).collect()
-    };
-    let outboxes = like(&["outbox"]);
-    let others = like(&["event", "message", "published"]);
+    let outboxes = named_like(names, &["outbox"]);
+    let others = named_like(names, &["event", "message", "published"]);
     let name = if outboxes.is_empty() && arguments.table.is_none() {
         if !others.is_empty() {
             draft.notes.push(format!(

@@ -114,6 +114,7 @@ fn needed_type(dialect: Dialect, standard: &str, column: &Column) -> Option<&'st
 fn misfit(dialect: Dialect, value: &ColumnValue, column: &Column) -> Option<&'static str> {
     let is_integer = column.kind == ColumnKind::Integer;
     match value {
+        ColumnValue::Later(now, _) => misfit(dialect, now, column),
         ColumnValue::Now if is_integer => Some("write \"NOW_UNIX_SECONDS\" or \"NOW_UNIX_MILLIS\""),
         _ if dialect.has_loose_types() => None,
         ColumnValue::NowUnixSeconds | ColumnValue::NowUnixMillis if !is_integer => Some("write \"NOW\""),

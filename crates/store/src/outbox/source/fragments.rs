@@ -94,7 +94,7 @@ impl Fragments<'_> {
             ("latest_first", join(by_age.map(|name| format!("{} DESC", qualified(name))), ", ")),
             ("is_pending", self.has_values(&table.pending, qualified, "TRUE")),
             ("index_condition", self.has_values(&table.pending, unqualified, "TRUE")),
-            ("is_ignored", self.has_values(&table.ignored, qualified, "FALSE")),
+            ("is_ignored", self.is_ignored()),
             ("is_sent", self.is_marked(table.sent_values())),
             ("has_failed_values", self.is_marked(&table.failed)),
             ("set_sent", self.set_sent()),
@@ -226,6 +226,15 @@ impl Fragments<'_> {
             ColumnValue::Now => "@now".into(),
             ColumnValue::NowUnixSeconds => "(@epoch_micros(@now) / 1000000)".into(),
             ColumnValue::NowUnixMillis => "(@epoch_micros(@now) / 1000)".into(),
+            ColumnValue::Later(now, interval) => {
+                let start = self.literal(name, now);
+                let seconds = interval.as_secs();
+                match **now {
+                    ColumnValue::NowUnixSeconds => format!("({start} + {seconds})"),
+                    ColumnValue::NowUnixMillis => format!("({start} + {})", seconds * 1000),
+                    _ => format!("@after({start}, {})", seconds * 1_000_000),
+                }
+            }
             // MySQL would compare text with a number as a number, and take it as the position in an ENUM.
             ColumnValue::Integer(number) if column.kind == ColumnKind::Text => format!("'{number}'"),
             ColumnValue::Integer(number) => number.to_string(),
@@ -277,11 +286,27 @@ impl Fragments<'_> {
 
     /// Whether a row has the written values, in the columns that decide whether it is pending.
     fn is_marked(&self, values: &[(Identifier, ColumnValue)]) -> String {
-        let deciding = values.iter().filter(|(name, _)| self.table.pending_values(name).is_some());
-        all(
-            deciding.map(|(name, value)| self.has_value(name, std::slice::from_ref(value), qualified)),
-            "FALSE",
-        )
+        let has_written = |(name, value): &(Identifier, ColumnValue)| {
+            let pending = self.table.pending_values(name)?;
+            let written = self.has_value(name, std::slice::from_ref(value), qualified);
+            // A pending row may have a zero time in place of NULL.
+            Some(if value.is_time() && pending != [ColumnValue::Null] {
+                format!("{written} AND NOT ({})", self.has_value(name, pending, qualified))
+            } else {
+                written
+            })
+        };
+        all(values.iter().filter_map(has_written), "FALSE")
+    }
+
+    /// Whether a row has the ignored values, or is held back by an accepted column that the relay does not write.
+    fn is_ignored(&self) -> String {
+        let table = self.table;
+        let is_written = |name| table.sent_values().iter().chain(&table.failed).any(|(it, _)| it == name);
+        let filters =
+            table.pending.iter().filter(|(name, _)| table.accepted.contains(name) && !is_written(name));
+        let passes = all(filters.map(|(name, values)| self.has_value(name, values, qualified)), "TRUE");
+        format!("({} OR NOT COALESCE({passes}, FALSE))", self.has_values(&table.ignored, qualified, "FALSE"))
     }
 
     /// The values that make a failed row pending again.
@@ -347,7 +372,7 @@ impl Fragments<'_> {
         } else {
             text("headers")
         };
-        let sent_at = table.sent_values().iter().find(|(_, value)| value.is_time());
+        let sent_at = table.sent_values().iter().find(|(_, value)| value.is_now());
         // The time of sending is the best estimate of a missing creation time.
         let created_at = table.created_at.as_ref().or(sent_at.map(|(name, _)| name));
         let columns = [

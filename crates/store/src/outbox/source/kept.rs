@@ -349,7 +349,7 @@ impl KeptRows {
             // reported with the greatest possible age.
             let table = &self.intake.table;
             let is_dated =
-                table.created_at.is_some() || table.sent_values().iter().any(|(_, it)| it.is_time());
+                table.created_at.is_some() || table.sent_values().iter().any(|(_, it)| it.is_now());
             if !is_dated && filter.from.is_some() {
                 let table = &table.table;
                 return Err(StoreError::Data(format!(

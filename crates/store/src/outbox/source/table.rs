@@ -2,6 +2,7 @@
 //! as sent.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use consign_core::internal::AMQP_PROPERTY_PREFIX;
 
@@ -16,6 +17,7 @@ const PAYLOAD_COLUMNS_MAX: usize = 48;
 /// Maximum number of values per column in `pending` and `ignored`.
 const VALUES_MAX: usize = 32;
 const TEXT_BYTES_MAX: usize = 255;
+const INTERVAL_DAYS_MAX: u64 = 3650;
 
 /// An application's own outbox table, which consign publishes without changing its definition.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -64,6 +66,9 @@ pub struct SourceTable {
     pub failed: Vec<(Identifier, ColumnValue)>,
     /// Rows that are deliberately not published, such as cancelled ones. They are not reported as stuck.
     pub ignored: Vec<(Identifier, Vec<ColumnValue>)>,
+    /// The columns whose values `doctor` does not report. If `pending` has such a column and the relay does not write
+    /// it, the rows that it holds back are not reported as stuck.
+    pub accepted: Vec<Identifier>,
     /// The prefix of event ids, and the byte order of binary UUIDs.
     pub ids: IdSettings,
     /// Header names, each with the expression that gives its text. NULL gives no header.
@@ -107,11 +112,17 @@ pub enum ColumnValue {
     NowUnixSeconds,
     /// The database's current time, in milliseconds since the Unix epoch.
     NowUnixMillis,
+    /// One of the three forms of the current time, plus an interval of whole seconds, up to 3,650 days.
+    Later(Box<Self>, Duration),
 }
 
 impl ColumnValue {
-    /// Returns whether the value is the current time, which can be written but not looked for.
+    /// Returns whether the value depends on the current time, so that it can be written but not looked for.
     pub const fn is_time(&self) -> bool {
+        self.is_now() || matches!(self, Self::Later(..))
+    }
+
+    pub(crate) const fn is_now(&self) -> bool {
         matches!(self, Self::Now | Self::NowUnixSeconds | Self::NowUnixMillis)
     }
 
@@ -121,7 +132,7 @@ impl ColumnValue {
             Self::Boolean(truth) => Some(u8::from(*truth).to_string()),
             Self::Integer(number) => Some(number.to_string()),
             Self::Text(text) => Some(text.clone()),
-            Self::Null | Self::Now | Self::NowUnixSeconds | Self::NowUnixMillis => None,
+            Self::Null | Self::Now | Self::NowUnixSeconds | Self::NowUnixMillis | Self::Later(..) => None,
         }
     }
 
@@ -171,6 +182,7 @@ impl SourceTable {
             sent: WhenSent::Delete,
             failed: Vec::new(),
             ignored: Vec::new(),
+            accepted: Vec::new(),
             ids: IdSettings::default(),
             header_expressions: Vec::new(),
             expressions: BTreeMap::new(),
@@ -346,6 +358,12 @@ impl SourceTable {
         }
     }
 
+    /// Returns the column with the time of sending, if it decides whether a row is pending.
+    pub(crate) fn sent_time(&self) -> Option<&Identifier> {
+        let times = self.sent_values().iter().filter(|(_, value)| value.is_now());
+        times.map(|(name, _)| name).find(|name| self.pending_values(name).is_some())
+    }
+
     /// Returns the values that make a row pending in `column`; `None` if that does not depend on the column.
     pub(crate) fn pending_values(&self, column: &Identifier) -> Option<&[ColumnValue]> {
         self.pending.iter().find(|(name, _)| name == column).map(|(_, values)| &values[..])
@@ -445,7 +463,15 @@ fn require(holds: bool, key: &'static str, problem: impl FnOnce() -> String) -> 
 }
 
 fn check_value(key: &'static str, value: &ColumnValue) -> Result<(), InvalidSource> {
-    if let ColumnValue::Text(text) = value { check_text(key, text) } else { Ok(()) }
+    match value {
+        ColumnValue::Text(text) => check_text(key, text),
+        ColumnValue::Later(now, interval) => {
+            require(now.is_now() && interval.as_secs() <= INTERVAL_DAYS_MAX * 86_400, key, || {
+                format!("has an invalid interval: add at most {INTERVAL_DAYS_MAX} days to the current time")
+            })
+        }
+        _ => Ok(()),
+    }
 }
 
 /// Such text becomes a literal in SQL, because a database uses a partial index only for a literal.

@@ -11,7 +11,7 @@ use consign_store::introspection::{Column, ColumnKind};
 use consign_store::{SourceTable, headers};
 
 use super::marker::Marker;
-use super::name::{Name, holds_time, is_among, is_usable};
+use super::name::{Name, holds_time, is_among, is_attempts, is_last_error, is_usable};
 use super::{DEBEZIUM, Given, given, one_or_list, sample};
 use crate::command::init::Arguments;
 use crate::command::init::draft::{Draft, usage};
@@ -161,16 +161,8 @@ impl<'t> Content<'t> {
                 let counter = counter.filter(|column| column.kind == ColumnKind::Integer && !column.nullable);
                 numbered.or(counter).or(self.others.get("created_at").copied())
             }
-            "attempts" => free.find(|column| {
-                let name = Name::new(&column.name);
-                column.kind == ColumnKind::Integer
-                    && name.has("attempt attempts retry retries try tries retrycount")
-                    && !name.has("max limit next delay")
-            }),
-            "last_error" => free.filter(is_text).find(|column| {
-                let name = Name::new(&column.name);
-                name.has("error exception failure lasterror errormessage") && !name.has("code count type at")
-            }),
+            "attempts" => free.find(|column| is_attempts(column)),
+            "last_error" => free.find(|column| is_last_error(column)),
             "aggregate_version" => self.free_named(names).filter(|column| column.kind == ColumnKind::Integer),
             "route_key" => {
                 let column =
@@ -323,6 +315,13 @@ impl<'t> Content<'t> {
         let columns =
             self.id.iter().chain(&self.payload).chain(self.others.values()).chain(&self.header_columns);
         columns.map(|column| column.name.as_str()).collect()
+    }
+
+    /// Returns whether the column has a meaning of its own. A field of the payload object has none, because that object
+    /// takes whichever columns are left.
+    pub fn has_role(&self, column: &Column) -> bool {
+        let mut columns = self.id.iter().chain(self.others.values()).chain(&self.header_columns);
+        columns.any(|it| *it == column) || self.column("payload") == Some(column)
     }
 
     pub fn write(&self, draft: &mut Draft) {

@@ -15,11 +15,13 @@
 use anyhow::{bail, ensure};
 use consign_core::ports::StoreError;
 use consign_store::ValueCounts;
+use consign_store::internal::{is_boolean, is_version, truth};
 use consign_store::introspection::{Column, ColumnKind};
 use toml::Value;
 
-use super::name::{Name, holds_time, is_boolean, is_usable};
-use super::values::{self, Meanings, NEGATED_STEMS, SENT_STEMS};
+use super::content::Content;
+use super::name::{Name, holds_time, is_attempts, is_last_error, is_usable};
+use super::values::{Meanings, NEGATED_STEMS, SENT_STEMS};
 use super::{Given, given, one_or_list, sample};
 use crate::command::init::Arguments;
 use crate::command::init::draft::{Draft, Usage};
@@ -44,6 +46,8 @@ pub struct Marker<'t> {
     failed: Vec<(&'t Column, Value)>,
     /// The values of rows that are not pending on purpose, and that `status` and `doctor` do not report.
     ignored: Vec<(&'t Column, Vec<Value>)>,
+    /// The columns of `pending` that only hold rows back, such as `blocked`.
+    pub filters: Vec<&'t Column>,
 }
 
 /// Returns whether the column looks like the status of the event's delivery, such as `status` or `publish_state`.
@@ -74,9 +78,31 @@ fn is_unset_time(column: &Column, is_sqlite: bool) -> bool {
 }
 
 impl<'t> Marker<'t> {
+    /// Infers the marker, and adds the values of `--sent` and `--pending`.
+    pub async fn find(draft: &Draft, arguments: &Arguments, table: &'t Existing<'_>) -> anyhow::Result<Self> {
+        let mut marker = Self::infer(draft, arguments, table).await?;
+        for (name, value) in &arguments.sent {
+            let column = table.column(name)?;
+            marker.sent.retain(|(other, _)| *other != column);
+            marker.sent.push((column, typed(column, value)));
+        }
+        for (name, values) in &arguments.pending {
+            let column = table.column(name)?;
+            let values = values.split(',').map(|value| typed(column, value));
+            if !marker.used().contains(&column.name.as_str()) {
+                marker.filters.push(column);
+            }
+            match marker.pending.iter_mut().find(|(other, _)| *other == column) {
+                Some((_, known)) => known.extend(values),
+                None => marker.pending.push((column, values.collect())),
+            }
+        }
+        Ok(marker)
+    }
+
     /// Infers the marker from the table's columns and rows. `--column` and `--status` override the inference, and the
     /// user is asked about anything that stays ambiguous.
-    pub async fn find(draft: &Draft, arguments: &Arguments, table: &'t Existing<'_>) -> anyhow::Result<Self> {
+    async fn infer(draft: &Draft, arguments: &Arguments, table: &'t Existing<'_>) -> anyhow::Result<Self> {
         // Collect the candidates, without the columns to which `--column` has already given a meaning.
         let is_named_by_user = |column: &Column| {
             let mut names = arguments.column.iter().flat_map(|(_, names)| names.split(','));
@@ -170,7 +196,7 @@ impl<'t> Marker<'t> {
         let stored: Vec<Option<String>> = counts.iter().map(|(values, _)| values[0].clone()).collect();
         let meanings = Meanings::find(draft, arguments, table, state, &stored).await?;
         let is_contradiction = |values: &[Option<String>]| {
-            let is_set = |value: &Option<String>| value.as_ref().is_some_and(|it| !values::is_false(it));
+            let is_set = |value: &Option<String>| value.as_ref().is_some_and(|it| truth(it) != Some(false));
             meanings.is_pending(values[0].as_deref()) && values[1..].iter().any(is_set)
         };
         let contradictions: u64 =
@@ -237,6 +263,17 @@ impl<'t> Marker<'t> {
                 draft.set(key, "delete");
             }
         }
+    }
+}
+
+/// Converts a value from the command line to the TOML type that matches the column.
+fn typed(column: &Column, value: &str) -> Value {
+    match (value.parse::<bool>(), value.parse::<i64>()) {
+        _ if column.kind == ColumnKind::Text => value.into(),
+        (Ok(truth), _) => truth.into(),
+        (_, Ok(number @ (0 | 1))) if is_boolean(column) => (number == 1).into(),
+        (_, Ok(number)) => number.into(),
+        _ => value.into(),
     }
 }
 
@@ -308,19 +345,62 @@ async fn now(table: &Existing<'_>, column: &Column) -> anyhow::Result<Value> {
     Ok(if column.kind == ColumnKind::Integer { unit } else { "NOW" }.into())
 }
 
+fn is_defined_like_marker(column: &Column, is_sqlite: bool) -> bool {
+    let name = Name::new(&column.name);
+    let is_state = name.has("status state flag") && !name.has("trace");
+    let is_unknown_time = is_unset_time(column, is_sqlite) && !name.has("lock locked lease claimed expires");
+    is_state || is_boolean(column) || is_unknown_time || name.has_stem(SENT_STEMS)
+}
+
+/// Returns whether a column's values could divide the rows into sent and pending ones, whatever its name: it is a flag,
+/// is set in only some rows, or has a few states.
+async fn has_marker_values(table: &Existing<'_>, column: &Column) -> anyhow::Result<bool> {
+    const STATES_MAX: usize = 5;
+    const ZERO_TIMES: [&str; 3] = ["0000-00-00", "0001-01-01", "1970-01-01"];
+    let is_document = matches!(column.kind, ColumnKind::Json | ColumnKind::Bytes);
+    if is_document || !is_usable(column) || is_attempts(column) || is_last_error(column) || is_version(column)
+    {
+        return Ok(false);
+    }
+    let counts = first_values(table, column).await?;
+    let values: Vec<&str> = counts.iter().filter_map(|(values, _)| values[0].as_deref()).collect();
+    let is_partly_set = !values.is_empty() && values.len() < counts.len();
+    if holds_time(column, table.is_file) {
+        let is_zero = |value: &&str| *value == "0" || ZERO_TIMES.iter().any(|zero| value.starts_with(zero));
+        return Ok(is_partly_set || values.iter().any(is_zero));
+    }
+    let is_flag = values.iter().all(|value| truth(value).is_some())
+        && (values.iter().any(|value| *value != "0") || column.default.as_deref().and_then(truth).is_some());
+    let is_repeated = counts.iter().any(|(_, rows)| *rows > 1);
+    let has_states = (2..=STATES_MAX).contains(&values.len()) && (is_repeated || column.default.is_some());
+    Ok(is_partly_set
+        || is_flag
+        || has_states
+        || !table.database.allowed_values(&table.name, column).await?.is_empty())
+}
+
+async fn first_values(table: &Existing<'_>, column: &Column) -> Result<ValueCounts, StoreError> {
+    table.database.value_counts(&table.name, &[column], &[], SAMPLED_ROWS).await
+}
+
 /// Fails if a table without a known marker has a column that may be one, unless the user says otherwise. The relay
 /// would delete the rows of such a table.
-pub fn confirm_absence(draft: &Draft, table: &Existing<'_>, used: &[&str]) -> anyhow::Result<()> {
-    let may_be_marker = |column: &&Column| {
-        let name = Name::new(&column.name);
-        let is_state = name.has("status state flag") && !name.has("trace");
-        let is_unknown_time =
-            is_unset_time(column, table.is_file) && !name.has("lock locked lease claimed expires");
-        !used.contains(&column.name.as_str())
-            && (is_state || is_boolean(column) || is_unknown_time || name.has_stem(SENT_STEMS))
-    };
-    let columns = table.columns.iter().map(|(column, _)| column).filter(may_be_marker);
-    let names: Vec<&str> = columns.map(|column| column.name.as_str()).collect();
+pub async fn confirm_absence(
+    draft: &Draft,
+    table: &Existing<'_>,
+    content: &Content<'_>,
+) -> anyhow::Result<()> {
+    let mut names = Vec::new();
+    for (column, _) in &table.columns {
+        let may_be_marker = if content.column("created_at") == Some(column) {
+            // Every row has a creation time, so a `publication_date` that is NULL is something else.
+            first_values(table, column).await?.iter().any(|(values, _)| values[0].is_none())
+        } else {
+            !content.has_role(column)
+                && (is_defined_like_marker(column, table.is_file) || has_marker_values(table, column).await?)
+        };
+        names.extend(may_be_marker.then_some(column.name.as_str()));
+    }
     if names.is_empty() {
         return Ok(());
     }

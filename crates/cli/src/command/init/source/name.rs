@@ -2,11 +2,14 @@
 //!
 //! Every parameter `words`, `stems` or `subjects` is a list of lower-case words in one string, separated by spaces.
 
+use consign_store::internal::is_boolean;
 use consign_store::introspection::{Column, ColumnKind};
 use consign_store::mapping::Identifier;
 
 /// Words that say that a column holds a time, but not which.
 const TIME_WORDS: &str = "at on utc date time timestamp datetime ts ms millis";
+/// Words for what a poller does with a row.
+const STEP_WORDS: &str = "publish send delivery dispatch relay processing completion";
 
 /// The words of a name, in lower case.
 pub struct Name(Vec<String>);
@@ -94,8 +97,23 @@ pub fn holds_time(column: &Column, is_sqlite: bool) -> bool {
     }
 }
 
-pub fn is_boolean(column: &Column) -> bool {
-    is_among(&column.declared.to_ascii_lowercase(), "boolean bool bit bit(1) tinyint(1)")
+/// Returns whether the column can only be a count of attempts. The relay writes to it, so a name with any unknown word,
+/// such as `retries_left`, does not qualify.
+pub fn is_attempts(column: &Column) -> bool {
+    const COUNTED: &str = "attempt attempts retry retries try tries retrycount";
+    let name = Name::new(&column.name);
+    column.kind == ColumnKind::Integer
+        && name.has(COUNTED)
+        && name.has_only(&format!("{COUNTED} {STEP_WORDS} count cnt counter num number of times failed"))
+}
+
+/// The same for the text of the last error, which `error_queue` is not.
+pub fn is_last_error(column: &Column) -> bool {
+    const ERRORS: &str = "error exception failure lasterror errormessage";
+    let name = Name::new(&column.name);
+    column.kind == ColumnKind::Text
+        && name.has(ERRORS)
+        && name.has_only(&format!("{ERRORS} {STEP_WORDS} last message msg text reason detail details"))
 }
 
 /// Returns whether a config can name the column.

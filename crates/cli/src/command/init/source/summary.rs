@@ -47,6 +47,9 @@ fn spell(value: &ColumnValue) -> String {
         ColumnValue::Text(text) => format!("{text:?}"),
         ColumnValue::NowUnixSeconds => "the Unix time in seconds".into(),
         ColumnValue::NowUnixMillis => "the Unix time in milliseconds".into(),
+        ColumnValue::Later(now, interval) => {
+            format!("{} plus {} seconds", spell(now), with_commas(interval.as_secs()))
+        }
         _ => "the current time".into(),
     }
 }

@@ -4,10 +4,11 @@
 //! words such as `pending`, and the user's answers. Values are compared as text, with `"NULL"` for NULL.
 
 use anyhow::ensure;
+use consign_store::internal::{PENDING_VALUES, SENT_VALUES, TRUTHS, is_boolean};
 use consign_store::introspection::{Column, ColumnKind};
 use toml::Value;
 
-use super::name::{Name, is_among, is_boolean};
+use super::name::{Name, is_among};
 use crate::command::init::Arguments;
 use crate::command::init::draft::{Draft, Usage, usage};
 use crate::command::init::table::Existing;
@@ -18,14 +19,8 @@ pub const SENT_STEMS: &str =
 /// The words in the names of flags that are true in a pending row.
 pub const NEGATED_STEMS: &str = "pending unsent unpublished unprocessed";
 
-/// The status words that leave no doubt, provided that a column has exactly one of each kind. A word for failure is
-/// accepted only while no row has it, because many pollers retry such rows.
-const PENDING_VALUES: &str =
-    "new pending waiting ready created queued unsent unpublished unprocessed notsent notpublished";
-const SENT_VALUES: &str = "sent published processed dispatched delivered completed done succeeded success";
+/// A word for failure is accepted only while no row has it, because many pollers retry such rows.
 const FAILED_VALUES: &str = "failed dead deadletter deadlettered error";
-/// The spellings of false and true.
-const TRUTHS: [(&str, &str); 5] = [("false", "true"), ("0", "1"), ("f", "t"), ("n", "y"), ("no", "yes")];
 
 const MEANINGS: &str = "NEW, SENDING, SENT, DEAD, DISCARDED or ignore";
 const NULL: &str = "NULL";
@@ -51,10 +46,6 @@ impl Meaning {
             _ => return Err(usage(format!("{word:?} is not one of {MEANINGS}"))),
         })
     }
-}
-
-pub fn is_false(value: &str) -> bool {
-    TRUTHS.iter().any(|(no, _)| no.eq_ignore_ascii_case(value))
 }
 
 /// The meanings of the values of one column.

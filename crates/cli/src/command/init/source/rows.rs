@@ -1,0 +1,99 @@
+//! Asks about the rows that contradict the inferred settings. The store finds them, as it does for `consign doctor`.
+
+use anyhow::{Context, bail};
+use consign_core::ports::StoreError;
+use consign_operations::output::printable;
+use consign_store::internal::{Contradiction, ContradictionKind as Kind, find_contradictions};
+use consign_store::mapping::Identifier;
+
+use super::marker::Marker;
+use crate::command::init::Arguments;
+use crate::command::init::draft::{Draft, Usage};
+use crate::command::init::table::Existing;
+
+/// Fails unless the user accepts every contradiction. Adds `accepted` to the source table's section, which must be the
+/// draft's last, so that `doctor` does not ask again.
+pub async fn confirm(
+    draft: &mut Draft,
+    arguments: &Arguments,
+    table: &Existing<'_>,
+    marker: &Marker<'_>,
+) -> anyhow::Result<()> {
+    let mut accepted: Vec<String> = marker.filters.iter().map(|column| column.name.clone()).collect();
+    for name in &arguments.accept {
+        accepted.push(table.column(name)?.name.clone());
+    }
+    let mut source = draft.config()?.outboxes.remove(0).append_only.expect("the section was just written");
+    source.accepted = accepted.iter().filter_map(|name| Identifier::column(name).ok()).collect();
+    let found = match find_contradictions(table.database, &source, true).await {
+        Err(StoreError::Contended(why)) => {
+            draft.notes.push(format!(
+                "the rows of {} were not compared with the config ({why}). Run `consign doctor` before the relay.",
+                table.name
+            ));
+            Vec::new()
+        }
+        found => found.with_context(|| {
+            format!("cannot read all columns of {} (--accept COLUMN leaves one out)", table.name)
+        })?,
+    };
+    let is_given = |standard: &str| arguments.column.iter().any(|(name, _)| name == standard);
+    let mut unanswered = Vec::new();
+    for contradiction in found {
+        let Contradiction { column, kind, text } = &contradiction;
+        let is_answered = *kind == Kind::NoDocument && is_given("payload")
+            || *kind == Kind::SecondStatus && is_given("status");
+        let problem = format!("{}.{column}: {text}.", table.name);
+        let flags =
+            format!("{}, or --accept {column} to go on regardless", correction(table, &contradiction));
+        let question = format!("{problem} Go on regardless (yes), or show how to correct it (no)?");
+        let can_ask = !arguments.yes && Draft::has_terminal();
+        if is_answered || can_ask && draft.ask(None, &question, &flags, None)? == "yes" {
+            accepted.push(contradiction.column);
+        } else {
+            unanswered.push(format!("{problem}\nPass {flags}."));
+        }
+    }
+    if !unanswered.is_empty() {
+        bail!(Usage(format!("an answer is needed, and nothing was written.\n{}", unanswered.join("\n"))));
+    }
+    accepted.sort();
+    accepted.dedup();
+    if !accepted.is_empty() {
+        draft.comment("You have confirmed how these columns are used, so `consign doctor` does not report their values.");
+        draft.set("accepted", accepted);
+    }
+    Ok(())
+}
+
+/// Returns the flags that would make the settings agree with the rows.
+fn correction(table: &Existing<'_>, Contradiction { column, kind, .. }: &Contradiction) -> String {
+    let schedule = format!("--column available_at={column} if rows must wait for that time");
+    // The user pastes this into a shell, and the value comes from a row.
+    let pair = |value: &str| {
+        let pair = printable(&format!("{column}={value}"));
+        let is_plain = pair.chars().all(|next| next.is_ascii_alphanumeric() || "_=,-".contains(next));
+        if is_plain { pair } else { format!("'{}'", pair.replace('\'', r"'\''")) }
+    };
+    match kind {
+        Kind::TimeZone if table.is_file => {
+            format!("{schedule} (otherwise make producers write times in UTC)")
+        }
+        Kind::TimeZone => format!("--time-zone ZONE with the producers' zone, such as +08:00, or {schedule}"),
+        Kind::FutureTime => schedule,
+        Kind::ImpossibleCreationTime => {
+            "--column created_at=NAME for another column, or --column created_at= for none".into()
+        }
+        Kind::ImpossibleSentTime { value } => format!("--pending {} if these rows are pending", pair(value)),
+        Kind::HeldRows { usual } => {
+            format!("--pending {} to publish only the other rows", pair(&usual.join(",")))
+        }
+        Kind::UnwrittenMarker { value } => {
+            format!("the value that your poller writes, such as --sent {}", pair(value))
+        }
+        Kind::SecondStatus => format!("--column status={column} if it is the marker"),
+        Kind::NoDocument => {
+            "--column payload=NAME for another column, or --column payload= to publish the row as JSON".into()
+        }
+    }
+}
