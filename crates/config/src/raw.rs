@@ -187,7 +187,7 @@ sections! {
         /// replay it.
         pub on_sent: String = "keep".into(),
         /// The type of the payload column when `migrate` creates the table on a server: `"json"` or `"text"`.
-        /// MySQL's JSON type [changes payloads](../guides/existing-outbox-table.md#column-types); text keeps
+        /// MySQL's JSON type [changes payloads](tables.md#column-types); text keeps
         /// every byte, and accepts payloads that are not JSON.
         pub payload_type: String = "json".into(),
         /// The relay marks an event with a larger payload DEAD, without reading the payload. Set it below the

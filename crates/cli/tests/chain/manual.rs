@@ -6,6 +6,9 @@
 use std::path::Path;
 use std::process::{Command, Output};
 
+use crate::harness::command::run_command;
+use crate::harness::config::catch_all_config;
+use crate::harness::rabbitmq::RabbitMqClient;
 use crate::harness::{Broker, Child, Database, Deployment, WAIT_LIMIT};
 
 const README: &str = include_str!("../../../../README.md");
@@ -80,13 +83,22 @@ async fn the_tutorial_prints_what_it_shows() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs the sqlite3 program"]
+#[ignore = "needs RabbitMQ and the sqlite3 program"]
 async fn the_guide_on_replacing_a_poller_prints_what_it_shows() {
     let page = include_str!("../../../../docs/guides/replace-your-poller.md");
-    let deployment = Deployment::on_sqlite(Broker::Embedded);
+    // `examples/frameworks` tests the recipes.
+    let (steps, _) = page.split_once("\n## Recipes\n").unwrap();
+    let deployment = Deployment::on_sqlite(Broker::RabbitMq4);
+    let broker = deployment.broker.url();
+    let queue = deployment.queue_name("audit");
+    let poller = deployment.write_file("poller.toml", &catch_all_config(&deployment, &broker, ""));
+    run_command(&["topology", "apply"], &poller).assert_success();
 
-    assert_eq!(follow(page, &deployment, &[]).await, 2);
+    let checked = follow(&steps.replace("shop-orders", &queue), &deployment, &[("AMQP_URL", &broker)]).await;
 
+    assert_eq!(checked, steps.matches("\n$ ").count());
+    let received = RabbitMqClient::open(deployment.broker).await.take(&queue).await.unwrap();
+    assert_eq!(received.body, br#"{"orderId": 42}"#);
     let config = deployment.read_config();
     let (_, excerpt) = blocks(page).into_iter().find(|(language, _)| *language == "text").unwrap();
     assert!(excerpt.lines().all(|line| config.contains(line)), "{config}");
