@@ -162,7 +162,7 @@ NODE = Project("clients/node", build=[["npm", "ci", *NPM_FLAGS], ["npm", "pack",
 JAVA = Project(
     "clients/java",
     build=[[*MAVEN, "install"]],
-    # One run covers the conformance program and the example too, because Maven starts slowly.
+    # One run covers the conformance program and the examples too, because Maven starts slowly.
     lint=[[*MAVEN, "checkstyle:check", f"-Dcheckstyle.repository={ROOT}"]],
 )
 # The artifact of a Go module is its source.

@@ -103,6 +103,7 @@
             <directory>${checkstyle.repository}/clients/java/src</directory>
             <directory>${checkstyle.repository}/clients/conformance/java/src</directory>
             <directory>${checkstyle.repository}/examples/java/src</directory>
+            <directory>${checkstyle.repository}/examples/frameworks/spring/src</directory>
           </sourceDirectories>
         </configuration>
         <dependencies>

@@ -50,7 +50,8 @@ usage: cargo xtask <command>
 
   test [--full] [--only STEP]... [--keep]
         run the linters, and the tests that `cargo test` ignores on one server of each product
-        STEP: fmt tidy deny clippy test clients examples browser torture, and with --full: features semver sim fuzz
+        STEP: fmt tidy deny clippy test clients examples browser torture,
+              and with --full: features semver sim fuzz frameworks
         --full adds further server versions and table layouts; --keep leaves the servers running
   test [--full] [--keep] -- ARG...
         start the servers and run `cargo test ARG...`, including the ignored tests

@@ -94,7 +94,7 @@ fn check_without_servers(options: &Options, summary: &mut Summary) {
     }
 }
 
-/// Runs the ignored tests, the clients and the examples, and then the torture.
+/// Runs the ignored tests and the pytest suites, and then the torture.
 fn check_on_servers(options: &Options, site: &Site, summary: &mut Summary) -> Result<()> {
     let needs_build = options.includes_any(&[Step::Test, Step::Torture]) || pytest::given_binary().is_none();
     let build = if needs_build { summary.step("build", build::all_targets) } else { Some(Build::default()) };
@@ -103,7 +103,7 @@ fn check_on_servers(options: &Options, site: &Site, summary: &mut Summary) -> Re
         let untested = summary.step("alerts", || alerts::test(site));
         summary.warnings.extend(untested.flatten());
     }
-    for suite in pytest::selected(options) {
+    for suite in pytest::linted(options) {
         summary.step(suite.build_step, || suite.build_and_lint());
     }
     if options.runs_ignored_tests() || pytest::selected(options).next().is_some() {

@@ -18,12 +18,13 @@ pub enum Step {
     Test,
     Clients,
     Examples,
+    Frameworks,
     Browser,
     Torture,
 }
 
 impl Step {
-    const ALL: [Self; 13] = [
+    const ALL: [Self; 14] = [
         Self::Format,
         Self::Tidy,
         Self::Deny,
@@ -35,11 +36,13 @@ impl Step {
         Self::Test,
         Self::Clients,
         Self::Examples,
+        Self::Frameworks,
         Self::Browser,
         Self::Torture,
     ];
+    const FULL_ONLY: [Self; 5] = [Self::Features, Self::Semver, Self::Simulate, Self::Fuzz, Self::Frameworks];
     /// The steps that compile the Kafka adapter.
-    pub const COMPILING: [Self; 9] = [
+    pub const COMPILING: [Self; 10] = [
         Self::Clippy,
         Self::Features,
         Self::Semver,
@@ -47,6 +50,7 @@ impl Step {
         Self::Test,
         Self::Clients,
         Self::Examples,
+        Self::Frameworks,
         Self::Browser,
         Self::Torture,
     ];
@@ -64,6 +68,7 @@ impl Step {
             Self::Test => "test",
             Self::Clients => "clients",
             Self::Examples => "examples",
+            Self::Frameworks => "frameworks",
             Self::Browser => "browser",
             Self::Torture => "torture",
         }
@@ -83,7 +88,7 @@ impl Step {
 pub struct Options {
     /// The steps to run. Empty selects the default steps.
     only: Vec<Step>,
-    /// Adds further server versions and table layouts, and the steps `features`, `semver`, `sim` and `fuzz`.
+    /// Adds further server versions and table layouts, and the steps in [`Step::FULL_ONLY`].
     pub full: bool,
     pub keep_servers: bool,
     for_cargo_test: Vec<String>,
@@ -115,7 +120,7 @@ impl Options {
         } else if !self.for_cargo_test.is_empty() {
             step == Step::Test
         } else {
-            self.full || !matches!(step, Step::Features | Step::Semver | Step::Simulate | Step::Fuzz)
+            self.full || !Step::FULL_ONLY.contains(&step)
         }
     }
 

@@ -1,4 +1,4 @@
-//! The steps `clients` and `examples`, which test the code in Python, Node, Java and Go with pytest.
+//! The steps `clients`, `examples` and `frameworks`, which test the code in Python, Node, Java and Go with pytest.
 
 use std::path::PathBuf;
 use std::process::Command;
@@ -21,13 +21,21 @@ pub struct Suite {
     folder: &'static str,
 }
 
-const SUITES: [Suite; 2] = [
+const SUITES: [Suite; 3] = [
     Suite { step: Step::Clients, build_step: "clients: build and lint", folder: "clients/conformance" },
     Suite { step: Step::Examples, build_step: "examples: build and lint", folder: "examples/tests" },
+    Suite { step: Step::Frameworks, build_step: "frameworks: build and lint", folder: "examples/frameworks" },
 ];
 
 pub fn selected(options: &Options) -> impl Iterator<Item = Suite> {
     SUITES.into_iter().filter(|suite| options.includes(suite.step))
+}
+
+/// The step `examples` also lints the frameworks' consumers, so that CI checks them without running them.
+pub fn linted(options: &Options) -> impl Iterator<Item = Suite> {
+    SUITES.into_iter().filter(|suite| {
+        options.includes(suite.step) || (suite.step == Step::Frameworks && options.includes(Step::Examples))
+    })
 }
 
 pub fn given_binary() -> Option<PathBuf> {

@@ -99,7 +99,8 @@ impl Servers {
 
 fn needed_services(options: &Options) -> Vec<Service> {
     if !options.includes(Step::Test) {
-        FOR_PYTEST.to_vec()
+        let kafka = options.includes(Step::Frameworks).then_some(Service::Kafka);
+        FOR_PYTEST.into_iter().chain(kafka).collect()
     } else if options.full || options.runs_selected_tests() {
         [&ONE_OF_EACH[..], &FOR_FULL_RUN].concat()
     } else {

@@ -1,0 +1,3 @@
+package shop.events;
+
+public record OrderPaid(long orderId, String customer) {}

@@ -1,0 +1,3 @@
+package shop.events;
+
+public record OrderShipped(long orderId, String customer) {}
