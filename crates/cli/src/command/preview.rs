@@ -187,5 +187,5 @@ fn report(preview: &Preview, comparisons: &[Comparison<'_>], arguments: &Argumen
             )?;
         }
     }
-    Ok(if differing > 0 { Exit::Findings } else { Exit::Fine })
+    Ok(if differing > 0 || preview.has_problems() { Exit::Findings } else { Exit::Fine })
 }

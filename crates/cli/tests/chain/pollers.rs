@@ -150,6 +150,8 @@ async fn init_accepts_only_a_destination_that_exists_and_that_the_rows_do_not_co
         3,
         &["{\"Mistyped\", \"Viewed\"} have no route", "{\"Veiwed\"}. Check their spelling"],
     );
+    init("--route Paid={name}-points --route Viewed=exchange:{name}/k --route Mistyped={name}-points")
+        .assert_stdout(0, &["routing key \"k\""]);
     init("--name {name}-new").assert_stdout(0, &["nothing reads it yet"]);
 
     deployment.run("ALTER TABLE outbox ADD destination TEXT DEFAULT 'billing'").await;
@@ -185,8 +187,9 @@ async fn only_the_types_of_an_optional_route_are_sent_without_a_subscriber() {
     deployment.replace_in_config("key = \"seen\"", "key = \"seen\"\nsubscribers = \"optional\"");
     run_command(&["migrate"], config).assert_success();
 
-    let relay = Child::start("relay", config, &[]);
+    let relay = Child::monitored("relay", config, &[]);
     deployment.until(WAIT_LIMIT, SENT, 3).await;
+    relay.until_metric("consign_publishes_total", "outcome=\"confirmed\"", |publishes| publishes == 2).await;
     deployment
         .until(WAIT_LIMIT, "SELECT COUNT(*) FROM consign_retry_outbox WHERE last_error LIKE '%312%'", 1)
         .await;

@@ -167,7 +167,7 @@ fn write_source_table(draft: &mut Draft, table: &Existing<'_>, content: &Content
              delete their rows, and existing rows wait for `consign adopt`."
         )
     } else {
-        format!("stop the program that publishes from {name} now, or events are sent twice while both run.")
+        format!("stop the program that publishes from {name} before you start consign, or events are sent twice.")
     });
 }
 

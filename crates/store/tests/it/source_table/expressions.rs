@@ -35,9 +35,7 @@ fn computing(parts: &[(&str, &str)]) -> SourceTable {
 fn failing(place: Place) -> &'static str {
     match place {
         Place::SQLITE => "CASE WHEN payload = 'bad' THEN json(payload) ELSE payload END",
-        _ => {
-            "CASE WHEN payload = 'bad' THEN (SELECT other.id FROM jobs AS other WHERE other.id <> jobs.id) ELSE payload END"
-        }
+        _ => "CASE WHEN payload = 'bad' THEN (SELECT jobs.id UNION ALL SELECT jobs.id) ELSE payload END",
     }
 }
 
@@ -164,6 +162,7 @@ async fn large_computed_payloads_stay_within_the_byte_limit_and_their_rows_can_b
     table.failed.clear();
     table.attempts = None;
     table.last_error = None;
+    super::migrate(&site, &table).await;
     let relay = relay_of(&site, table, Order::Competing).await;
     insert(&site, "a b c d").await;
     site.run("UPDATE jobs SET payload = 'bad' WHERE id = 'c'").await;
