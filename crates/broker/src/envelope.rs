@@ -36,6 +36,13 @@ pub fn content_type<'a>(event: &'a Event, default: &'a str) -> Option<&'a str> {
     }
 }
 
+/// Returns whether the header `content-type` takes the place of a producer's header. A valid one in another spelling
+/// is sent as well, because the names of Kafka's headers and of AWS's attributes are case-sensitive.
+#[cfg(any(feature = "aws", feature = "kafka"))]
+pub(crate) fn is_replaced_content_type(name: &str, value: &str) -> bool {
+    name == "content-type" || name.eq_ignore_ascii_case("content-type") && !is_content_type(value)
+}
+
 /// Whether every destination can carry this text as a content type: printable ASCII with a slash, and at most 255 bytes.
 pub fn is_content_type(text: &str) -> bool {
     text.len() <= NAME_BYTES_MAX

@@ -55,10 +55,15 @@ impl Outgoing {
             _ => (BASE64_STANDARD.encode(payload), Some("base64")),
         };
         let mut own = 0;
-        for (name, value) in envelope::headers(event, sender) {
+        let mut headers = envelope::headers(event, sender);
+        // A second spelling of the content type must not take the place of another attribute.
+        headers.sort_by_key(|(name, _)| name.eq_ignore_ascii_case(CONTENT_TYPE));
+        for (name, value) in headers {
             let name =
                 name.strip_prefix(CLOUD_EVENTS_PREFIX).map(|rest| format!("ce_{rest}")).unwrap_or(name);
-            if [ID, TYPE, PUBLICATION].contains(&name.as_str()) || name.eq_ignore_ascii_case(CONTENT_TYPE) {
+            if [ID, TYPE, PUBLICATION].contains(&name.as_str())
+                || envelope::is_replaced_content_type(&name, &value)
+            {
                 continue;
             }
             let is_own = !name.starts_with("ce_") && !name.starts_with("consign-");

@@ -51,7 +51,7 @@ pub struct Arguments {
     #[arg(long, value_name = "FILE")]
     #[expect(clippy::option_option, reason = "clap's form for a flag with an optional value")]
     compare: Option<Option<PathBuf>>,
-    /// Do not compare this header or property, the key, or a field of the body such as /meta/sentAt. Can be repeated.
+    /// Do not compare this header or property, `key`, `partition`, or a field of the body such as /meta/sentAt. Can be repeated.
     #[arg(long, value_name = "NAME", requires = "compare")]
     ignore: Vec<String>,
     /// Compare only the destination, names and JSON types, because the old message's row is no longer in the table.
@@ -115,7 +115,16 @@ async fn preview(arguments: &Arguments) -> anyhow::Result<Exit> {
         comparisons.sort_by(|one, other| other.similarity.total_cmp(&one.similarity));
         comparisons.truncate(1);
     }
-    report(&preview, &comparisons, arguments)
+    let ambiguous = comparisons.iter().filter(|it| candidates.is_ambiguous(it.new));
+    let ambiguous: BTreeSet<&String> = ambiguous.flat_map(|it| &it.new.event_type).collect();
+    let mut warnings = preview.warnings.clone();
+    if !ambiguous.is_empty() {
+        warnings.push(format!(
+            "events of other types have the same body as those of {ambiguous:?}, so a wrong route can look right: \
+             pass --type with the old message's type"
+        ));
+    }
+    report(&preview, &comparisons, warnings, arguments)
 }
 
 /// Reads what other producers have last written to the topics of the previewed messages.
@@ -145,9 +154,13 @@ async fn read_topics(config: &Config, preview: &mut Preview) -> anyhow::Result<V
     Ok(recorded)
 }
 
-fn report(preview: &Preview, comparisons: &[Comparison<'_>], arguments: &Arguments) -> anyhow::Result<Exit> {
+fn report(
+    preview: &Preview,
+    comparisons: &[Comparison<'_>],
+    mut warnings: Vec<String>,
+    arguments: &Arguments,
+) -> anyhow::Result<Exit> {
     let differing = comparisons.iter().filter(|it| !it.differences.is_empty()).count();
-    let mut warnings = preview.warnings.clone();
     let types: BTreeSet<&String> = preview.messages.iter().flat_map(|message| &message.event_type).collect();
     let is_left_out = |name: &&String| comparisons.iter().all(|it| it.new.event_type.as_ref() != Some(name));
     let left_out: Vec<&String> = types.into_iter().filter(is_left_out).collect();

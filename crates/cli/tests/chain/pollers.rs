@@ -92,6 +92,13 @@ async fn replace_poller(case: &toml::Value, broker: Broker, consumer: &impl Cons
         previews.iter().any(|it| it["headers"] == received["headers"]),
         "{received} is not in {previews:?}"
     );
+    let partition = |preview: &Value| preview["properties"]["partition"].clone();
+    assert!(
+        received["key"].is_null()
+            || previews
+                .iter()
+                .any(|it| it["key"] == received["key"] && partition(it) == received["partition"])
+    );
     run_command(&["doctor"], config).assert_success();
 }
 
@@ -109,14 +116,14 @@ async fn replace_pollers(kind: &str, broker: Broker, consumer: impl Consumer) ->
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs PostgreSQL and RabbitMQ"]
 async fn each_rabbitmq_consumer_receives_the_message_of_its_old_poller() {
-    assert_eq!(replace_pollers("rabbitmq", Broker::RabbitMq, RabbitMq).await, 4);
+    assert_eq!(replace_pollers("rabbitmq", Broker::RabbitMq, RabbitMq).await, 5);
 }
 
 #[cfg(feature = "kafka")]
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL, PostgreSQL and Kafka"]
 async fn each_kafka_consumer_receives_the_message_of_its_old_poller() {
-    assert_eq!(replace_pollers("kafka", Broker::Kafka, consumers::Kafka).await, 4);
+    assert_eq!(replace_pollers("kafka", Broker::Kafka, consumers::Kafka).await, 5);
 }
 
 #[cfg(feature = "aws")]
@@ -124,7 +131,7 @@ async fn each_kafka_consumer_receives_the_message_of_its_old_poller() {
 #[ignore = "needs PostgreSQL and SNS"]
 async fn each_aws_consumer_receives_the_message_of_its_old_poller() {
     assert_eq!(replace_pollers("sns", Broker::Embedded, consumers::Aws("sns")).await, 2);
-    assert_eq!(replace_pollers("sqs", Broker::Embedded, consumers::Aws("sqs")).await, 1);
+    assert_eq!(replace_pollers("sqs", Broker::Embedded, consumers::Aws("sqs")).await, 2);
 }
 
 async fn on_rabbitmq() -> Deployment {
@@ -207,7 +214,7 @@ async fn compare_reads_the_pollers_records_from_the_topic_and_not_consigns_own()
     deployment.run(TABLE).await;
     consumers::Kafka::create_topics(&deployment).await;
     init(&deployment, &deployment.broker.url(), "--topic {name}").assert_success();
-    let compare = || run_command(&["preview", "--compare"], &deployment.config);
+    let compare = || run_command(&["preview", "--compare", "--ignore", "partition"], &deployment.config);
 
     deployment.produce_with(&["ce_source=consign/main"], "k1|[1]\n");
     compare().assert_rejected(2, &["no recent record of the poller"]);

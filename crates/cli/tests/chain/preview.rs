@@ -132,3 +132,49 @@ async fn an_ordinary_outbox_is_previewed_on_servers() {
     consigns_own_table_is_previewed_before_and_after_its_creation(Database::MySql).await;
     consigns_own_table_is_previewed_before_and_after_its_creation(Database::Postgres).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn compare_warns_if_two_types_have_the_same_body() {
+    let (deployment, _) = deploy().await;
+    deployment.run("UPDATE outbox SET payload = '[1]' WHERE id IN (1, 1500)").await;
+    let old = deployment.write_file("old.json", r#"{"topic": "Rare", "body": [1]}"#);
+    let arguments = ["preview", "--compare", path_text(&old), "--type", "Paid"];
+
+    run_command(&arguments[..3], &deployment.config).assert_stdout(0, &["a wrong route can look right"]);
+    run_command(&arguments, &deployment.config).assert_stdout(3, &["set key = \"Rare\""]);
+}
+
+/// No broker is needed, because a comparison with a file does not connect.
+#[cfg(all(feature = "aws", feature = "kafka"))]
+#[tokio::test(flavor = "multi_thread")]
+async fn compare_reports_another_partition_and_a_numeric_attribute() {
+    let deployment = Deployment::on_sqlite(Broker::Embedded);
+    deployment
+        .run("CREATE TABLE outbox (id TEXT PRIMARY KEY, payload TEXT); INSERT INTO outbox VALUES ('5', '[]')")
+        .await;
+    let port = consign_testkit::servers::closed_port();
+    for (destination, old, part) in [
+        (
+            format!("type = 'kafka', url = 'kafka://127.0.0.1:{port}'"),
+            r#"{"topic": "t", "partition": 9, "offset": 0, "key": "5", "payload": "[]"}"#,
+            "partition",
+        ),
+        (
+            format!("type = 'sns', url = 'sns://us-east-1/123456789012?endpoint=http://127.0.0.1:{port}'"),
+            r#"{"MessageId": "m", "Body": "[]", "MessageAttributes": {"n": {"DataType": "Number", "StringValue": "5"}}}"#,
+            "header n",
+        ),
+    ] {
+        deployment.write_config(&format!(
+            "store.url = '{}'\ndestination.main = {{ {destination}, topic = [{{ name = 't' }}] }}\n\
+             route = [{{ event_type = '*', destination = 'main', key = 't' }}]\n[[outbox]]\n\
+             source = {{ table = 'outbox', sent = 'delete', columns.aggregate_id = 'id', header_columns.n = 'id' }}",
+            deployment.store_url()
+        ));
+        let old = deployment.write_file("old.json", old);
+
+        let report = run_json(&["preview", "--compare", path_text(&old)], &deployment.config, 3);
+
+        assert_eq!(report["comparisons"][0]["differences"][0]["part"], part);
+    }
+}

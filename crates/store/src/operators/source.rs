@@ -68,6 +68,25 @@ impl<D: Backend> Outbox<D> {
             let fix = "remove that cause; the relay tries again by itself";
             findings.push(Finding::error("append-only-passed-by", name, text, fix));
         }
+        let outdated = match intake.outdated_copies().await {
+            // The findings above report a missing table.
+            Err(StoreError::Schema(_)) => Vec::new(),
+            outdated => outdated?,
+        };
+        if !outdated.is_empty() {
+            let text = format!(
+                "{} or their mapping changed after a failed publish, such as {:?}, and the relay first retries the \
+                 earlier message",
+                counted(outdated.len(), "pending row"),
+                &outdated[..outdated.len().min(10)]
+            );
+            let fix = format!(
+                "to send only the current message, delete these events from {}; in ordered mode, also delete the \
+                 later events of their aggregates there, while the relay is stopped",
+                self.mapping().table()
+            );
+            findings.push(Finding::warning("source-copy-outdated", name, text, fix));
+        }
         if self.can_detect_deletes(table) {
             findings.extend(self.delete_findings(table, status.adopted.is_some()).await?);
         }

@@ -7,6 +7,7 @@ use rdkafka::message::{Header, Headers as _, OwnedHeaders};
 
 use super::DestinationOptions;
 use super::debezium::Converted;
+use super::topics::partition_of;
 use crate::envelope::{self, CLOUD_EVENTS_PREFIX};
 use crate::internal::WireMessage;
 use crate::kafka::KafkaError;
@@ -70,16 +71,25 @@ impl<'e> Record<'e> {
     }
 }
 
-pub fn preview(options: &DestinationOptions, event: &Event, topic: &str) -> Result<WireMessage, String> {
+/// `partitions` is their number in the topic, if it is known.
+pub fn preview(
+    options: &DestinationOptions,
+    event: &Event,
+    topic: &str,
+    partitions: Option<u32>,
+) -> Result<WireMessage, String> {
     let record = Record::new(event, topic, options)?;
     let text = |header: Header<'_, &[u8]>| {
         (header.key.to_owned(), String::from_utf8_lossy(header.value.unwrap_or_default()).into_owned())
     };
+    let by_key =
+        record.key.as_deref().zip(partitions).map(|(key, count)| partition_of(key, count.cast_signed()));
+    let partition = record.partition.or(by_key);
     Ok(WireMessage {
         address: vec![("topic", topic.into())],
         headers: record.headers(options).iter().map(text).collect(),
         key: record.key.map(Cow::into_owned),
-        properties: Vec::from_iter(record.partition.map(|number| ("partition", number.to_string()))),
+        properties: Vec::from_iter(partition.map(|number| ("partition", number.to_string()))),
         body: record.value.map(Cow::into_owned),
     })
 }
@@ -106,7 +116,8 @@ fn cloud_event_headers(event: &Event, options: &DestinationOptions) -> OwnedHead
         };
         let may_be_producers = index < event.headers.len();
         if may_be_producers
-            && (name.eq_ignore_ascii_case("content-type") || attribute_name(name).is_some_and(gives_way))
+            && (envelope::is_replaced_content_type(name, value)
+                || attribute_name(name).is_some_and(gives_way))
         {
             continue;
         }

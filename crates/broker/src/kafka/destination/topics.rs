@@ -175,7 +175,7 @@ impl Topic {
 
 /// Predicts the choice of librdkafka's partitioner, which Rust code cannot call: `Utils.murmur2` of the Java
 /// client. It decides only whether a record with a key is sent, never where.
-fn partition_of(key: &str, count: i32) -> i32 {
+pub(super) fn partition_of(key: &str, count: i32) -> i32 {
     const MULTIPLIER: u32 = 0x5bd1_e995;
     let (words, tail) = key.as_bytes().as_chunks::<4>();
     let mut hash = 0x9747_b28c ^ u32::try_from(key.len()).unwrap_or(u32::MAX);

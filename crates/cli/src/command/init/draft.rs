@@ -65,6 +65,10 @@ impl Draft {
         self.add(&format!("{key} = {}", value.into()));
     }
 
+    pub fn set_sql(&mut self, key: &str, expression: &str) {
+        self.set(key, toml::Table::from_iter([("sql".into(), expression.into())]));
+    }
+
     /// Removes a key that [`Self::set`] has written.
     pub fn remove(&mut self, key: &str) {
         let start = format!("{key} = ");

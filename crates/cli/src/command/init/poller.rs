@@ -151,6 +151,10 @@ pub async fn section(
         return Ok(false);
     }
 
+    if matches!(broker, Broker::Sqs | Broker::Sns) {
+        let account = draft.resolved(url).split(['/', '?']).nth(3).unwrap_or_default().to_owned();
+        rows.strip_aws_addresses(draft, &account);
+    }
     let server = Server::connect(draft, arguments, broker, url).await?;
     if broker == Broker::RabbitMq && flags.exchange_column.is_none() {
         flags.exchange_column = exchanges::ask(draft, &flags, &rows, &server).await?;
@@ -218,8 +222,8 @@ fn unquote(answer: String) -> String {
 }
 
 fn ask_routing_key(draft: &Draft, flags: &Arguments) -> anyhow::Result<String> {
-    let question =
-        "Which routing key does the poller use: a constant, {event_type}, or '' for a fanout exchange?";
+    let question = "Which routing key does the poller use: a constant, {event_type}, or '' for a fanout exchange? (For a \
+                    key per type, start again with --route TYPE=KEY.)";
     let options = "--routing-key KEY, or --column route_key=NAME if a column holds it";
     draft.ask(flags.routing_key.as_deref(), question, options, None).map(unquote)
 }

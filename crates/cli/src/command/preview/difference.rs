@@ -47,9 +47,38 @@ fn setting_fix(table: &str, name: &str) -> String {
     format!("set {table}.{key} in [outbox.source] to a column, or to {{ sql = \"…\" }}")
 }
 
+/// `header_columns` cannot replace the CloudEvents attributes that consign sends itself.
+fn header_fix(name: &str, is_sent: bool) -> String {
+    let attribute = ["ce_", "CE_", "cloudEvents:"].iter().find_map(|prefix| name.strip_prefix(prefix));
+    match attribute.filter(|_| is_sent) {
+        Some("type") => setting_fix("columns", "event_type"),
+        Some("id" | "source" | "subject" | "time" | "specversion") => format!(
+            "turn off consign's own CloudEvents headers in the destination (Kafka: debezium = {{ key_converter = \
+             \"string\", value_converter = \"string\" }}; RabbitMQ: lean_properties = true), and {}",
+            setting_fix("header_columns", name)
+        ),
+        _ => setting_fix("header_columns", name),
+    }
+}
+
+/// Finds out whether the poller puts the same key into another partition.
+fn partition_difference(old: &Recorded, new: &WireMessage) -> Option<Difference> {
+    let partition = find(&new.properties, "partition")?;
+    let is_comparable = old.address == new.address && old.key.as_ref().and_then(text) == new.key;
+    (is_comparable && old.partition.as_ref()? != partition).then(|| Difference {
+        part: "partition".into(),
+        old: old.partition.clone(),
+        new: Some(partition.clone()),
+        fix: "none: consign partitions keys as the Java client does. To keep each key's order, let consumers catch up \
+              before you start consign, and pass --ignore partition"
+            .into(),
+    })
+}
+
 impl Rules<'_> {
     pub fn differences(self, old: &Recorded, new: &WireMessage) -> Vec<Difference> {
         let is_amqp = find(&new.properties, "delivery_mode").is_some();
+        let has_typed_headers = is_amqp || find(&new.headers, "consign-headers").is_some();
         let mut all = address_differences(old, new, is_amqp);
         let mut add = |part: String, old: &Json, new: Option<&String>, fix: String| {
             all.push(Difference { part, old: text(old), new: new.cloned(), fix });
@@ -71,12 +100,13 @@ impl Rules<'_> {
             if *value == Json::Null || BROKER_HEADERS.iter().any(|start| name.starts_with(start)) {
                 continue;
             }
-            if is_amqp && !matches!(value, Json::Text(_)) {
+            if has_typed_headers && !matches!(value, Json::Text(_)) {
                 let fix =
-                    format!("none: the poller sends {}, and header_columns gives only text", value.kind());
+                    "none: consign sends only text, so make consumers and subscription filters accept that"
+                        .into();
                 add(format!("header {name}"), value, own, fix);
             } else if !self.is_same_value(value, own) {
-                add(format!("header {name}"), value, own, setting_fix("header_columns", name));
+                add(format!("header {name}"), value, own, header_fix(name, own.is_some()));
             }
         }
         for (name, value) in old.properties.iter().filter(|(name, _)| !self.ignores(name)) {
@@ -94,6 +124,7 @@ impl Rules<'_> {
             };
             add(format!("property {name}"), value, own, fix);
         }
+        all.extend(partition_difference(old, new).filter(|_| !self.ignores("partition")));
         all.extend(self.body_differences(old.body.as_deref(), new.body.as_deref()));
         all
     }

@@ -52,6 +52,15 @@ impl<'p> Candidates<'p> {
         Self { messages, places }
     }
 
+    /// Returns whether an event of another type has the same body. The old message may then belong to that event, and
+    /// two swapped routes would go unnoticed.
+    pub fn is_ambiguous(&self, chosen: &Previewed) -> bool {
+        let Ok(own) = &chosen.message else { return false };
+        self.messages
+            .iter()
+            .any(|(it, message)| it.event_type != chosen.event_type && message.body == own.body)
+    }
+
     /// Compares `old` with the message of its most likely row. Returns `None` if no row has a message.
     #[expect(clippy::cast_precision_loss, reason = "there are a few thousand rows at most")]
     pub fn compare(&self, old: &'p Recorded, rules: Rules<'_>) -> Option<Comparison<'p>> {

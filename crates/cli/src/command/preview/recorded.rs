@@ -28,6 +28,7 @@ pub struct Recorded {
     pub key: Option<Json>,
     pub headers: Vec<(String, Json)>,
     pub properties: Vec<(String, Json)>,
+    pub partition: Option<String>,
     pub body: Option<Vec<u8>>,
     pub warning: Option<&'static str>,
 }
@@ -102,11 +103,13 @@ impl Recorded {
         }
         let key = record.key().map_or(Json::Null, |key| Json::Text(key.into()));
         let body = (!record.is_tombstone()).then(|| record.body.to_vec());
+        let partition = record.position().map(|position| position.partition.to_string());
         let headers = record.headers.into_iter().filter(|(name, _)| !name.starts_with("consign-"));
         let headers = headers.map(|(name, value)| (name, Json::Text(value))).collect();
         Some(Self {
             address: vec![("topic", record.source)],
             key: Some(key),
+            partition,
             headers,
             body,
             ..Self::default()
@@ -143,6 +146,7 @@ impl Recorded {
             headers: [entries_at(json, "/headers")?, entries_at(json, "/properties/headers")?].concat(),
             properties,
             body,
+            partition: text_at(json, "/partition"),
             warning: None,
         }))
     }
@@ -156,7 +160,10 @@ impl Recorded {
         let mut headers = entries_at(message, "/MessageAttributes")?;
         for (_, attribute) in &mut headers {
             let value = attribute.pointer("/StringValue").or(attribute.pointer("/Value"));
-            *attribute = value.unwrap_or(attribute).clone();
+            let kind = text_at(attribute, "/DataType").or(text_at(attribute, "/Type"));
+            // Filter policies tell a number from its text, so any other type stays an object, which no text equals.
+            *attribute =
+                value.filter(|_| kind.is_none_or(|kind| kind == "String")).unwrap_or(attribute).clone();
         }
         Ok(Self {
             address: Vec::from_iter(topic.map(|name| ("topic", name))),
@@ -165,6 +172,7 @@ impl Recorded {
             properties: Vec::from_iter(
                 message.pointer("/Subject").map(|text| ("Subject".into(), text.clone())),
             ),
+            partition: None,
             body: Some(text_at(message, "/Message").unwrap_or(body).into()),
             warning: json.pointer("/Attributes/MessageDeduplicationId").map(|_| OTHER_DEDUPLICATION_ID),
         })

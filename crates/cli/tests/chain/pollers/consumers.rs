@@ -83,7 +83,7 @@ impl Consumer for Kafka {
         let convert = |record: &Value| {
             let headers = record["headers"].as_array().unwrap().chunks(2);
             json!({
-                "topic": record["topic"], "key": record["key"],
+                "topic": record["topic"], "key": record["key"], "partition": record["partition"].to_string(),
                 "headers": headers.map(|pair| (pair[0].as_str().unwrap(), pair[1].clone())).collect::<Value>(),
                 "body": serde_json::from_str::<Value>(record["payload"].as_str().unwrap()).unwrap(),
             })

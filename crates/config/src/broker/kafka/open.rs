@@ -96,7 +96,12 @@ impl BrokerConfig for KafkaConfig {
     }
 
     fn preview(&self, at: At<'_>, event: &Event, key: &str) -> Result<WireMessage, String> {
-        preview_kafka(&self.destination_options(at), event, key)
+        preview_kafka(
+            &self.destination_options(at),
+            event,
+            key,
+            self.topic(key).map(|topic| topic.partitions),
+        )
     }
 
     fn last_records<'a>(&'a self, topic: &'a str, count: u16) -> Work<'a, Option<Vec<Message>>> {

@@ -36,6 +36,9 @@ use crate::statement::text::Text;
 use crate::table::append::AppendError;
 use crate::table::diagnostic::fitted;
 
+/// The flags of a read that needs only the ids and checksums of rows, whether they have a copy or not.
+const CHECKSUMS_ONLY: [(&str, bool); 3] = [("any_state", true), ("measured", true), UNEVALUATED];
+
 /// The state in which an event arrives in the retry table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Arrival {
@@ -148,13 +151,42 @@ pub(super) async fn insert(
         .execute(session)
         .await?;
     if layout.table.keeps_rows() {
-        (layout.query(sql::COPY_INSERT, &[]).list("row_keys", row_keys(layout, &keys)))
-            .list("ids", ids(retries, &keys))
-            .list("checksums", keys.iter().map(|key| key.checksum))
-            .execute(session)
-            .await?;
+        record_entries(layout, retries, &keys).execute(session).await?;
     }
     Ok(())
+}
+
+/// Returns the statement that creates or resets the rows' entries in `consign_copy`.
+fn record_entries(layout: &Layout, retries: &Prepared, rows: &[Key]) -> Query {
+    (layout.query(sql::COPY_INSERT, &[]).list("row_keys", row_keys(layout, rows)))
+        .list("ids", ids(retries, rows))
+        .list("checksums", rows.iter().map(|key| key.checksum))
+}
+
+impl Intake {
+    /// Returns the ids of pending rows whose content or mapping has changed since they were copied. It looks at up to
+    /// [`ROWS_MAX`] waiting copies.
+    pub(crate) async fn outdated_copies(&self) -> Result<Vec<String>, StoreError> {
+        let layout = self.layout().await?;
+        if !self.table.keeps_rows() || !layout.has_unique_id {
+            return Ok(Vec::new());
+        }
+        let select = layout.query(sql::COPY_WAITING, &[]).set("limit", ROWS_MAX as u64);
+        let entry =
+            |row: &Row| Ok(Key { checksum: row.get("checksum")?, ..Key::of(row.get::<String>("event_id")?) });
+        let entries = self.list(select, entry).await?;
+        let reading = self.outbox.store().read(move |session| {
+            async move {
+                let words = [&CHECKSUMS_ONLY[..], &[("pending", true)]].concat();
+                let rows = layout.select(session, &entries, &words).await?.into_iter().map(|row| row.key);
+                let is_outdated =
+                    |row: &Key| entries.iter().any(|it| it.id == row.id && it.checksum != row.checksum);
+                Ok(rows.filter(is_outdated).map(|row| row.id.to_string()).collect())
+            }
+            .boxed()
+        });
+        reading.await
+    }
 }
 
 impl Leased {
@@ -236,7 +268,7 @@ impl Leased {
         let following = outbox.store().transact(Purpose::Settle, move |session| {
             async move {
                 for (change, rows) in &changes {
-                    this.update_rows(session, change, rows).await?;
+                    this.update_rows(session, &retries, change, rows).await?;
                     this.update_copies(session, &retries, change, rows).await?;
                 }
                 // The fence is a query of its own here, because a paused leader must keep no lock on the lease.
@@ -253,6 +285,7 @@ impl Leased {
     async fn update_rows(
         &self,
         session: &mut Session<'_>,
+        retries: &Prepared,
         change: &Change,
         rows: &[Key],
     ) -> Result<(), UnitError> {
@@ -272,7 +305,15 @@ impl Leased {
         }
         let words = [("sent", change.state == State::Sent), ("failed", change.state == State::Failed)];
         let update = layout.list_query(sql::INTAKE_MARK, &rows, &words).set("attempts", change.new_attempts);
-        update.set("error", Bind::lossy(&change.error)).execute(session).await?;
+        let updated = update.set("error", Bind::lossy(&change.error)).execute(session).await?;
+        // A trigger may have changed a column that an expression reads, such as `updated_at`, and that is no edit. If the
+        // UPDATE has matched every row, it has locked them all, so nothing else can have changed them.
+        let holds_all_rows = layout.has_unique_id && updated == rows.len() as u64;
+        if change.state != State::Sent && layout.table.has_expressions() && holds_all_rows {
+            let found = layout.select(session, &rows, &CHECKSUMS_ONLY).await?;
+            let rows: Vec<Key> = found.into_iter().map(|row| row.key).collect();
+            record_entries(layout, retries, &rows).execute(session).await?;
+        }
         Ok(())
     }
 

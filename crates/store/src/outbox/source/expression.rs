@@ -11,7 +11,7 @@ use super::columns::unfit;
 use super::key::Key;
 use super::layout::Layout;
 use super::removal::bisect;
-use super::row::Found;
+use super::row::{Found, checksum};
 use super::table::{InvalidSource, SourceTable};
 use crate::driver::session::{Session, query};
 use crate::driver::unit::UnitError;
@@ -104,6 +104,13 @@ pub(super) fn input_columns(table: &SourceTable, actual: &[Column], on_update: &
     names.filter(is_input).filter_map(|name| Identifier::column(name).ok()).collect()
 }
 
+/// Returns a hash of the expressions' text, if the table has any. It is part of each row's checksum, so that a copy
+/// with the result of an earlier expression does not mark its row as sent.
+pub(super) fn hash_expressions(table: &SourceTable) -> Option<i64> {
+    let texts = table.all_expressions().map(|(_, sql)| Some(sql.as_str().as_bytes()));
+    table.has_expressions().then(|| checksum(texts, 0))
+}
+
 /// Makes the table's expressions available to statements as `@verbatim(N)`, and has the database check each one.
 /// Returns whether the payload's expression must be converted to text.
 pub(super) async fn prepare(
@@ -111,7 +118,8 @@ pub(super) async fn prepare(
     table: &SourceTable,
     names: &mut Names,
 ) -> Result<bool, UnitError> {
-    if table.has_expressions() {
+    if let Some(hash) = hash_expressions(table) {
+        names.define("expressions_hash", hash.to_string());
         names.insert("source_table_alias", Identifier::joined(None, table.table.local()));
         names.define("intake", "\"source_table_alias\"".into());
     }

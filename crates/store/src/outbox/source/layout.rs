@@ -306,6 +306,7 @@ fn flags(
     let has_copies = table.keeps_rows() && reading.is_migrated;
     let flags = [
         ("json", table.column("payload").is_some_and(|name| columns[name].kind == ColumnKind::Json)),
+        ("expressions", table.has_expressions()),
         ("computed", table.expression("payload").is_some()),
         ("created_at", table.created_at.is_some()),
         ("available_at", table.available_at.is_some()),

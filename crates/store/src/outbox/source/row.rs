@@ -7,7 +7,7 @@ use consign_core::event::{Event, REPEAT};
 use consign_core::json::Json;
 use sha2::{Digest, Sha256};
 
-use super::expression::SqlExpression;
+use super::expression::{SqlExpression, hash_expressions};
 use super::key::Key;
 use super::layout::Layout;
 use super::table::{SourceTable, TypeSource, header_setting};
@@ -169,10 +169,11 @@ impl Layout {
         let stored =
             self.fields.iter().zip(texts).filter_map(|((_, origin), text)| origin.column().map(|_| text));
         let values = stored.chain(&inputs).map(Option::as_deref);
-        Ok(match self.table.expression("payload") {
+        let content = match self.table.expression("payload") {
             Some(_) => checksum(values, 0),
             None => checksum(values.chain([payload]), payload_bytes),
-        })
+        };
+        Ok(content ^ hash_expressions(&self.table).unwrap_or(0))
     }
 
     fn event(
@@ -245,7 +246,7 @@ fn string_field(payload: &[u8], path: &str) -> Result<String, String> {
 }
 
 /// Stands in for `@intake_checksum` in a database without a hash function. Tables store the result.
-fn checksum<'v>(values: impl Iterator<Item = Option<&'v [u8]>>, payload_bytes: u64) -> i64 {
+pub(super) fn checksum<'v>(values: impl Iterator<Item = Option<&'v [u8]>>, payload_bytes: u64) -> i64 {
     let mut digest = Sha256::new_with_prefix(payload_bytes.to_be_bytes());
     for value in values {
         digest.update(value.map_or(u64::MAX, |bytes| bytes.len() as u64).to_be_bytes());

@@ -1,7 +1,8 @@
 -- Purpose: the fragments of the statements on a source table, which has the alias @intake. The list `column` holds the columns
 --   of the checksum. outbox/source/fragments.rs writes the macros that depend on the table's settings:
 --   @id_value, @payload, @created_at, @available_at, @aggregate_id, @sequence_text and @text_columns read a row.
---   @stored_payload is NULL if an SQL expression computes the payload. @kind_columns and @latest_first serve the preview.
+--   @stored_payload is NULL if an SQL expression computes the payload, and @expressions_hash identifies all expressions.
+--   @kind_columns and @latest_first serve the preview.
 --   @is_listed, @is_pending, @is_sent, @has_failed_values and @is_ignored are conditions.
 --   @set_sent, @set_failed and @set_retrying are assignments.
 --   @sort_columns, @cursor_values, @is_after_expanded, @is_page_row and the two that begin with `page` belong to a pass.

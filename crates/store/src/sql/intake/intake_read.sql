@@ -22,6 +22,7 @@ SELECT
     @payload_columns
 -- ? listed: FROM @intake_table WHERE @is_listed
 -- ? listed !any_state !sent: AND @recheck(@is_unsent)
+-- ? listed pending: AND @is_pending
 -- ? listed sent: AND @is_sent AND @copy_failed IS NULL
 -- ? !listed !paged: FROM @searched_table WHERE @is_next ORDER BY @sort_columns LIMIT :limit
 -- ? !listed paged: FROM (SELECT @page_columns FROM @searched_table WHERE @is_next ORDER BY @sort_columns LIMIT :limit) AS page

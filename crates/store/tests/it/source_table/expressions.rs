@@ -20,6 +20,8 @@ on_every_database!(
     in_ordered_mode_a_failing_row_holds_back_only_its_aggregate,
     a_changing_value_is_no_edit_but_a_changed_input_is,
     large_computed_payloads_stay_within_the_byte_limit_and_their_rows_can_be_deleted,
+    a_trigger_on_the_relays_own_write_is_no_edit,
+    a_copy_from_an_earlier_expression_is_reported_and_does_not_mark_its_row,
     an_invalid_expression_is_named_at_the_start,
 );
 
@@ -187,4 +189,51 @@ async fn an_invalid_expression_is_named_at_the_start(place: Place) {
 
         assert!(error.contains("the SQL expression of columns.route_key"), "{sql}: {error}");
     }
+}
+
+async fn a_trigger_on_the_relays_own_write_is_no_edit(place: Place) {
+    let site = site(place).await;
+    site.run(match place {
+        Place::SQLITE => "CREATE TRIGGER touch AFTER UPDATE ON jobs BEGIN UPDATE jobs SET locked_by = 'x'; END",
+        Place::POSTGRES => {
+            "CREATE FUNCTION touch() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN NEW.locked_by = 'x'; RETURN NEW; END $$;
+             CREATE TRIGGER touch BEFORE UPDATE ON jobs FOR EACH ROW EXECUTE FUNCTION touch()"
+        }
+        _ => "CREATE TRIGGER touch BEFORE UPDATE ON jobs FOR EACH ROW SET NEW.locked_by = 'x'",
+    })
+    .await;
+    let relay =
+        relay_of(&site, computing(&[("payload", "CONCAT(payload, locked_by)")]), Order::Competing).await;
+    insert(&site, "a").await;
+    settle(&relay, take(&relay, 9).await.into_iter().map(|claim| retry(claim, HOUR))).await;
+    assert_eq!(site.lines("SELECT locked_by FROM jobs").await, ["x"]);
+    site.run("UPDATE outbox_event SET available_at = '2020-01-01'").await;
+
+    assert_eq!(send(&relay, 9).await, "a*");
+
+    assert_eq!(site.lines("SELECT state FROM jobs WHERE tries = 1").await, ["done"]);
+}
+
+async fn a_copy_from_an_earlier_expression_is_reported_and_does_not_mark_its_row(place: Place) {
+    let site = site(place).await;
+    let old = relay_of(&site, computing(&[("payload", "LOWER(kind)")]), Order::Competing).await;
+    insert(&site, "a b").await;
+    settle(&old, take(&old, 9).await.into_iter().map(|claim| claim.release(HOUR, "later"))).await;
+    assert!(finding(&old, "source-copy-outdated").await.is_none());
+    old.release().await.unwrap();
+
+    let new = relay_of(&site, computing(&[("payload", "UPPER(kind)")]), Order::Competing).await;
+
+    assert!(finding(&new, "source-copy-outdated").await.unwrap().text.starts_with("2 pending rows"));
+    site.run("DELETE FROM outbox_event WHERE event_id = 'a'").await;
+    for (id, payload) in [("a", "T"), ("b", "t"), ("b", "T")] {
+        let [claim] = take(&new, 9).await.try_into().unwrap();
+        assert_eq!(
+            (claim.event().id.as_str(), claim.event().payload.as_deref()),
+            (id, Some(payload.as_bytes()))
+        );
+        settle(&new, [sent(claim)]).await;
+        site.run("UPDATE outbox_event SET available_at = '2020-01-01'").await;
+    }
+    assert!(finding(&new, "source-copy-outdated").await.is_none());
 }

@@ -12,6 +12,9 @@ use super::{Arguments, Route, ask_routing_key};
 use crate::command::init::draft::{Draft, Usage, usage};
 use crate::command::preview::messages;
 
+/// The type of the rows that name no exchange. They go to `--exchange`, or else to the default exchange.
+const NO_EXCHANGE: &str = "amq.default";
+
 /// Asks about each column whose name or values suggest exchanges, and returns the one that the user confirms.
 pub async fn ask(
     draft: &Draft,
@@ -107,17 +110,29 @@ pub async fn plan_routes(
     let config = draft.config()?;
     let latest = messages::read(&config, &config.outboxes[0], None).await?.rows;
     let types = latest.into_iter().flat_map(|row| row.event).map(|event| event.event_type);
-    let values: BTreeSet<String> = types.chain(flags.exchange.clone()).collect();
+    let mut values: BTreeSet<String> = types.chain(flags.exchange.clone()).collect();
     ensure!(
         !values.is_empty(),
         Usage(format!("{table} has no rows that name an exchange: add --exchange NAME"))
     );
+    if values.remove("") {
+        // A route cannot match an empty type.
+        draft.remove("columns.event_type");
+        draft.set_sql(
+            "columns.event_type",
+            &format!("COALESCE(NULLIF({}, ''), '{NO_EXCHANGE}')", rows.quoted(name)),
+        );
+        values.insert(NO_EXCHANGE.into());
+    }
     draft.notes.push(format!(
         "a row whose {name} is not one of {values:?} waits until you add a destination and a route for it."
     ));
     let route = |value: String| Route {
-        // NULL is read as an empty type.
-        exchange: flags.exchange.clone().filter(|_| value.is_empty()).unwrap_or_else(|| value.clone()),
+        exchange: if value == NO_EXCHANGE {
+            flags.exchange.clone().unwrap_or_default()
+        } else {
+            value.clone()
+        },
         event_type: value,
         key: key.clone(),
     };

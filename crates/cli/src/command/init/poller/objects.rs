@@ -73,7 +73,7 @@ impl Server {
         let config = probe.config().map_err(|error| {
             usage(format!(
                 "{error}\nPass the {noun}'s plain name, without a URL or an ARN. If a column holds those, add \
-                 --column route_key= and afterwards set columns.route_key to an SQL expression."
+                 --column route_key= --{noun} NAME, and afterwards set columns.route_key to an SQL expression."
             ))
         })?;
         let findings = topology::check(&config).await?;

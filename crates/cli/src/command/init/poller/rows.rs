@@ -80,6 +80,35 @@ impl<'a> Rows<'a> {
         Ok(counts.into_iter().filter_map(|(mut values, _)| values.pop()?).collect())
     }
 
+    /// Returns a column's name as an SQL expression must spell it.
+    pub fn quoted(&self, name: &str) -> String {
+        if matches!(self.database, Some(Database::MySql(_))) {
+            format!("`{name}`")
+        } else {
+            format!("\"{name}\"")
+        }
+    }
+
+    /// If the key column holds the URLs or ARNs of one account's queues or topics, maps it to their names.
+    /// `[outbox.source]` must be the draft's last section.
+    pub fn strip_aws_addresses(&mut self, draft: &mut Draft, account: &str) {
+        let Some(column) = self.key_column.as_ref().filter(|_| draft.survey.is_some()) else { return };
+        let keys = self.keys();
+        let prefixes: BTreeSet<&str> =
+            keys.iter().filter_map(|key| Some(&key[..=key.rfind(['/', ':'])?])).collect();
+        let [prefix] = Vec::from_iter(prefixes)[..] else { return };
+        // The prefix comes from a row, and becomes a string in SQL.
+        let is_plain = prefix.chars().all(|next| next.is_ascii_alphanumeric() || ":/.-_".contains(next));
+        if !is_plain || !prefix.split(['/', ':']).any(|part| part == account) {
+            return;
+        }
+        draft.remove("columns.route_key");
+        draft.set_sql("columns.route_key", &format!("REPLACE({}, '{prefix}', '')", self.quoted(column)));
+        for key in self.events.iter_mut().flat_map(|event| &mut event.route_key) {
+            *key = key.replace(prefix, "");
+        }
+    }
+
     pub fn types(&self) -> BTreeSet<&str> {
         self.events.iter().map(|event| event.event_type.as_str()).collect()
     }

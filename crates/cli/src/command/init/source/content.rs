@@ -208,7 +208,8 @@ impl<'t> Content<'t> {
         let can_hold =
             |column: &Column| matches!(column.kind, ColumnKind::Json | ColumnKind::Text | ColumnKind::Bytes);
         let is_large = |column: &&Column| {
-            let is_header = is_among(&Name::new(&column.name).joined(), HEADER_NAMES);
+            let name = Name::new(&column.name);
+            let is_header = is_among(&name.joined(), HEADER_NAMES) || name.has("headers");
             can_hold(column) && !is_header && column.length.is_none_or(|length| length >= LONG_TEXT)
         };
         let large: Vec<&Column> = self.free.iter().copied().filter(is_large).collect();

@@ -42,7 +42,8 @@ pub async fn confirm(
     for contradiction in found {
         let Contradiction { column, kind, text } = &contradiction;
         let is_answered = *kind == Kind::NoDocument && is_given("payload")
-            || *kind == Kind::SecondStatus && is_given("status");
+            || *kind == Kind::SecondStatus && is_given("status")
+            || arguments.poller.exchange_column.as_ref() == Some(column);
         let problem = format!("{}.{column}: {text}.", table.name);
         let flags =
             format!("{}, or --accept {column} to go on regardless", correction(table, &contradiction));

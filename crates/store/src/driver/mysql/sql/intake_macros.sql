@@ -21,6 +21,7 @@ CAST(@id_value AS BINARY)
 CRC32(CONCAT_WS(' ', CRC32(@id_value),
 -- * column: COALESCE(CRC32(@intake."column"), -1),
 -- ? created_at: @created_at,
+-- ? expressions: @expressions_hash,
     COALESCE(CRC32(@stored_payload), -1)))
 
 -- Neither server seeks with a comparison of rows.

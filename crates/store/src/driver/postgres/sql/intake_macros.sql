@@ -17,6 +17,7 @@ LEFT(@exact_text(@id_value), 255)
 hash_record_extended(ROW(@exact_text(@id_value),
 -- * column: @exact_text(@intake."column"),
 -- ? created_at: @created_at,
+-- ? expressions: @expressions_hash,
     @exact_text(@stored_payload)), 0)
 
 -- @define unix_time(value)
