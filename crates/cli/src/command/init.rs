@@ -20,7 +20,9 @@ use std::path::Path;
 
 use anyhow::{Context, anyhow, ensure};
 use consign_config::{Config, ConfigArguments, Database, parts};
+use consign_core::relay::Order;
 use consign_operations::output::{self, Exit, Table};
+use consign_store::SourceTable;
 use serde_json::json;
 
 use crate::command::preview::messages::{self, Preview};
@@ -197,6 +199,20 @@ async fn init(arguments: &Arguments) -> anyhow::Result<Exit> {
     }
     let destination = destination?;
     let config = draft.config()?;
+    if config.outboxes[0].append_only.as_ref().is_some_and(SourceTable::has_order)
+        && config.relay.settings.order == Order::Competing
+    {
+        draft.notes.push(
+            "events with the same key can overtake each other, even without a failure. If consumers rely on your \
+             poller's order, add [relay] with mode = \"ordered\", which is slower."
+                .into(),
+        );
+    } else if matches!(destination, Destination::Existing) && config.relay.settings.order == Order::Competing
+    {
+        draft.notes.push(
+            "events are published in no order. If consumers need one, read docs/guides/ordering.md.".into(),
+        );
+    }
     let mut preview = Preview::default();
     match messages::read(&config, &config.outboxes[0], None).await {
         Ok(latest) => preview.add(&config, &config.outboxes[0], latest),
@@ -218,7 +234,8 @@ fn report(
     let summary = draft.survey.as_ref().map(|survey| source::Summary::new(config, survey));
     let outbox = &config.outboxes[0];
     let table = outbox.append_only.as_ref().map_or(outbox.table.as_str(), |it| it.table.as_str());
-    let exit = if draft.errors.is_empty() { Exit::Fine } else { Exit::Findings };
+    let has_unusable_rows = matches!(destination, Destination::Existing) && preview.has_problems();
+    let exit = if draft.errors.is_empty() && !has_unusable_rows { Exit::Fine } else { Exit::Findings };
     if arguments.json {
         let errors = (draft.errors.iter())
             .map(|it| json!({ "code": it.code, "subject": it.subject, "text": it.text, "fix": it.fix }));

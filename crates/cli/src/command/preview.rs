@@ -51,10 +51,11 @@ pub struct Arguments {
     #[arg(long, value_name = "FILE")]
     #[expect(clippy::option_option, reason = "clap's form for a flag with an optional value")]
     compare: Option<Option<PathBuf>>,
-    /// Do not compare this header or property, `key`, `partition`, or a field of the body such as /meta/sentAt. Can be repeated.
+    /// Do not compare this header or property, `key`, `partition`, `body`, or a field of the body such as /meta/sentAt. Can be repeated.
     #[arg(long, value_name = "NAME", requires = "compare")]
     ignore: Vec<String>,
-    /// Compare only the destination, names and JSON types, because the old message's row is no longer in the table.
+    /// Compare only the destination, names, JSON types, and values that name a type. Use it if the old message's row
+    /// is no longer in the table.
     #[arg(long, requires = "compare")]
     shape: bool,
     /// Print one JSON document.
@@ -105,7 +106,7 @@ async fn preview(arguments: &Arguments) -> anyhow::Result<Exit> {
         }
         None => read_topics(&config, &mut preview).await?,
     };
-    let rules = Rules { ignored: &arguments.ignore, is_shape_only: arguments.shape };
+    let rules = Rules { ignored: &arguments.ignore, is_shape_only: arguments.shape, ..Rules::default() };
     let candidates = Candidates::new(&preview.messages);
     let comparisons = recorded.iter().map(|old| candidates.compare(old, rules)).collect::<Option<Vec<_>>>();
     let mut comparisons =

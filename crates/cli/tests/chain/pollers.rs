@@ -161,6 +161,16 @@ async fn init_accepts_only_a_destination_that_exists_and_that_the_rows_do_not_co
         .assert_stdout(0, &["routing key \"k\""]);
     init("--name {name}-new").assert_stdout(0, &["nothing reads it yet"]);
 
+    let list = format!("[\"{}\", \"other\"]", deployment.queue_name("points"));
+    deployment.run(&format!("ALTER TABLE outbox ADD goes_to TEXT DEFAULT '{list}'; UPDATE outbox SET payload = NULL WHERE id = 'd'")).await;
+    init("--queue {name}-points").assert_rejected(2, &["unused column goes_to"]);
+    init("--queue {name}-points --accept goes_to --column sequence=id")
+        .assert_stdout(0, &["mode = \"ordered\"", "NULL payload"]);
+    deployment
+        .run("ALTER TABLE outbox DROP goes_to; UPDATE outbox SET aggregate_id = X'ff' WHERE id = 'd'")
+        .await;
+    init("--queue {name}-points").assert_stdout(3, &["not UTF-8"]);
+
     deployment.run("ALTER TABLE outbox ADD destination TEXT DEFAULT 'billing'").await;
     init("--queue {name}-points").assert_rejected(2, &["\"billing\" from the column destination"]);
     deployment.run("UPDATE outbox SET destination = 'amq.fanout'").await;

@@ -172,6 +172,7 @@ pub async fn section(
     };
     if arguments.column.iter().all(|(standard, _)| standard != "route_key") {
         rows.reject_overridden(&routes)?;
+        rows.reject_unused_destinations(draft, &routes).await?;
     }
     server.write(draft, &routes, &rows).await?;
     if arguments.key_converter.is_some() || arguments.value_converter.is_some() {

@@ -32,10 +32,12 @@ impl Difference {
 
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Rules<'a> {
-    /// Names of headers and properties, `key`, and JSON pointers into the body.
+    /// Names of headers and properties, `key`, `partition`, `body`, and JSON pointers into the body.
     pub ignored: &'a [String],
-    /// Whether values may differ, except for the destination.
+    /// Whether values may differ, except for those by which a consumer selects its handler or decoder.
     pub is_shape_only: bool,
+    /// The type of consign's event.
+    pub event_type: &'a str,
 }
 
 fn find<'p>(pairs: &'p [(impl AsRef<str>, String)], name: &str) -> Option<&'p String> {
@@ -48,7 +50,13 @@ fn setting_fix(table: &str, name: &str) -> String {
 }
 
 /// `header_columns` cannot replace the CloudEvents attributes that consign sends itself.
-fn header_fix(name: &str, is_sent: bool) -> String {
+fn header_fix(name: &str, new: &WireMessage) -> String {
+    let is_sent = find(&new.headers, name).is_some();
+    if find(&new.headers, "consign-headers").is_some_and(|others| others.contains(&format!("{name:?}:"))) {
+        return "only five headers become attributes, and none that begins with ce_: remove columns.headers, and list \
+                those that consumers need in header_columns"
+            .into();
+    }
     let attribute = ["ce_", "CE_", "cloudEvents:"].iter().find_map(|prefix| name.strip_prefix(prefix));
     match attribute.filter(|_| is_sent) {
         Some("type") => setting_fix("columns", "event_type"),
@@ -85,8 +93,8 @@ impl Rules<'_> {
         };
         if let Some(key) = old.key.as_ref().filter(|_| !self.ignores("key")) {
             // The bytes of a key select its partition, so it is not compared as JSON.
-            let is_same =
-                text(key) == new.key || self.is_shape_only && text(key).is_some() && new.key.is_some();
+            let is_same = text(key) == new.key
+                || text(key).is_some() && new.key.as_ref().is_some_and(|key| self.may_differ(key));
             let fix = match key {
                 Json::Null => "remove columns.aggregate_id from [outbox.source]".into(),
                 _ => setting_fix("columns", "aggregate_id"),
@@ -105,15 +113,18 @@ impl Rules<'_> {
                     "none: consign sends only text, so make consumers and subscription filters accept that"
                         .into();
                 add(format!("header {name}"), value, own, fix);
-            } else if !self.is_same_value(value, own) {
-                add(format!("header {name}"), value, own, header_fix(name, own.is_some()));
+            } else if !self.is_same_value(name, value, own) {
+                add(format!("header {name}"), value, own, header_fix(name, new));
             }
         }
         for (name, value) in old.properties.iter().filter(|(name, _)| !self.ignores(name)) {
             let own = find(&new.properties, name);
             // consign's messages are always persistent, and RabbitMQ treats a missing priority as 0.
             let is_default = name == "priority" && own.is_none() && text(value).as_deref() == Some("0");
-            if *value == Json::Null || name == "delivery_mode" || is_default || self.is_same_value(value, own)
+            if *value == Json::Null
+                || name == "delivery_mode"
+                || is_default
+                || self.is_same_value(name, value, own)
             {
                 continue;
             }
@@ -133,17 +144,24 @@ impl Rules<'_> {
         self.ignored.iter().any(|ignored| ignored == name)
     }
 
-    fn is_same_value(self, old: &Json, new: Option<&String>) -> bool {
+    fn may_differ(self, new: &str) -> bool {
+        self.is_shape_only && (self.event_type.is_empty() || !new.ends_with(self.event_type))
+    }
+
+    fn is_same_value(self, name: &str, old: &Json, new: Option<&String>) -> bool {
         let (Some(old), Some(new)) = (text(old), new) else { return false };
         let document =
             |text: &str| Json::parse(text.as_bytes()).ok().filter(|_| text.starts_with(['{', '[']));
-        self.is_shape_only || old == *new || document(&old).is_some_and(|old| Some(old) == document(new))
+        let selects_decoder = ["type", "encoding"].iter().any(|word| name.to_lowercase().contains(word));
+        self.may_differ(new) && !selects_decoder
+            || old == *new
+            || document(&old).is_some_and(|old| Some(old) == document(new))
     }
 
     fn body_differences(self, old: Option<&[u8]>, new: Option<&[u8]>) -> Vec<Difference> {
         let parse = |body: Option<&[u8]>| Json::parse(body?).ok();
         let fix = match (parse(old), parse(new), old) {
-            _ if old == new => return Vec::new(),
+            _ if old == new || self.ignores("body") => return Vec::new(),
             (Some(old), Some(new), _) => {
                 let mut found = Vec::new();
                 self.compare_json("", Some(&old), Some(&new), &mut found);
@@ -161,6 +179,10 @@ impl Rules<'_> {
             (.., Some([0, 0, ..])) => "none: consign cannot encode for a schema registry".into(),
             (.., Some(old)) if Some(old.trim_ascii_end()) == new => {
                 format!("only trailing white space differs: remove it from the file, or {PAYLOAD_FIX}")
+            }
+            (None, None, _) if self.is_shape_only => {
+                "only JSON has a shape: check that the poller sends the stored bytes, and pass --ignore body"
+                    .into()
             }
             _ => PAYLOAD_FIX.into(),
         };
@@ -199,7 +221,8 @@ impl Rules<'_> {
                     self.compare_json(&format!("{pointer}/{index}"), old.get(index), new.get(index), found);
                 }
             }
-            (Some(old), Some(new)) if self.is_shape_only && old.kind() == new.kind() => {}
+            (Some(old), Some(new))
+                if old.kind() == new.kind() && self.may_differ(&text(new).unwrap_or_default()) => {}
             _ => found.push(Difference {
                 part: format!("body {pointer}").trim_end().into(),
                 old: old.map(Json::canonical),
@@ -260,12 +283,24 @@ mod tests {
 
     #[test]
     fn a_shape_has_names_and_types_and_an_ignored_field_is_left_out() {
-        let rules = Rules { ignored: &["/at".to_owned()], is_shape_only: true };
+        let rules = Rules { ignored: &["/at".to_owned()], is_shape_only: true, event_type: "Paid" };
 
         let parts =
             parts(rules, r#"{"at":1,"id":1,"items":[1,2],"total":"5"}"#, r#"{"id":2,"items":[3],"total":5}"#);
 
         assert_eq!(parts, ["body /total"]);
+    }
+
+    #[test]
+    fn a_shape_includes_the_values_that_select_a_handler() {
+        let rules = Rules { is_shape_only: true, event_type: "Paid", ..Rules::default() };
+        let is_same = |name| rules.is_same_value(name, &Json::Text("a/b".into()), Some(&"c/d".into()));
+
+        assert_eq!(
+            parts(rules, r#"{"pattern":"paid","id":"1"}"#, r#"{"pattern":"Paid","id":"2"}"#),
+            ["body /pattern"]
+        );
+        assert_eq!(["content_type", "__TypeId__", "trace"].map(is_same), [false, false, true]);
     }
 
     #[test]

@@ -74,9 +74,14 @@ impl<'p> Candidates<'p> {
             }
         }
         ranked.sort_by(|one, other| other.0.total_cmp(&one.0));
-        let comparisons = ranked.into_iter().take(COMPARED_MAX).map(|(similarity, (new, message))| {
-            Comparison { old, new, similarity, differences: rules.differences(old, message) }
-        });
+        let comparisons =
+            ranked.into_iter().take(COMPARED_MAX).map(|(similarity, (new, message))| Comparison {
+                old,
+                new,
+                similarity,
+                differences: Rules { event_type: new.event_type.as_deref().unwrap_or_default(), ..rules }
+                    .differences(old, message),
+            });
         // Prefer an equal body, and then an equal message. Among equals, the first is the most similar.
         comparisons
             .min_by_key(|it| (it.differences.iter().any(Difference::is_in_body), !it.differences.is_empty()))

@@ -4,6 +4,7 @@ use std::collections::{BTreeSet, HashSet};
 use std::fmt::Write;
 
 use anyhow::Context;
+use consign_broker::envelope::NULL_PAYLOAD;
 use consign_broker::internal::WireMessage;
 use consign_config::{At, Config, Database, OutboxConfig, parts};
 use consign_core::route::Route;
@@ -63,7 +64,16 @@ impl Preview {
             self.warnings
                 .push(format!("only {rows} rows of {name} were searched, so a rare type may be missing"));
         }
-        self.messages.extend(latest.rows.into_iter().map(|row| Previewed::new(config, name, row)));
+        let messages: Vec<_> = latest.rows.into_iter().map(|row| Previewed::new(config, name, row)).collect();
+        let hides_null =
+            |it: &WireMessage| it.body.is_some() && it.headers.iter().any(|(name, _)| name == NULL_PAYLOAD);
+        if messages.iter().flat_map(|it| &it.message).any(hides_null) {
+            self.warnings.push(format!(
+                "rows of {name} with a NULL payload get an empty body. For Kafka's null value, set tombstones = true \
+                 for the topic"
+            ));
+        }
+        self.messages.extend(messages);
     }
 
     /// Returns the latest message of each type, of each route key that rows name, and with each problem.

@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 
 use consign_core::event::Event;
 use consign_core::route::{DestinationName, RouteTable, Rule, Template};
-use consign_store::Database;
-use consign_store::introspection::Column;
+use consign_store::introspection::{Column, ColumnKind};
 use consign_store::mapping::Identifier;
+use consign_store::{Database, SourceTable};
 
 use super::Route;
 use crate::command::init::draft::{Draft, usage};
@@ -116,6 +116,38 @@ impl<'a> Rows<'a> {
     /// Returns the route keys that rows name.
     pub fn keys(&self) -> BTreeSet<String> {
         self.events.iter().filter_map(|event| event.route_key.clone()).collect()
+    }
+
+    /// Fails if an unused column mentions a destination of the flags beside other values. Whatever its name, it may
+    /// then list each row's destinations.
+    pub async fn reject_unused_destinations(&self, draft: &Draft, routes: &[Route]) -> anyhow::Result<()> {
+        let Some(source) = draft.config()?.outboxes.remove(0).append_only else { return Ok(()) };
+        let used = SourceTable::COLUMNS.into_iter().filter_map(|standard| source.column(standard));
+        let used = used.chain(&source.payload_columns).chain(&source.accepted);
+        let used = used.chain(source.header_columns.iter().map(|(_, name)| name)).map(Identifier::as_str);
+        let used: Vec<&str> = used.chain(self.key_column.as_deref()).collect();
+        let is_named =
+            |word: &str| !word.is_empty() && routes.iter().any(|it| it.key() == word || it.exchange == word);
+        let mentions_one = |value: &String| {
+            value.split(|next: char| !next.is_alphanumeric() && !"-_.".contains(next)).any(is_named)
+        };
+        for Column { name, kind, .. } in &self.columns {
+            let may_hold_names = matches!(kind, ColumnKind::Text | ColumnKind::Json | ColumnKind::Other);
+            if !may_hold_names || used.contains(&name.as_str()) || Identifier::column(name).is_err() {
+                continue;
+            }
+            let values = self.values(name).await?;
+            let is_other = |value: &String| !value.is_empty() && !is_named(value);
+            if values.iter().any(mentions_one) && values.iter().any(is_other) {
+                return Err(usage(format!(
+                    "an answer is needed, and nothing was written. The unused column {name} mentions your destination \
+                     beside other values. Does it say where each row goes?\nPass --column route_key={name} if it \
+                     holds one name, or --accept {name} if the poller ignores it. If it lists several, write a row \
+                     for each first: consign publishes a row to one place."
+                )));
+            }
+        }
+        Ok(())
     }
 
     /// Fails if the inferred key column would send a row elsewhere than the flags say.
