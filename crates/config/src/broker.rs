@@ -160,6 +160,24 @@ brokers! {
     "http" => Http(Box<consign::effects::Options>) in http reads Nothing,
 }
 
+impl RawBroker {
+    /// Returns `content_type` for the types whose validated config has no field for it.
+    pub fn content_type(&self) -> Option<&str> {
+        match self {
+            Self::RabbitMq(keys) => keys.content_type.as_deref(),
+            Self::RocketMq(keys) => keys.content_type.as_deref(),
+            Self::Kafka(keys) => keys.content_type.as_deref(),
+            _ => None,
+        }
+    }
+
+    /// Returns the files with an HTTP provider's credentials.
+    pub fn provider_secret_files(&self) -> Vec<String> {
+        let Self::Http(keys) = self else { return Vec::new() };
+        keys.auth_file.iter().chain(&keys.signing_files).cloned().collect()
+    }
+}
+
 /// What consign needs to know and do for one type of destination. "Queue" also means a consumer group.
 pub trait BrokerConfig: Send + Sync + 'static {
     /// Returns the names of the queues that consumers can read.

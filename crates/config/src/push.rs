@@ -74,6 +74,13 @@ pub fn retry_policies(
     consumers.iter().enumerate().filter_map(policy).collect()
 }
 
+/// Returns whether the value of `push_to` is meant as a URL. A malformed URL must not be taken for a name, which errors
+/// would quote.
+pub fn is_url(push_to: &str) -> bool {
+    // No name has these characters.
+    push_to.contains([':', '/', '?', '$'])
+}
+
 /// Returns a destination for each URL in `push_to`, and replaces the URL with its name, which is the consumer's.
 pub fn endpoints(
     checker: &mut Checker<'_>,
@@ -84,8 +91,7 @@ pub fn endpoints(
     let mut endpoints = Destinations::new();
     for (index, consumer) in consumers.iter_mut().enumerate() {
         let section = format!("consumer[{index}]");
-        // No name has these characters. A malformed URL must not be taken for a name, which errors would quote.
-        let Some(url) = consumer.push_to.take_if(|to| to.contains([':', '/', '?', '$'])) else {
+        let Some(url) = consumer.push_to.take_if(|to| is_url(to)) else {
             checker.forbid(
                 &section,
                 &["signing_files"],
@@ -132,16 +138,12 @@ impl Config {
 
     /// Returns the destination that the URL in this consumer's `push_to` creates, unless something else uses it.
     pub fn own_endpoint(&self, consumer: &str) -> Option<&DestinationName> {
-        let index = self.consumers.iter().position(|it| it.consumer.name() == consumer)?;
-        let written = self.written.text(&format!("consumer[{index}].push_to"))?;
-        // Validation replaces a URL with the name of its destination, so only then do the two differ.
-        self.own_destination(consumer).filter(|destination| destination.as_str() != written)
+        self.own_destination(consumer).filter(|_| self.settings().url_consumers.contains(consumer))
     }
 
     /// Fails if a consumer has `ordered = true`, and the outbox with this shape would not keep the order.
     pub(crate) fn check_push_order(&self, table: &str, shape: &TableShape) -> anyhow::Result<()> {
-        let is_ordered = (0..self.consumers.len())
-            .any(|index| self.written.is_true(&format!("consumer[{index}].ordered")));
+        let is_ordered = self.settings().has_ordered_consumer;
         let takes_any_id = shape.column("aggregate_id").is_some_and(|column| column.kind == ColumnKind::Text);
         anyhow::ensure!(
             !is_ordered || shape.has("sequence") && takes_any_id,

@@ -1,16 +1,23 @@
 //! Compares two configs key by key, to decide whether a reload needs a restart.
 
+mod settings;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use serde_json::Value;
 
 use super::raw::Raw;
+use settings::Settings;
 
-/// A config as it is written, before validation. Maps each key's path, such as `route[0].key`, to its value in JSON,
-/// defaults and overrides included. Values may be secret.
+/// A config as it is written, before validation.
 #[derive(Clone, Default, PartialEq, Eq, Hash)]
-pub struct Written(BTreeMap<String, String>);
+pub struct Written {
+    /// Maps each key's path, such as `route[0].key`, to its value in JSON, defaults and overrides included. Values may
+    /// be secret. They are only compared and shown, and never parsed.
+    values: BTreeMap<String, String>,
+    settings: Settings,
+}
 
 /// The result of comparing a running relay's config with a new one.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -41,62 +48,34 @@ const FIXED_IN_EXCLUSIVE_MODE: [&str; 2] = ["relay.batch_rows", "relay.held_rows
 impl Written {
     /// Flattens `raw` into key paths and values.
     pub fn of(raw: &Raw) -> Self {
-        let mut keys = BTreeMap::new();
+        let mut values = BTreeMap::new();
         let value = serde_json::to_value(raw).expect("a config is made of plain values and text keys");
-        flatten(String::new(), &value, &mut keys);
-        Self(keys)
-    }
-
-    /// Returns a destination's `content_type` or the default. It is read from here because a new field in the
-    /// public `RocketMqConfig` would break struct literals.
-    pub(crate) fn content_type(&self, destination: &str) -> String {
-        let written = self.text(&format!("destination.{}.content_type", path_segment(destination)));
-        written.unwrap_or_else(|| consign_broker::envelope::JSON.into())
-    }
-
-    /// Returns the value at the path `key` if it is a string.
-    pub(crate) fn text(&self, key: &str) -> Option<String> {
-        serde_json::from_str(self.0.get(key)?).ok()
-    }
-
-    pub(crate) fn is_true(&self, key: &str) -> bool {
-        self.0.get(key).is_some_and(|value| value == "true")
+        flatten(String::new(), &value, &mut values);
+        Self { values, settings: Settings::of(raw) }
     }
 
     /// Returns the files with the credentials of HTTP providers, as they are written. These secrets belong to the
     /// loaded config. All other clients read their files themselves.
     pub fn provider_secret_files(&self) -> Vec<String> {
-        let is_file = |key: &&String| key.ends_with(".auth_file") || key.contains(".signing_files[");
-        self.0
-            .keys()
-            .filter(|key| is_credential(key))
-            .filter(is_file)
-            .filter_map(|key| self.text(key))
-            .collect()
+        self.settings.provider_secret_files.clone()
     }
 
     /// Compares this config with `new`. Only reloadable values are shown, because the others may be secret.
     pub fn difference(&self, new: &Self) -> Difference {
-        let keys: BTreeSet<&String> = self.0.keys().chain(new.0.keys()).collect();
+        let keys: BTreeSet<&String> = self.values.keys().chain(new.values.keys()).collect();
         let mut changed = Vec::new();
         let mut need_restart = Vec::new();
-        // A source table has a leader too, whatever `relay.mode` says.
-        let is_exclusive = self.0.get("relay.mode").is_some_and(|mode| mode == "\"exclusive\"")
-            || self
-                .0
-                .keys()
-                .any(|key| key.ends_with("].append_only.table") || key.ends_with("].source.table"));
         for key in keys {
-            let shown = |written: &Self| written.0.get(key).map_or("none", String::as_str).to_owned();
+            let shown = |written: &Self| written.values.get(key).map_or("none", String::as_str).to_owned();
             let before = shown(self);
             let after = shown(new);
             if before == after {
                 continue;
             }
+            let is_fixed = self.settings.has_leader && FIXED_IN_EXCLUSIVE_MODE.contains(&key.as_str());
             if is_credential(key) {
                 changed.push(key.clone());
-            } else if is_reloadable(key) && !(is_exclusive && FIXED_IN_EXCLUSIVE_MODE.contains(&key.as_str()))
-            {
+            } else if is_reloadable(key) && !is_fixed {
                 changed.push(format!("{key} {before} -> {after}"));
             } else {
                 need_restart.push(key.clone());
@@ -112,7 +91,7 @@ impl Written {
 
 impl fmt::Debug for Written {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(formatter, "Written({} keys)", self.0.len())
+        write!(formatter, "Written({} keys)", self.values.len())
     }
 }
 

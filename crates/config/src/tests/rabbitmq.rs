@@ -209,10 +209,18 @@ mod declarations {
 fn a_destination_has_its_own_content_type_or_json() {
     let with = |value: &str| {
         let text = WHOLE.replace("exchange = {", &format!("content_type = {value:?}\nexchange = {{"));
-        super::read(&text).map(|config| config.written.content_type("points"))
+        super::read(&text).map(|config| {
+            config.settings().content_type(&consign_core::route::DestinationName::new("points"))
+        })
     };
 
-    assert_eq!(super::read(WHOLE).unwrap().written.content_type("points"), "application/json");
+    assert_eq!(
+        super::read(WHOLE)
+            .unwrap()
+            .settings()
+            .content_type(&consign_core::route::DestinationName::new("points")),
+        "application/json"
+    );
     assert_eq!(
         (with("application/avro").unwrap(), with("").unwrap()),
         ("application/avro".into(), String::new())

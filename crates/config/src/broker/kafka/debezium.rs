@@ -178,9 +178,7 @@ pub fn check_id_prefixes(at: At<'_>) -> Vec<Finding> {
 
 /// Returns the fixed start of each route key of this destination that has a placeholder.
 pub fn route_prefixes(At { config, name }: At<'_>) -> Vec<String> {
-    let text = |index: usize, key: &str| config.written.text(&format!("route[{index}].{key}"));
-    let destinations = (0..).map_while(|index| Some((index, text(index, "destination")?)));
-    let keys = destinations.filter(|(_, to)| to == name.as_str()).filter_map(|(index, _)| text(index, "key"));
+    let keys = config.settings().route_keys(name).iter();
     keys.filter_map(|key| Some(key.split_once('{')?.0.to_owned()))
         .filter(|prefix| !prefix.is_empty())
         .collect()

@@ -23,7 +23,7 @@ impl RabbitMqConfig {
         let exchange = self.exchange().map_or("", |exchange| &exchange.name);
         let mut options = DestinationOptions::new(self.connect()?, exchange);
         options.channels = self.channels;
-        options.content_type = at.config.written.content_type(at.name.as_str());
+        options.content_type = at.config.settings().content_type(at.name);
         options.message_bytes_max = self.message_bytes_max;
         options.source = at.sender().into();
         Ok(options)

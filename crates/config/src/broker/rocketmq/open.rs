@@ -17,7 +17,7 @@ use crate::checker::Checker;
 impl RocketMqConfig {
     fn destination_options(&self, at: At<'_>) -> anyhow::Result<DestinationOptions> {
         let mut options = destination_options(self)?;
-        options.content_type = at.config.written.content_type(at.name.as_str());
+        options.content_type = at.config.settings().content_type(at.name);
         options.source = at.sender().into();
         Ok(options)
     }

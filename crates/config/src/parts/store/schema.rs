@@ -58,12 +58,11 @@ impl Store {
     fn schemas(&self, config: &Config) -> anyhow::Result<Vec<(DatabaseName, Schema)>> {
         let mut schemas = Vec::new();
         if config.produces() {
-            for (index, outbox) in config.outboxes.iter().enumerate() {
+            for outbox in &config.outboxes {
                 let schema = Schema::new(self.database_of(outbox));
                 let schema = schema.with_outbox(outbox_mapping(outbox)?, PayloadColumn::default());
-                let payload = config.written.text(&format!("outbox[{index}].payload_type"));
-                let schema =
-                    if payload.as_deref() == Some("text") { schema.with_text_payload() } else { schema };
+                let is_text = config.settings().text_outboxes.contains(&outbox.name);
+                let schema = if is_text { schema.with_text_payload() } else { schema };
                 let schema = if order_settings(config).is_some() { schema.with_order() } else { schema };
                 let schema = outbox.append_only.iter().fold(schema, Schema::with_source);
                 let schema = if config.has_effects() { schema.with_effects() } else { schema };

@@ -1,0 +1,78 @@
+//! Settings that have no field in the validated config.
+//!
+//! Programs build `Config` and its parts with struct literals, so a new field there would break them. Such a setting
+//! gets a field here instead, which the crate reads through [`Config::settings`].
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use consign_core::route::DestinationName;
+
+use crate::raw::Raw;
+use crate::{Config, push};
+
+#[derive(Clone, Default, PartialEq, Eq, Hash)]
+pub struct Settings {
+    /// `relay.listen_channel`.
+    pub listen_channel: Option<String>,
+    /// Whether the mode is exclusive or an outbox has a source table, which always has a leader.
+    pub has_leader: bool,
+    /// The names of the outboxes with `payload_type = "text"`.
+    pub text_outboxes: BTreeSet<String>,
+    /// The names of the consumers whose `push_to` is a URL, and not the name of a destination.
+    pub url_consumers: BTreeSet<String>,
+    /// Whether a consumer has `ordered = true`.
+    pub has_ordered_consumer: bool,
+    /// The files with the credentials of HTTP providers, as they are written.
+    pub provider_secret_files: Vec<String>,
+    content_types: BTreeMap<String, String>,
+    /// The key templates of each destination's routes.
+    route_keys: BTreeMap<String, Vec<String>>,
+}
+
+impl Settings {
+    pub fn of(raw: &Raw) -> Self {
+        let has_source_table = raw.outbox.iter().any(|it| it.source.is_some() || it.append_only.is_some());
+        let text_outboxes = raw.outbox.iter().filter(|outbox| outbox.payload_type == "text");
+        let url_consumers = raw.consumer.iter().filter(|it| it.push_to.as_deref().is_some_and(push::is_url));
+        let mut settings = Self {
+            listen_channel: raw.relay.listen_channel.clone(),
+            has_leader: raw.relay.mode == "exclusive" || has_source_table,
+            text_outboxes: text_outboxes.map(|outbox| outbox.name.clone()).collect(),
+            url_consumers: url_consumers.filter_map(|consumer| consumer.name.clone()).collect(),
+            has_ordered_consumer: raw.consumer.iter().any(|consumer| consumer.ordered),
+            provider_secret_files: raw.consumer.iter().flat_map(|it| it.signing_files.clone()).collect(),
+            content_types: BTreeMap::new(),
+            route_keys: BTreeMap::new(),
+        };
+        for (name, destination) in &raw.destination {
+            let Some(broker) = &destination.broker else { continue };
+            settings.provider_secret_files.extend(broker.provider_secret_files());
+            if let Some(content_type) = broker.content_type() {
+                settings.content_types.insert(name.clone(), content_type.to_owned());
+            }
+        }
+        for route in &raw.route {
+            let Some(destination) = &route.destination else { continue };
+            settings.route_keys.entry(destination.clone()).or_default().push(route.key.clone());
+        }
+        settings
+    }
+
+    /// Returns a destination's `content_type` or the default.
+    pub fn content_type(&self, destination: &DestinationName) -> String {
+        let written = self.content_types.get(destination.as_str());
+        written.map_or(consign_broker::envelope::JSON, String::as_str).to_owned()
+    }
+
+    /// Returns the key templates of the routes that lead to a destination.
+    #[cfg_attr(not(feature = "kafka"), expect(dead_code, reason = "only Kafka's checks read the templates"))]
+    pub fn route_keys(&self, destination: &DestinationName) -> &[String] {
+        self.route_keys.get(destination.as_str()).map_or(&[], Vec::as_slice)
+    }
+}
+
+impl Config {
+    pub(crate) const fn settings(&self) -> &Settings {
+        &self.written.settings
+    }
+}
