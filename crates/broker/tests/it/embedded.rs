@@ -415,10 +415,14 @@ async fn rate_of_publishing_and_acknowledging_with_a_window_of_256() {
     assert_eq!(fixture.counts("points").await.ready, 0);
 }
 
-fn child(function: &str, path: &Path) -> Child {
+/// Gives the queue's file to a child process, and makes its test play the child's part.
+const CHILD_FILE: &str = "CONSIGN_TEST_CHILD_FILE";
+
+/// Runs the test again in a child process.
+fn child(test: &str, path: &Path) -> Child {
     Command::new(std::env::current_exe().unwrap())
-        .args(["--exact", &format!("embedded::{function}"), "--nocapture"])
-        .env("CONSIGN_TEST_CHILD_FILE", path)
+        .args(["--exact", &format!("embedded::{test}"), "--nocapture"])
+        .env(CHILD_FILE, path)
         .stdout(Stdio::piped())
         .stderr(Stdio::null())
         .spawn()
@@ -441,10 +445,13 @@ fn read_ids_and_kill(mut child: Child, count: usize) -> Vec<String> {
 
 #[tokio::test]
 async fn confirmed_messages_survive_a_killed_publisher() {
+    if let Some(path) = std::env::var_os(CHILD_FILE) {
+        return publish_until_killed(path.as_ref()).await;
+    }
     let fixture = Fixture::with_queue().await;
     let path = fixture.queue.path().to_owned();
 
-    let process = child("publishing_process", &path);
+    let process = child("confirmed_messages_survive_a_killed_publisher", &path);
     let reported = tokio::task::spawn_blocking(|| read_ids_and_kill(process, 100)).await.unwrap();
 
     let mut source = source(&fixture.queue, "points", 1000, LEASE);
@@ -459,10 +466,13 @@ async fn confirmed_messages_survive_a_killed_publisher() {
 
 #[tokio::test]
 async fn messages_leased_by_a_killed_consumer_are_redelivered() {
+    if let Some(path) = std::env::var_os(CHILD_FILE) {
+        return hold_a_message_until_killed(path.as_ref()).await;
+    }
     let fixture = Fixture::with_backlog(1).await;
     let path = fixture.queue.path().to_owned();
 
-    let process = child("consuming_process", &path);
+    let process = child("messages_leased_by_a_killed_consumer_are_redelivered", &path);
     let reported = tokio::task::spawn_blocking(|| read_ids_and_kill(process, 1)).await.unwrap();
 
     let again = next(&mut source(&fixture.queue, "points", 1, LEASE)).await;
@@ -470,10 +480,7 @@ async fn messages_leased_by_a_killed_consumer_are_redelivered() {
     assert_eq!((again.message.redelivered, again.message.delivery_count), (true, 2));
 }
 
-/// The child process of a test above. Does nothing in a normal test run.
-#[tokio::test]
-async fn publishing_process() {
-    let Some(path) = std::env::var_os("CONSIGN_TEST_CHILD_FILE") else { return };
+async fn publish_until_killed(path: &Path) {
     let queue = Queue::open(path).await.unwrap();
     let origin = Instant::now();
     for number in 0.. {
@@ -483,10 +490,7 @@ async fn publishing_process() {
     }
 }
 
-/// The child process of a test above. Does nothing in a normal test run.
-#[tokio::test]
-async fn consuming_process() {
-    let Some(path) = std::env::var_os("CONSIGN_TEST_CHILD_FILE") else { return };
+async fn hold_a_message_until_killed(path: &Path) {
     let queue = Queue::open(path).await.unwrap();
     let mut source = source(&queue, "points", 10, Duration::from_millis(500));
     let held = next(&mut source).await;

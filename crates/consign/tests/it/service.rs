@@ -286,6 +286,34 @@ async fn a_service_on_kafka_creates_its_topic_and_handles_only_its_event_types()
     admin.within(PATIENCE).delete_topic(&name).await.unwrap();
 }
 
+#[cfg(feature = "kafka")]
+#[tokio::test]
+#[ignore = "needs Kafka"]
+async fn a_service_on_kafka_publishes_and_consumes_with_the_given_options() {
+    use consign::kafka::{Admin, ConnectOptions, DestinationOptions};
+
+    let (_folder, pool) = files().await;
+    let name = unique("options");
+    // This listener requires TLS and a login, and only the options name its certificate authority.
+    let mut connect = ConnectOptions::parse(&environment("CONSIGN_TEST_KAFKA_TLS_URL")).unwrap();
+    connect.tls.as_mut().unwrap().ca_file = Some(environment("CONSIGN_TEST_KAFKA_TLS_CA").into());
+    let mut options = DestinationOptions::new(connect.clone());
+    options.message_bytes_max = 2000;
+    let consign = Consign::new(&pool).create_tables().declare_queues().kafka_with(options, &name);
+    let service = consign.consumer(&name, "OrderPaid", Paid::key, award).start().await.unwrap();
+
+    let mut tx = pool.begin().await.unwrap();
+    let large = format!(r#"{{"order":9,"amount":1,"note":"{}"}}"#, "x".repeat(2000));
+    service.outbox().append(&mut tx, NewEvent::new("OrderPaid", 9, large)).await.unwrap();
+    tx.commit().await.unwrap();
+    pay(&pool, &service, 7, 100).await;
+
+    until(&pool, "SELECT COUNT(*) FROM outbox_event WHERE aggregate_id = 9 AND status = 'DEAD'", 1).await;
+    until(&pool, "SELECT COALESCE(SUM(amount), 0) FROM award", 100).await;
+    within(service.drain()).await;
+    Admin::new(connect).unwrap().within(PATIENCE).delete_topic(&name).await.unwrap();
+}
+
 #[tokio::test]
 async fn invalid_rocketmq_settings_fail_startup_and_name_the_fix() {
     let (_folder, pool) = files().await;

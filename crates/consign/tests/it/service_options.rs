@@ -1,4 +1,5 @@
-//! The builder's metrics, HTTP destinations, duplicate filter and payload limit, on SQLite and the embedded queue.
+//! The builder's table names, metrics, HTTP destinations, duplicate filter and payload limit, on SQLite and the
+//! embedded queue.
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -9,6 +10,7 @@ use consign::consumer::DuplicateFilter;
 use consign::effects::{AnswerRule, Condition, Meaning, Options, SecondCopy, Verdict};
 use consign::service::StartError;
 use consign::{Consign, NewEvent, Running};
+use consign_store::mapping::{Identifier, MarkerMapping, OutboxMapping};
 use consign_stub::Stub;
 use sqlx::{Sqlite, SqlitePool};
 
@@ -39,6 +41,30 @@ fn with_follow_up(mut options: Options, event_type: &str) -> Options {
         reference: None,
     });
     options
+}
+
+#[tokio::test]
+async fn events_and_markers_are_stored_under_the_given_table_and_column_names() {
+    let (folder, pool) = files().await;
+    let table = |name| Identifier::table(name).unwrap();
+    let column = |name| Identifier::column(name).unwrap();
+    let outbox = OutboxMapping::new(table("shop_events")).with_column("payload", column("body")).unwrap();
+    let markers =
+        MarkerMapping::new(table("handled")).with_column("business_key", column("operation")).unwrap();
+    let consign = Consign::new(&pool).outbox_table(outbox).marker_table(markers);
+    let consign = consign.create_tables().embedded(folder.path().join("queue.db"));
+    let service = consign.consumer("points", "OrderPaid", Paid::key, award).start().await.unwrap();
+
+    for order in [1, 1, 2] {
+        pay(&pool, &service, order, 100).await;
+    }
+
+    until(&pool, "SELECT COUNT(*) FROM shop_events WHERE status = 'SENT' AND body IS NOT NULL", 3).await;
+    until(&pool, "SELECT COUNT(*) FROM handled WHERE operation IN ('order:1:paid', 'order:2:paid')", 2).await;
+    assert_eq!(within(service.drain()).await.consumers["points"].totals.applied, 2);
+    let default_tables =
+        "SELECT COUNT(*) FROM sqlite_schema WHERE name IN ('outbox_event', 'consumed_operation')";
+    until(&pool, default_tables, 0).await;
 }
 
 #[tokio::test]

@@ -1,7 +1,5 @@
 //! Transactional messages on a real broker.
 
-use std::time::Duration;
-
 use consign_rocketmq::{CallError, Kind, Message, Orphan, Orphans, Resolution, TopicKind};
 use tokio::time::timeout;
 
@@ -108,7 +106,15 @@ async fn half_message_with_a_group_is_not_sent() {
     let error = producer.send_half(Message { kind, ..message(&topic, "1") }, soon()).await.unwrap_err();
 
     assert!(matches!(error, CallError::NotSent { .. }), "{error}");
-    assert!(timeout(Duration::from_millis(1), producer.orphans().next()).await.is_err());
+    // The broker checks unresolved half messages in the order of their arrival, and repeats those checks. If it had
+    // stored the first message, that one's check would come before the second check of a later message.
+    let orphans = producer.orphans();
+    drop(producer.send_half(message(&topic, "later"), soon()).await.unwrap());
+    let next_check = async || timeout(PATIENCE, orphans.next()).await.unwrap().unwrap();
+    assert_eq!(next_check().await.message_id, "later");
+    let repeated = next_check().await;
+    assert_eq!(repeated.message_id, "later");
+    repeated.answer(Resolution::Rollback, soon()).await.unwrap();
 }
 
 mod failover {

@@ -1,5 +1,5 @@
-//! Several processes share one file and are killed at arbitrary moments. Each worker is this test binary,
-//! started to run only [`worker`].
+//! Several processes share one file and are killed at arbitrary moments. Each worker is a child process that runs
+//! the same test, with the file's path in [`PATH`].
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -22,25 +22,17 @@ use consign_testkit::random::{random_bytes, unique_suffix};
 use crate::operation::{NoReceipt, paid};
 use crate::sqlite::file::{File, PATIENCE, produce};
 
-const ROLE: &str = "CONSIGN_TEST_SQLITE_ROLE";
 const PATH: &str = "CONSIGN_TEST_SQLITE_PATH";
 /// The number of events or operations per test.
 const TOTAL: i64 = 240;
 const WORKERS: usize = 3;
 const POISON: &str = "poison";
 
-/// Runs the role named in the environment until killed. Does nothing if no role is set.
-#[tokio::test]
-async fn worker() {
-    let (Ok(role), Ok(path)) = (std::env::var(ROLE), std::env::var(PATH)) else { return };
+/// Opens the shared file if this process is a worker.
+async fn database_of_worker() -> Option<Database> {
+    let path = PathBuf::from(std::env::var_os(PATH)?);
     let options = Options { creation: Creation::Never, busy_timeout: PATIENCE, ..Options::default() };
-    let database = Database::open_with(PathBuf::from(path), options).await.expect("the file opens");
-    match role.as_str() {
-        "relay" => relay(Outbox::new(database, OutboxMapping::default(), "worker")).await,
-        "consumer" => consume(Inbox::new(database, MarkerMapping::default())).await,
-        "batches" => consume_batches(Inbox::new(database, MarkerMapping::default())).await,
-        other => panic!("no such role: {other}"),
-    }
+    Some(Database::open_with(path, options).await.expect("the file opens"))
 }
 
 async fn relay(outbox: Outbox) {
@@ -99,24 +91,24 @@ async fn consume_batches(inbox: Inbox) {
     }
 }
 
-fn spawn_worker(role: &str, path: &Path) -> Worker {
+fn spawn_worker(test: &str, path: &Path) -> Worker {
     let mut command = Command::new(std::env::current_exe().expect("the test binary"));
-    command.args(["sqlite::processes::worker", "--exact", "--nocapture"]).env(ROLE, role).env(PATH, path);
+    command.args([&format!("sqlite::processes::{test}"), "--exact", "--nocapture"]).env(PATH, path);
     Worker::spawn(&mut command, path.with_extension(unique_suffix())).expect("cannot start a worker")
 }
 
 /// Kills one worker after another, each time the `progress` count has advanced.
-async fn torture(file: &File, role: &str, progress: &str) {
+async fn torture(file: &File, test: &str, progress: &str) {
     const STEP: i64 = 20;
     // Starting processes is slow on a busy machine.
     const TORTURE_PATIENCE: Duration = Duration::from_mins(2);
-    let mut workers: Vec<Worker> = (0..WORKERS).map(|_| spawn_worker(role, &file.path())).collect();
+    let mut workers: Vec<Worker> = (0..WORKERS).map(|_| spawn_worker(test, &file.path())).collect();
     for step in 1..=TOTAL / STEP {
         let reached = async || file.number(progress).await >= step * STEP;
         eventually(TORTURE_PATIENCE, reached).await;
         assert!(workers.iter_mut().all(Worker::is_running), "a worker exited unexpectedly");
         workers.remove(0);
-        workers.push(spawn_worker(role, &file.path()));
+        workers.push(spawn_worker(test, &file.path()));
         let wrong = "SELECT COUNT(*) FROM pragma_quick_check WHERE quick_check <> 'ok'";
         assert_eq!(file.number(wrong).await, 0);
     }
@@ -125,10 +117,14 @@ async fn torture(file: &File, role: &str, progress: &str) {
 /// A producer keeps writing while the relays are killed.
 #[tokio::test(flavor = "multi_thread")]
 async fn relays_that_are_killed_lose_no_event() {
+    if let Some(database) = database_of_worker().await {
+        return relay(Outbox::new(database, OutboxMapping::default(), "worker")).await;
+    }
     let file = File::migrated().await;
     let producing = tokio::spawn(produce(file.outbox().await, TOTAL));
 
-    torture(&file, "relay", "SELECT COUNT(*) FROM outbox_event WHERE status = 'SENT'").await;
+    let progress = "SELECT COUNT(*) FROM outbox_event WHERE status = 'SENT'";
+    torture(&file, "relays_that_are_killed_lose_no_event", progress).await;
     producing.await.expect("the producer finishes");
 
     let whole =
@@ -139,20 +135,26 @@ async fn relays_that_are_killed_lose_no_event() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn killed_consumers_apply_each_operation_once() {
-    kill_consumers("consumer").await;
+    if let Some(database) = database_of_worker().await {
+        return consume(Inbox::new(database, MarkerMapping::default())).await;
+    }
+    kill_consumers("killed_consumers_apply_each_operation_once").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn killed_batch_consumers_apply_each_operation_once() {
-    kill_consumers("batches").await;
+    if let Some(database) = database_of_worker().await {
+        return consume_batches(Inbox::new(database, MarkerMapping::default())).await;
+    }
+    kill_consumers("killed_batch_consumers_apply_each_operation_once").await;
 }
 
-async fn kill_consumers(role: &str) {
+async fn kill_consumers(test: &str) {
     let file = File::migrated().await;
     file.run("CREATE TABLE points_account (user_id BIGINT PRIMARY KEY, points BIGINT NOT NULL)").await;
     file.run("INSERT INTO points_account VALUES (7, 0)").await;
 
-    torture(&file, role, "SELECT COUNT(*) FROM consumed_operation").await;
+    torture(&file, test, "SELECT COUNT(*) FROM consumed_operation").await;
 
     assert_eq!(file.number("SELECT points FROM points_account").await, TOTAL);
     let poison = format!("SELECT COUNT(*) FROM consumed_operation WHERE business_key = '{POISON}'");
