@@ -2,6 +2,7 @@
 //!
 //! - [`services`] runs real servers for the tests, from privately unpacked Debian packages.
 //! - [`test`] runs the tests that need servers, and linters such as [`tidy`] (layout and style) and [`dependencies`] (`deny.toml`).
+//! - [`api`] lists the public surface.
 //! - [`model`], [`simulate`], [`fuzz`] and [`torture`] start the model checker, the simulator, the fuzz
 //!   targets and the crash test.
 //! - [`cost`] counts the relay's work per event, and [`compare`] measures consign against Debezium.
@@ -12,6 +13,7 @@
 #[macro_use(eprint, eprintln, print, println)]
 extern crate anstream;
 
+mod api;
 mod compare;
 mod cost;
 mod dependencies;
@@ -50,11 +52,12 @@ usage: cargo xtask <command>
 
   test [--full] [--only STEP]... [--keep]
         run the linters, and the tests that `cargo test` ignores on one server of each product
-        STEP: fmt tidy deny clippy test clients examples browser torture,
+        STEP: fmt tidy deny clippy api test clients examples browser torture,
               and with --full: features semver sim fuzz frameworks
         --full adds further server versions and table layouts; --keep leaves the servers running
   test [--full] [--keep] -- ARG...
         start the servers and run `cargo test ARG...`, including the ignored tests
+  api                          rewrite the lists in api/, and the generated parts of the reference pages
   kafka-toolchain              check for the packages that the feature `kafka` needs; install them as root
   model [--ci | --full] [--json] [--trace GUARD]
         check every state of the protocol models, then check that disabling each guard causes a violation
@@ -95,6 +98,10 @@ fn main() -> ExitCode {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
     let words: Vec<&str> = arguments.iter().map(String::as_str).collect();
     let outcome = match words.as_slice() {
+        _ if let Some(output) = std::env::var_os(api::rustdoc::OUTPUT) => {
+            api::rustdoc::stand_in(&words, output)
+        }
+        ["api"] => api::write(),
         ["services", rest @ ..] => services::run(rest),
         ["test", rest @ ..] => test::run(rest),
         ["kafka-toolchain"] => services::host::kafka_toolchain().map(|()| ExitCode::SUCCESS),

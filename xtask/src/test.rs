@@ -25,7 +25,7 @@ use anyhow::{Context, Result, bail, ensure};
 use crate::services::catalog::Service;
 use crate::services::site::{FLUSH, Site};
 use crate::services::{self, host};
-use crate::{dependencies, fuzz, simulate, tidy, torture, workspace};
+use crate::{api, dependencies, fuzz, simulate, tidy, torture, workspace};
 use build::Build;
 use options::{Options, Step};
 use runner::Job;
@@ -85,6 +85,7 @@ fn check_without_servers(options: &Options, summary: &mut Summary) {
     check(Step::Format, || succeeds(workspace::cargo().args(["fmt", "--all", "--check"])));
     check(Step::Tidy, tidy::check);
     check(Step::Clippy, build::lint);
+    check(Step::Api, api::check);
     check(Step::Features, features::check);
     check(Step::Simulate, simulate::run);
     check(Step::Fuzz, fuzz::run_briefly);

@@ -1,7 +1,7 @@
-//! Checks that the generated parts of the reference pages match the definitions of the commands and config keys.
-//! With `CONSIGN_WRITE_REFERENCE=1`, the tests rewrite those parts instead.
+//! Checks that the generated parts of the reference pages, and the lists in `api/`, match the definitions of the
+//! commands, config keys and metrics. With `CONSIGN_WRITE_REFERENCE=1`, the tests rewrite those files instead.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 use std::path::Path;
 
@@ -10,7 +10,6 @@ use clap::{Arg, Command, CommandFactory};
 use crate::Cli;
 use crate::help::GROUPS;
 
-const REWRITE: &str = "CONSIGN_WRITE_REFERENCE=1 cargo test --features aws,kafka --bin consign reference";
 const PART_START: &str = "<!-- generated from ";
 const PART_END: &str = "<!-- end -->";
 /// The options that the page lists once, instead of under each command.
@@ -36,9 +35,54 @@ fn the_commands_page_matches_the_definitions_of_the_commands() {
     check_page("commands.md", parts);
 }
 
+#[test]
+fn the_list_of_config_keys_is_current() {
+    check_list("config.txt", consign_config::internal::key_paths());
+}
+
+#[test]
+fn the_list_of_commands_and_flags_is_current() {
+    let mut cli = Cli::command().disable_help_subcommand(true).disable_help_flag(true);
+    cli.build();
+
+    check_list("commands.txt", list_command("consign", &cli));
+}
+
+#[test]
+fn the_list_of_metrics_is_current() {
+    check_list("metrics.txt", consign::metrics::catalog::ALL.iter().map(|it| it.name.to_owned()).collect());
+}
+
+/// Returns a line for the command and for each of its arguments and subcommands, including hidden ones and aliases.
+fn list_command(path: &str, command: &Command) -> BTreeSet<String> {
+    let mut lines = BTreeSet::from([path.to_owned()]);
+    lines.extend(command.get_all_aliases().map(|alias| format!("{path} (alias {alias})")));
+    for argument in command.get_arguments() {
+        let name = argument.get_long().map_or_else(|| argument.to_string(), |long| format!("--{long}"));
+        let line = format!("{path} {name}");
+        let aliases = argument.get_all_aliases().unwrap_or_default();
+        lines.extend(aliases.iter().map(|alias| format!("{line} (alias --{alias})")));
+        lines.extend(argument.get_short().map(|short| format!("{line} (alias -{short})")));
+        lines.extend(argument.get_env().map(|variable| format!("{line} (variable {})", variable.display())));
+        lines.extend(
+            argument.get_possible_values().iter().map(|value| format!("{line} {}", value.get_name())),
+        );
+        lines.insert(line);
+    }
+    for subcommand in command.get_subcommands() {
+        lines.extend(list_command(&format!("{path} {}", subcommand.get_name()), subcommand));
+    }
+    lines
+}
+
+fn check_list(file_name: &str, lines: BTreeSet<String>) {
+    let text: String = lines.into_iter().map(|line| line + "\n").collect();
+    check_file(&repository().join("api").join(file_name), &text);
+}
+
 /// Compares or rewrites a page, which must have a place for each of the named `parts`.
 fn check_page(file_name: &str, mut parts: BTreeMap<String, String>) {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/reference").join(file_name);
+    let path = repository().join("docs/reference").join(file_name);
     let page = std::fs::read_to_string(&path).unwrap();
     let mut pieces = page.split(PART_START);
     let mut expected = pieces.next().unwrap().to_owned();
@@ -52,15 +96,25 @@ fn check_page(file_name: &str, mut parts: BTreeMap<String, String>) {
     if let Some(name) = parts.keys().next() {
         panic!("{file_name} needs a section with these lines:\n{PART_START}{name} -->\n{PART_END}");
     }
+    check_file(&path, &expected);
+}
+
+fn check_file(path: &Path, expected: &str) {
     if std::env::var_os("CONSIGN_WRITE_REFERENCE").is_some_and(|value| value == "1") {
         std::fs::write(path, expected).unwrap();
     } else {
-        let difference = page.lines().zip(expected.lines()).find(|(found, expected)| found != expected);
+        let text = std::fs::read_to_string(path).unwrap();
+        let difference = text.lines().zip(expected.lines()).find(|(found, expected)| found != expected);
         assert!(
-            page == expected,
-            "{file_name} is outdated: run `{REWRITE}`\nfirst difference: {difference:#?}"
+            text == expected,
+            "{} is outdated: run `cargo xtask api`\nfirst difference: {difference:#?}",
+            path.display()
         );
     }
+}
+
+fn repository() -> &'static Path {
+    Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().nth(2).unwrap()
 }
 
 fn format_groups() -> String {

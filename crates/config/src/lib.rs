@@ -43,6 +43,8 @@ mod filter;
 mod fuzz;
 mod horizon;
 mod iam;
+#[doc(hidden)]
+pub mod internal;
 mod other_service;
 mod outbox;
 mod overlay;
@@ -289,7 +291,7 @@ impl Config {
 
     /// Returns the PostgreSQL channel on which producers notify the relay.
     pub fn listen_channel(&self) -> Option<String> {
-        self.written.text("relay.listen_channel")
+        self.settings().listen_channel.clone()
     }
 
     /// Reports all errors to `checker`. Returns `None` if an invalid section has no stand-in value.

@@ -1,8 +1,9 @@
-//! The tables of keys in `docs/reference/config.md`, derived from the keys' definitions.
+//! The keys in `docs/reference/config.md` and `api/config.txt`, derived from the keys' definitions.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::raw::Raw;
+use crate::renamed;
 use crate::shape::{Key, Shape, Shaped};
 
 /// Returns a Markdown table for each struct of `sections!`, under the struct's path in this crate. Public only for
@@ -20,6 +21,40 @@ pub fn reference_tables() -> BTreeMap<String, String> {
             .push_str(&format_row(key));
     }
     tables
+}
+
+/// Returns the path of every key that a config can have, such as `outbox[].table`, including the keys' old names.
+pub fn key_paths() -> BTreeSet<String> {
+    let mut paths = BTreeSet::new();
+    add_paths("", &Raw::shape(), &mut paths);
+    paths
+}
+
+fn add_paths(path: &str, shape: &Shape, paths: &mut BTreeSet<String>) {
+    match shape {
+        Shape::Value(_) => {
+            paths.insert(path.trim_start_matches('.').to_owned());
+        }
+        Shape::TextOr(table) => {
+            paths.insert(path.trim_start_matches('.').to_owned());
+            add_paths(path, table, paths);
+        }
+        Shape::Named(entry) => add_paths(&format!("{path}.NAME"), entry, paths),
+        Shape::List(entry) => add_paths(&format!("{path}[]"), entry, paths),
+        Shape::Typed(types) => {
+            for (kind, table) in types {
+                add_paths(&format!("{path}({kind})"), table, paths);
+            }
+        }
+        Shape::Table(keys) => {
+            for key in keys {
+                let renamed = renamed::KEYS.into_iter().filter(|(_, new)| *new == key.name);
+                for name in renamed.map(|(old, _)| old).chain([key.name]) {
+                    add_paths(&format!("{path}.{name}"), &key.shape, paths);
+                }
+            }
+        }
+    }
 }
 
 /// Returns the keys of `shape` and of all tables below it.

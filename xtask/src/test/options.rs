@@ -11,6 +11,7 @@ pub enum Step {
     Tidy,
     Deny,
     Clippy,
+    Api,
     Features,
     Semver,
     Simulate,
@@ -24,11 +25,12 @@ pub enum Step {
 }
 
 impl Step {
-    const ALL: [Self; 14] = [
+    const ALL: [Self; 15] = [
         Self::Format,
         Self::Tidy,
         Self::Deny,
         Self::Clippy,
+        Self::Api,
         Self::Features,
         Self::Semver,
         Self::Simulate,
@@ -42,8 +44,9 @@ impl Step {
     ];
     const FULL_ONLY: [Self; 5] = [Self::Features, Self::Semver, Self::Simulate, Self::Fuzz, Self::Frameworks];
     /// The steps that compile the Kafka adapter.
-    pub const COMPILING: [Self; 10] = [
+    pub const COMPILING: [Self; 11] = [
         Self::Clippy,
+        Self::Api,
         Self::Features,
         Self::Semver,
         Self::Fuzz,
@@ -61,6 +64,7 @@ impl Step {
             Self::Tidy => "tidy",
             Self::Deny => "deny",
             Self::Clippy => "clippy",
+            Self::Api => "api",
             Self::Features => "features",
             Self::Semver => "semver",
             Self::Simulate => "sim",
@@ -188,7 +192,7 @@ mod tests {
 
     #[test]
     fn feature_sets_and_the_long_simulation_run_only_on_request() {
-        assert_eq!(steps(&[]), "fmt tidy deny clippy test clients examples browser torture");
+        assert_eq!(steps(&[]), "fmt tidy deny clippy api test clients examples browser torture");
         assert_eq!(steps(&["--full"]), Step::names());
         assert_eq!(steps(&["--only", "sim"]), "sim");
     }
