@@ -14,7 +14,10 @@ pub use crate::http::request::preview as preview_http;
 #[cfg(feature = "kafka")]
 pub use crate::kafka::{destination::record::preview as preview_kafka, inspect::last_records};
 #[cfg(feature = "rabbitmq")]
-pub use crate::rabbitmq::{properties::SETTABLE as AMQP_PROPERTIES, publisher::preview as preview_rabbitmq};
+pub use crate::rabbitmq::{
+    properties::SETTABLE as AMQP_PROPERTIES,
+    publisher::{binding_failure, keep_bindings, preview as preview_rabbitmq},
+};
 #[cfg(feature = "rocketmq")]
 pub use crate::rocketmq::destination::preview as preview_rocketmq;
 

@@ -23,6 +23,7 @@ mod mapping;
 mod outcome;
 pub(crate) mod properties;
 pub(crate) mod publisher;
+mod rebinding;
 mod requeue;
 mod server;
 mod topology;

@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 use std::pin::Pin;
 use std::time::{Duration, SystemTime};
 
-use consign::adapters::AnyBroker;
+use consign::adapters::{AnyBroker, AnyDestination};
 use consign_broker::admin::{BrokerAdmin, Inspector};
 use consign_broker::internal::WireMessage;
 use consign_core::delivery::{Message, Position};
@@ -271,6 +271,10 @@ pub trait BrokerConfig: Send + Sync + 'static {
 
     /// Returns the settings for publishing and consuming, or `None` if this is not a broker. Does not connect.
     fn open<'a>(&'a self, at: At<'a>) -> Work<'a, Option<AnyBroker>>;
+
+    /// Gives the destination of [`open`](Self::open) the settings that [`AnyBroker`] has no field for.
+    #[doc(hidden)]
+    fn configure(&self, _destination: &mut AnyDestination) {}
 
     /// Builds the message that the relay would publish with this route key, or says why it could not. Does not
     /// connect.

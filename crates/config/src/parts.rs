@@ -74,11 +74,10 @@ impl Broker {
         for (name, destination) in &config.destinations {
             let Some(broker) = destination.open(At { config, name }).await? else { continue };
             if publishes_to(name) {
-                let destination = broker.destination(&At { config, name }.sender(), clock).await;
-                destinations.insert(
-                    name.clone(),
-                    Arc::new(destination.with_context(|| format!("destination {name}"))?),
-                );
+                let started = broker.destination(&At { config, name }.sender(), clock).await;
+                let mut started = started.with_context(|| format!("destination {name}"))?;
+                destination.configure(&mut started);
+                destinations.insert(name.clone(), Arc::new(started));
             }
             brokers.insert(name.clone(), broker);
         }

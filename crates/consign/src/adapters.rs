@@ -72,6 +72,17 @@ pub enum AnyDestination {
     Custom(CustomDestination),
 }
 
+impl AnyDestination {
+    /// Returns why a configured queue may be missing events that the destination confirms.
+    pub(crate) fn binding_failure(&self) -> Option<String> {
+        match self {
+            #[cfg(feature = "rabbitmq")]
+            Self::RabbitMq(destination) => consign_broker::internal::binding_failure(destination),
+            _ => None,
+        }
+    }
+}
+
 impl Destination for AnyDestination {
     async fn publish(&self, lane: PublishMode, publish: Publish) -> Outcome {
         // Boxed, so that each publish allocates the size of its own adapter's future and not that of the largest.

@@ -345,7 +345,10 @@ impl<DB: Supported> Consign<DB> {
             let needs = Needs { subscriptions: &subscriptions, declares, relay: &options.settings, stop };
             let opened = broker.open(needs).await?;
             let (broker_name, key) = broker.route();
-            let destination = opened.destination(&name, clock).await?;
+            let mut destination = opened.destination(&name, clock).await?;
+            if declares {
+                broker.keep_declared(&mut destination, &subscriptions);
+            }
             destinations.insert(DestinationName::new(broker_name), Arc::new(destination));
             routes = to_one(DestinationName::new(broker_name), key);
             queues = readers(&subscriptions, broker_name, &opened);

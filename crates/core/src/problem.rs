@@ -15,10 +15,13 @@ pub enum ProblemKind {
     RejectedRows,
     /// Row security may hide rows from a relay.
     HiddenRows,
+    /// A relay cannot bind a queue of its config to the exchange.
+    UnboundQueue,
 }
 
 impl ProblemKind {
-    const ALL: [Self; 4] = [Self::CannotRead, Self::PositionAsKey, Self::RejectedRows, Self::HiddenRows];
+    const ALL: [Self; 5] =
+        [Self::CannotRead, Self::PositionAsKey, Self::RejectedRows, Self::HiddenRows, Self::UnboundQueue];
 
     /// Returns the code of the finding. It is also stored in tables, so do not change it.
     pub const fn code(self) -> &'static str {
@@ -27,10 +30,11 @@ impl ProblemKind {
             Self::PositionAsKey => "consumer-key-position",
             Self::RejectedRows => "outbox-rows-rejected",
             Self::HiddenRows => "outbox-rows-hidden",
+            Self::UnboundQueue => "queue-unbound",
         }
     }
 
-    /// Returns whether the subject is an outbox table, and not a consumer.
+    /// Returns whether the subject is an outbox table, and not a consumer or a destination.
     pub const fn is_of_outbox(self) -> bool {
         matches!(self, Self::RejectedRows | Self::HiddenRows)
     }
@@ -47,7 +51,7 @@ impl ProblemKind {
 pub struct Problem {
     /// Decides the code and the advice of the finding.
     pub kind: ProblemKind,
-    /// The name of the consumer, or of the outbox table.
+    /// The name of the consumer, the outbox table or the destination.
     pub subject: String,
     /// The client's error, an example, or the statement that fixes the problem.
     pub detail: String,
@@ -83,6 +87,14 @@ impl Problem {
                 subject,
                 "row security applies to a running relay, which never publishes the rows that it cannot see or lock",
                 detail,
+            ),
+            ProblemKind::UnboundQueue => Finding::error(
+                kind.code(),
+                subject,
+                format!(
+                    "a relay cannot bind a configured queue, which may miss events that count as sent: {detail}"
+                ),
+                "run consign topology apply and replay the missed events, or remove the queue from the config",
             ),
             ProblemKind::RejectedRows => Finding::error(
                 kind.code(),

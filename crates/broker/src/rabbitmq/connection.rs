@@ -115,7 +115,7 @@ impl Drop for Supervisor {
 }
 
 #[derive(Clone, Debug)]
-pub(super) struct ConnectionWatch(watch::Receiver<Option<Connection>>);
+pub(super) struct ConnectionWatch(pub watch::Receiver<Option<Connection>>);
 
 impl ConnectionWatch {
     /// Waits for an open connection. Returns `None` if the supervisor was dropped.

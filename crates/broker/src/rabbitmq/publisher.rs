@@ -15,11 +15,13 @@ use tokio::sync::{Semaphore, watch};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout_at};
 
+use super::Topology;
 use super::connection::{Backoff, ConnectionWatch, Supervisor, with_causes};
 use super::denied_keys::{DeniedKeys, Permission};
 use super::mapping::{Mapping, text_headers};
 use super::outcome::{InFlight, is_denied_key, outcome};
 use super::properties;
+use super::rebinding::OwnBindings;
 use super::server::Server;
 use crate::internal::WireMessage;
 
@@ -108,12 +110,15 @@ pub struct RabbitMqDestination {
     origin: Instant,
     supervisor: Supervisor,
     message_bytes_max: Arc<AtomicUsize>,
+    /// Whether `message_bytes_max` follows the default of the broker's version.
+    has_default_size_limit: bool,
     window: Vec<watch::Receiver<Option<Publisher>>>,
     next: AtomicUsize,
     quarantine: Quarantine,
+    bindings: Arc<OwnBindings>,
     denied_keys: DeniedKeys,
     /// The tasks that keep the publisher channels open. They stop when the destination is dropped.
-    _channel_tasks: JoinSet<()>,
+    channel_tasks: JoinSet<()>,
 }
 
 impl RabbitMqDestination {
@@ -126,25 +131,33 @@ impl RabbitMqDestination {
         let limit = Arc::new(AtomicUsize::new(
             message_bytes_max.unwrap_or_else(|| Server::rabbitmq(3, 10).message_bytes_max()),
         ));
-        let mut channel_tasks = JoinSet::new();
-        let window = (0..channels.clamp(1, CHANNELS_MAX))
-            .map(|_| {
-                let (slot, receiver) = watch::channel(None);
-                let limit = message_bytes_max.is_none().then(|| Arc::clone(&limit));
-                channel_tasks.spawn(keep_channel(supervisor.connection(), slot, limit));
-                receiver
-            })
-            .collect();
-        Self {
+        let connections = supervisor.connection();
+        let mut destination = Self {
             mapping,
             origin,
             supervisor,
             message_bytes_max: limit,
-            window,
+            has_default_size_limit: message_bytes_max.is_none(),
+            window: Vec::new(),
             next: AtomicUsize::new(0),
             quarantine: Quarantine::new(connect),
+            bindings: Arc::default(),
             denied_keys: DeniedKeys::default(),
-            _channel_tasks: channel_tasks,
+            channel_tasks: JoinSet::new(),
+        };
+        destination.open_channels(channels.clamp(1, CHANNELS_MAX).into(), &connections);
+        destination
+    }
+
+    /// Replaces the publisher channels with `count` new ones, which follow `connections`.
+    fn open_channels(&mut self, count: usize, connections: &ConnectionWatch) {
+        self.channel_tasks = JoinSet::new();
+        self.window.clear();
+        for _ in 0..count {
+            let (slot, receiver) = watch::channel(None);
+            let limit = self.has_default_size_limit.then(|| Arc::clone(&self.message_bytes_max));
+            self.channel_tasks.spawn(keep_channel(connections.clone(), slot, limit));
+            self.window.push(receiver);
         }
     }
 
@@ -202,6 +215,20 @@ impl RabbitMqDestination {
     }
 }
 
+/// Makes the destination declare the topology's bindings to its exchange before it publishes on a new connection.
+pub fn keep_bindings(destination: &mut RabbitMqDestination, topology: &Topology) {
+    let bindings = Arc::new(OwnBindings::of(topology, &destination.mapping.exchange));
+    let (bound, connections) = watch::channel(None);
+    destination.open_channels(destination.window.len(), &ConnectionWatch(connections));
+    destination.channel_tasks.spawn(Arc::clone(&bindings).keep(destination.supervisor.connection(), bound));
+    destination.bindings = bindings;
+}
+
+/// Returns why a queue of [`keep_bindings`] may be missing messages now.
+pub fn binding_failure(destination: &RabbitMqDestination) -> Option<String> {
+    destination.bindings.failure()
+}
+
 fn open(publisher: Option<&Publisher>) -> Option<Publisher> {
     publisher.filter(|publisher| publisher.is_open()).cloned()
 }
@@ -224,7 +251,7 @@ impl Destination for RabbitMqDestination {
             Permission::NotDenied => lane == PublishMode::Quarantine,
         };
         let outcome = if is_alone {
-            self.quarantine.publish(publication, deadline).await
+            self.quarantine.publish(publication, &self.bindings, deadline).await
         } else {
             self.publish_in_window(publication, deadline).await
         };
@@ -327,10 +354,10 @@ impl Quarantine {
         Self { options, turn: Semaphore::new(1), publisher: Mutex::new(None) }
     }
 
-    async fn publish(&self, publication: Publication, deadline: Instant) -> Outcome {
+    async fn publish(&self, publication: Publication, bindings: &OwnBindings, deadline: Instant) -> Outcome {
         let prepared = timeout_at(deadline, async {
             let turn = self.turn.acquire().await.map_err(|_| "the destination is closed".to_owned())?;
-            Ok::<_, String>((turn, self.open().await?))
+            Ok::<_, String>((turn, self.open(bindings).await?))
         });
         let (turn, publisher) = match prepared.await {
             Ok(Ok(prepared)) => prepared,
@@ -357,11 +384,12 @@ impl Quarantine {
         outcome(verdict, id, ended, InFlight::Alone)
     }
 
-    async fn open(&self) -> Result<Publisher, String> {
+    async fn open(&self, bindings: &OwnBindings) -> Result<Publisher, String> {
         if let Some(publisher) = self.slot().take().filter(Publisher::is_open) {
             return Ok(publisher);
         }
         let connection = Connection::open(&self.options).await.map_err(|error| with_causes(&error))?;
+        bindings.declare(&connection).await;
         // The publisher keeps the connection open after this handle is dropped.
         connection.open_publisher().await.map_err(|error| error.to_string())
     }

@@ -203,8 +203,9 @@ impl Topology {
             findings.push(Finding::fine(
                 "bindings-not-visible",
                 "bindings",
-                "bindings cannot be checked over AMQP: consign topology apply recreates them, and a missing \
-                 binding is reported as unroutable on the first publish",
+                "bindings cannot be checked over AMQP, and an event is unroutable only if it reaches no queue at all: \
+                 a relay binds consign's own queues whenever it connects, if its account may, and consign topology \
+                 apply does so at any time",
             ));
         }
         Ok(())

@@ -16,6 +16,7 @@
 mod append_only;
 #[cfg(feature = "aws")]
 mod aws;
+mod bindings;
 mod brokers;
 mod browser;
 mod clock;

@@ -18,7 +18,7 @@ use consign::partitions::RelayOutbox;
 use consign::pause::Pauses;
 use consign_core::finding::Finding;
 use consign_core::ports::StoreError;
-use consign_core::problem::Problem;
+use consign_core::problem::{Problem, ProblemKind};
 use consign_core::relay::Order;
 use consign_core::transaction::marker::MarkerStore;
 use consign_store::mapping::{Identifier, MarkerMapping, OutboxMapping};
@@ -240,6 +240,8 @@ impl Store {
                 let mut tables =
                     config.outboxes.iter().filter_map(|outbox| Identifier::table(&outbox.table).ok());
                 tables.any(|table| table.as_str() == problem.subject)
+            } else if problem.kind == ProblemKind::UnboundQueue {
+                config.destinations.keys().any(|name| name.as_str() == problem.subject)
             } else {
                 config.consumers.iter().any(|it| it.consumer.name() == problem.subject)
             }

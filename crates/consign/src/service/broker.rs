@@ -12,7 +12,7 @@ use consign_core::relay::RelaySettings;
 
 use super::subscription::Subscriptions;
 use super::{Consign, StartError};
-use crate::adapters::AnyBroker;
+use crate::adapters::{AnyBroker, AnyDestination};
 use crate::dialect::Supported;
 use crate::shutdown::Shutdown;
 
@@ -82,6 +82,16 @@ impl Broker {
             #[cfg(feature = "embedded")]
             Self::Embedded(_) => ("embedded", "{event_type}"),
             Self::Custom(_) => ("custom", "{event_type}"),
+        }
+    }
+
+    /// Makes the destination restore what [`open`](Self::open) has declared, if its broker can lose that unnoticed.
+    #[cfg_attr(not(feature = "rabbitmq"), allow(unused_variables, clippy::unused_self))]
+    pub(super) fn keep_declared(&self, destination: &mut AnyDestination, subscriptions: &Subscriptions) {
+        #[cfg(feature = "rabbitmq")]
+        if let (Self::RabbitMq { exchange, .. }, AnyDestination::RabbitMq(destination)) = (self, destination)
+        {
+            consign_broker::internal::keep_bindings(destination, &topology(exchange, subscriptions));
         }
     }
 

@@ -110,6 +110,11 @@ impl RabbitMqClient {
         channel.queue_bind(queue, exchange, key, &FieldTable::new()).await.unwrap();
     }
 
+    pub async fn unbind(&self, queue: &str, exchange: &str, key: &str) {
+        let channel = self.0.open_channel().await.unwrap();
+        channel.queue_unbind(queue, exchange, key, &FieldTable::new()).await.unwrap();
+    }
+
     pub async fn delete(&self, queues: &[String], exchanges: &[String]) {
         for queue in queues {
             let channel = self.0.open_channel().await.unwrap();

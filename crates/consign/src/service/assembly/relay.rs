@@ -4,9 +4,11 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use consign_core::ports::Destination;
+use consign_core::problem::{Problem, ProblemKind};
 use consign_core::route::{DestinationName, RouteTable};
 use consign_store::{Backend, Database};
 use futures_util::FutureExt;
+use futures_util::future::join_all;
 
 use super::tasks::{Ended, Service, TaskKind};
 use super::{Monitor, RelayOptions};
@@ -133,17 +135,34 @@ impl<B: Backend> RelaySpec<B> {
         service.spawn_support(TaskKind::RelaySupport, renewing.boxed());
     }
 
-    /// Starts the task that reports the outbox's faults, and stores its problems for `status` and `doctor`.
+    /// Starts the task that reports the outbox's faults, and stores its and the destinations' problems for `status` and `doctor`.
     fn start_reporting(&self, service: &mut Service, shutdown: Shutdown) {
         let name = self.options.outbox_name.clone();
         let outbox = self.outbox.clone();
         let home = self.home.clone();
+        let destinations = self.destinations.clone();
         let reporting = async move {
+            let report = |(name, destination)| report_destination(name, destination, &home, shutdown.clone());
             tokio::join!(
+                join_all(destinations.into_iter().map(report)),
                 outbox.report_faults(&name, shutdown.clone()),
-                outbox.report_problems(home, shutdown)
+                outbox.report_problems(home.clone(), shutdown.clone())
             );
         };
         service.spawn_support(TaskKind::RelaySupport, reporting.boxed());
     }
+}
+
+async fn report_destination(
+    name: DestinationName,
+    destination: Arc<AnyDestination>,
+    home: &Database,
+    stop: Shutdown,
+) {
+    let problem = |detail| Problem::new(ProblemKind::UnboundQueue, name.as_str(), detail);
+    let current = || Vec::from_iter(destination.binding_failure().map(problem));
+    let write = |reporter: String, problem, duration| async move {
+        home.report_problem(&reporter, &problem, duration).await
+    };
+    crate::problems::report(current, write, stop).await;
 }
