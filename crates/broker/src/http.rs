@@ -39,6 +39,7 @@ pub use guard::Network;
 pub use hyper::header::{HeaderMap, HeaderName, HeaderValue};
 pub use proxy::Proxies;
 pub use request::Encoding;
+use rules::Receiver;
 pub use rules::{AnswerRule, Condition, Lookup, Meaning};
 pub use signing::SigningKey;
 pub use url::Url;
@@ -243,13 +244,8 @@ impl Conversation for HttpConversation<'_> {
     async fn send(&mut self, key: &str) -> Reply {
         let Provider { name, options, host, .. } = self.provider;
         let (request, mut connection) = self.ready.take().expect("`connect` is called before `send`");
-        let request = match request::authorize_and_sign(
-            request,
-            options,
-            &self.provider.credentials(),
-            self.event,
-            key,
-        ) {
+        let credentials = self.provider.credentials();
+        let request = match request::authorize_and_sign(request, options, &credentials, self.event, key) {
             Ok(request) => request,
             Err(reason) => return Reply::Undone(Outcome::Rejected { reason }),
         };
@@ -278,11 +274,7 @@ impl Conversation for HttpConversation<'_> {
             host.keep(connection);
         }
         let _span = tracing::warn_span!("answer", destination = %name, event_id = %self.event.id).entered();
-        if self.is_retry {
-            rules::reply_to_retry(options, &response)
-        } else {
-            rules::reply(options, &response)
-        }
+        rules::interpret(options, Receiver::of(self.event, &credentials), &response, self.is_retry)
     }
 
     async fn look_up(&mut self, key: &str) -> Result<Option<Answer>, Outcome> {

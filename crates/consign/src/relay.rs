@@ -359,10 +359,15 @@ where
 /// Suggests new credentials after the HTTP status 401, 403 or 407. Only an open circuit gets this advice, because a
 /// firewall can return these statuses for single events.
 fn circuit_advice(why: &str) -> &'static str {
-    if matches!(FailureReason::parse(why).http_status(), Some(401 | 403 | 407)) {
-        "; if no event succeeds, correct `auth_file`, or correct `auth` and send SIGHUP"
-    } else {
-        ""
+    let reason = FailureReason::parse(why);
+    match (reason, reason.http_status()) {
+        (FailureReason::HandlerFailed(_), Some(401 | 403 | 407)) => {
+            "; if no push succeeds, check that the handler has a key of `signing_files`, and needs no other login"
+        }
+        (_, Some(401 | 403 | 407)) => {
+            "; if no event succeeds, correct `auth_file`, or correct `auth` and send SIGHUP"
+        }
+        _ => "",
     }
 }
 

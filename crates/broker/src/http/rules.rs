@@ -13,11 +13,12 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use consign_core::effect::{Answer, LearntBy, Reply, Verdict};
+use consign_core::event::Event;
 use consign_core::json::{Json, unmarked};
 use consign_core::outcome::{Outcome, UnknownReason, answer_reason};
 
 use super::connection::Response;
-use super::{Options, Url, wall_clock};
+use super::{Credentials, Options, Url, wall_clock};
 
 /// Default retry delay when the provider is still processing an earlier attempt.
 const IN_PROGRESS_RETRY_DELAY: Duration = Duration::from_secs(2);
@@ -28,6 +29,35 @@ const SEE_OTHER: u16 = 303;
 /// Headers in which providers return a request id for support cases.
 const REQUEST_IDS: [&str; 5] =
     ["request-id", "x-request-id", "twilio-request-id", "paypal-debug-id", "cko-request-id"];
+
+/// Who a request is meant for. That decides which status codes count as this receiver's own answer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Receiver {
+    /// An API, such as a payment provider's.
+    Provider,
+    /// The receiver of a signed webhook, for which only 2xx is a success (Standard Webhooks, "Delivery success and
+    /// failure").
+    Webhook,
+    /// The handler of a consumer with `push_to`. It accepts with 2xx and rejects with 422. Any other status may come
+    /// from a gateway, a login or a framework in front of it.
+    Handler,
+}
+
+impl Receiver {
+    pub fn of(event: &Event, credentials: &Credentials) -> Self {
+        if event.pushed_by().is_some() {
+            Self::Handler
+        } else if credentials.signing.is_empty() {
+            Self::Provider
+        } else {
+            Self::Webhook
+        }
+    }
+
+    fn is_success(self, status: u16) -> bool {
+        matches!(status, 200..=299) || status == SEE_OTHER && self == Self::Provider
+    }
+}
 
 /// A condition on the status code and body of a response.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -158,6 +188,7 @@ impl Response {
 /// cannot decide and the default for the status code would be unsafe.
 fn matching<'o>(
     options: &'o Options,
+    receiver: Receiver,
     response: &Response,
     json: Option<&Json>,
 ) -> Result<Option<&'o AnswerRule>, &'static str> {
@@ -174,7 +205,7 @@ fn matching<'o>(
             (_, Some(true)) if !undecided => return Ok(Some(rule)),
             // A gateway's error page is not JSON, so its status code decides, unless that code means success.
             (None, None) => {
-                undecided |= !response.complete || is_success(status) && !response.body.is_empty();
+                undecided |= !response.complete || receiver.is_success(status) && !response.body.is_empty();
             }
             (Some(false), _) | (None, Some(_)) => {}
         }
@@ -190,29 +221,16 @@ fn matching<'o>(
     };
     if undecided {
         Err(", and an `answer` rule needs a complete JSON body")
-    } else if is_success(status) && options.answers.iter().any(has_success_condition) {
+    } else if receiver.is_success(status) && options.answers.iter().any(has_success_condition) {
         Err(", which does not meet the `when` condition for success")
     } else {
         Ok(None)
     }
 }
 
-fn is_success(status: u16) -> bool {
-    matches!(status, 200..=299 | SEE_OTHER)
-}
-
-/// Interprets the response to the first attempt of a request.
-pub(super) fn reply(options: &Options, response: &Response) -> Reply {
-    interpret(options, response, false)
-}
-
-/// Interprets the response when an earlier attempt may have reached the provider.
-pub(super) fn reply_to_retry(options: &Options, response: &Response) -> Reply {
-    interpret(options, response, true)
-}
-
 /// Finds the response's meaning by the first matching rule, or else by its status code, and builds the reply.
-fn interpret(options: &Options, response: &Response, is_retry: bool) -> Reply {
+/// `is_retry` says whether an earlier attempt may have reached the receiver.
+pub(super) fn interpret(options: &Options, receiver: Receiver, response: &Response, is_retry: bool) -> Reply {
     let status = response.status;
     let body = response.json();
     let retry_after = response.retry_after();
@@ -225,13 +243,19 @@ fn interpret(options: &Options, response: &Response, is_retry: bool) -> Reply {
         response.answer(verdict, LearntBy::Answer, bytes_max)
     };
     let reason = |remark| answer_reason(status, remark, response.shown_body(options));
-    let rule = match matching(options, response, body.as_ref()) {
+    let rule = match matching(options, receiver, response, body.as_ref()) {
         Ok(rule) => rule,
         Err(remark) => return Reply::Open(Outcome::Unknown(UnknownReason::Inconclusive(reason(remark)))),
     };
+    let is_push = receiver == Receiver::Handler;
     let meaning = match (rule, status) {
         (Some(rule), _) => rule.meaning,
-        (None, _) if is_success(status) => Meaning::Decided(Verdict::Confirmed),
+        (None, _) if receiver.is_success(status) => Meaning::Decided(Verdict::Confirmed),
+        (None, 302 | SEE_OTHER) if receiver != Receiver::Provider => {
+            let reason = reason(" (redirects are not followed; check the URL, and exempt it from any login)");
+            return Reply::Open(Outcome::Unknown(UnknownReason::Inconclusive(reason)));
+        }
+        (None, 400 | 402 | 409 | 411 | 413..=415 | 431 | 451) if is_push => Meaning::Refused,
         (None, 409) if is_retry => {
             let reason = reason(", so it may still be processing an earlier attempt");
             return Reply::Open(Outcome::Doubtful {
@@ -240,7 +264,7 @@ fn interpret(options: &Options, response: &Response, is_retry: bool) -> Reply {
             });
         }
         // Idempotent APIs, including consign's, answer 410 to a duplicate whose result has expired.
-        (None, 410) if is_retry => {
+        (None, 410) if is_retry && !is_push => {
             let remark = " to a retry, so an earlier attempt may have succeeded; ask the provider, then run `consign \
                  dead resolve` or `consign dead requeue --new-effect`";
             return Reply::Open(Outcome::Doubtful { reason: reason(remark), again: None });
@@ -251,7 +275,10 @@ fn interpret(options: &Options, response: &Response, is_retry: bool) -> Reply {
             return Reply::Invalid(answer(Verdict::Rejected));
         }
         (None, 500..=599)
-            if response.header("idempotent-replayed").is_some_and(|it| it.eq_ignore_ascii_case("true")) =>
+            if !is_push
+                && response
+                    .header("idempotent-replayed")
+                    .is_some_and(|it| it.eq_ignore_ascii_case("true")) =>
         {
             return Reply::Stuck(answer(Verdict::Rejected));
         }

@@ -43,6 +43,10 @@ fn response(status: u16, headers: &[(&'static str, &str)], body: &str) -> Respon
     Response { status, headers: headers.collect(), body: body.into(), complete: true }
 }
 
+fn reply(options: &Options, response: &Response) -> Reply {
+    rules::interpret(options, Receiver::Provider, response, false)
+}
+
 pub(super) fn condition(status: u16, values: &[(&str, &str)]) -> Condition {
     let values =
         values.iter().map(|(pointer, json)| ((*pointer).into(), vec![Json::parse(json.as_bytes()).unwrap()]));
@@ -65,9 +69,7 @@ fn a_request_states_the_content_type_of_its_payload() {
 fn each_status_code_has_its_default_meaning() {
     let options = options("https://pay.example");
     let statuses_where = |is: fn(&Reply) -> bool| {
-        (100..1000)
-            .filter(|status| is(&rules::reply(&options, &response(*status, &[], ""))))
-            .collect::<Vec<u16>>()
+        (100..1000).filter(|status| is(&reply(&options, &response(*status, &[], "")))).collect::<Vec<u16>>()
     };
 
     assert_eq!(
@@ -100,7 +102,7 @@ fn retry_after_is_seconds_or_a_date_by_the_providers_clock() {
         ("soon", None),
     ] {
         let reply =
-            rules::reply(&options("https://pay.example"), &response(429, &[date, ("retry-after", text)], ""));
+            reply(&options("https://pay.example"), &response(429, &[date, ("retry-after", text)], ""));
         assert!(
             matches!(reply, Reply::Undone(Outcome::Refused { retry_after, .. }) if retry_after == seconds.map(Duration::from_secs)),
             "{text}"
@@ -118,11 +120,10 @@ fn a_rule_that_cannot_read_its_body_confirms_nothing() {
         event: None,
         reference: None,
     }];
-    let verdict =
-        |body, complete| match rules::reply(&options, &Response { complete, ..response(200, &[], body) }) {
-            Reply::Decided(answer) => Some(answer.verdict),
-            _ => None,
-        };
+    let verdict = |body, complete| match reply(&options, &Response { complete, ..response(200, &[], body) }) {
+        Reply::Decided(answer) => Some(answer.verdict),
+        _ => None,
+    };
 
     assert_eq!(verdict(r#"{"code":"FAIL"}"#, true), Some(Verdict::Rejected));
     assert_eq!(verdict(r#"{"code":"OK"}"#, true), Some(Verdict::Confirmed));

@@ -1,5 +1,7 @@
 //! Tests how responses are interpreted and which reason is stored.
 
+use std::mem::discriminant;
+
 use consign_core::outcome::without_body;
 
 use super::*;
@@ -19,9 +21,13 @@ fn with_rules(rules: &[(Meaning, &[(&str, &str)])]) -> Options {
     options
 }
 
+fn reply_to_retry(options: &Options, response: &Response) -> Reply {
+    rules::interpret(options, Receiver::Provider, response, true)
+}
+
 /// Returns `None` if the outcome is unknown.
 fn verdict(options: &Options, status: u16, body: &str) -> Option<Verdict> {
-    match rules::reply(options, &response(status, &[], body)) {
+    match reply(options, &response(status, &[], body)) {
         Reply::Decided(answer) => Some(answer.verdict),
         Reply::Open(Outcome::Unknown(_)) => None,
         other => panic!("{status} {body}: {other:?}"),
@@ -29,7 +35,7 @@ fn verdict(options: &Options, status: u16, body: &str) -> Option<Verdict> {
 }
 
 fn reason(options: &Options, status: u16, body: &str) -> String {
-    match rules::reply(options, &response(status, &[], body)) {
+    match reply(options, &response(status, &[], body)) {
         Reply::Open(Outcome::Unknown(UnknownReason::Inconclusive(reason)))
         | Reply::Undone(Outcome::Refused { reason, .. } | Outcome::Unroutable { text: reason, .. }) => reason,
         other => panic!("{status} {body}: {other:?}"),
@@ -84,7 +90,60 @@ fn the_empty_pointer_matches_a_plain_text_body() {
         assert_eq!(verdict(&options, 200, body), None, "{body}");
     }
     let cut = Response { complete: false, ..response(200, &[], "ok") };
-    assert!(matches!(rules::reply(&options, &cut), Reply::Open(_)));
+    assert!(matches!(reply(&options, &cut), Reply::Open(_)));
+}
+
+#[test]
+fn only_2xx_and_422_are_the_answer_of_a_pushs_handler() {
+    let options = options("https://shop.example");
+    let replayed = [("idempotent-replayed", "true")];
+    for (status, is_retry) in (100..1000).flat_map(|status| [(status, false), (status, true)]) {
+        let reply = rules::interpret(&options, Receiver::Handler, &response(status, &replayed, ""), is_retry);
+
+        let is_expected = match status {
+            200..=299 => matches!(reply, Reply::Decided(Answer { verdict: Verdict::Confirmed, .. })),
+            422 => matches!(reply, Reply::Invalid(_)),
+            _ => matches!(
+                reply,
+                Reply::Undone(Outcome::Refused { .. } | Outcome::Unroutable { .. })
+                    | Reply::Open(Outcome::Unknown(_))
+            ),
+        };
+        assert!(is_expected, "{status}: {reply:?}");
+    }
+}
+
+#[test]
+fn a_rule_overrides_the_meaning_of_a_status_for_pushes_too() {
+    let mut options = options("https://shop.example");
+    let rule = |status, meaning| AnswerRule {
+        condition: condition(status, &[]),
+        meaning,
+        event: None,
+        reference: None,
+    };
+    options.answers = vec![rule(303, CONFIRMED), rule(400, REJECTED)];
+
+    for (status, verdict) in [(303, Verdict::Confirmed), (400, Verdict::Rejected)] {
+        let reply = rules::interpret(&options, Receiver::Handler, &response(status, &[], ""), false);
+
+        assert!(matches!(&reply, Reply::Decided(answer) if answer.verdict == verdict), "{reply:?}");
+    }
+}
+
+#[test]
+fn a_signed_webhook_differs_from_a_call_only_in_that_303_does_not_confirm() {
+    let mut options = options("https://shop.example");
+    options.credentials.signing.push("whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw".parse().unwrap());
+    let receiver = Receiver::of(&event("1", "{}"), &options.credentials);
+    let kind = |receiver, status| {
+        discriminant(&rules::interpret(&options, receiver, &response(status, &[], ""), false))
+    };
+
+    let differing = (100..1000).filter(|&status| kind(receiver, status) != kind(Receiver::Provider, status));
+
+    assert_eq!(differing.collect::<Vec<_>>(), [303]);
+    assert_eq!(kind(receiver, 303), kind(receiver, 500));
 }
 
 #[test]
@@ -93,14 +152,14 @@ fn statuses_409_and_410_are_in_doubt_only_on_a_retry() {
     let conflict = response(409, &[], "already refunded");
     let gone = response(410, &[], "this was done");
 
-    assert!(matches!(rules::reply(&options, &conflict), Reply::Invalid(_)));
-    assert!(matches!(rules::reply(&options, &gone), Reply::Undone(Outcome::Unroutable { .. })));
+    assert!(matches!(reply(&options, &conflict), Reply::Invalid(_)));
+    assert!(matches!(reply(&options, &gone), Reply::Undone(Outcome::Unroutable { .. })));
     assert!(matches!(
-        rules::reply_to_retry(&options, &conflict),
+        reply_to_retry(&options, &conflict),
         Reply::Open(Outcome::Doubtful { again: Some(_), .. })
     ));
     assert!(matches!(
-        rules::reply_to_retry(&options, &gone),
+        reply_to_retry(&options, &gone),
         Reply::Open(Outcome::Doubtful { again: None, reason }) if reason.ends_with("body: this was done")
     ));
 }
@@ -109,7 +168,7 @@ fn statuses_409_and_410_are_in_doubt_only_on_a_retry() {
 fn a_decline_that_repeats_a_credential_is_recorded_without_its_body() {
     let mut options = with_rules(&[(REJECTED, &[])]);
     options.credentials.headers.insert("authorization", "Bearer opensesame".parse().unwrap());
-    let recorded = |status, body| match rules::reply(&options, &response(status, &[], body)) {
+    let recorded = |status, body| match reply(&options, &response(status, &[], body)) {
         Reply::Decided(answer) | Reply::Invalid(answer) => (answer.body.len(), answer.body_cut),
         other => panic!("{status}: {other:?}"),
     };

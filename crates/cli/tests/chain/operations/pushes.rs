@@ -32,6 +32,8 @@ struct Handler {
 struct State {
     exchanges: Vec<Exchange>,
     is_fixed: bool,
+    /// The status with which a gateway answers in place of the handler.
+    gateway_status: Option<u16>,
 }
 
 impl Handler {
@@ -52,6 +54,10 @@ impl Handler {
 
     fn fix(&self) {
         self.state.lock().unwrap().is_fixed = true;
+    }
+
+    fn set_gateway_status(&self, status: Option<u16>) {
+        self.state.lock().unwrap().gateway_status = status;
     }
 
     fn exchanges(&self) -> Vec<Exchange> {
@@ -82,6 +88,7 @@ async fn serve(mut stream: BufReader<TcpStream>, state: Arc<Mutex<State>>) -> Op
             let mut state = state.lock().unwrap();
             let failure = [("reject", 422), ("fail", 500)].into_iter().find(|(word, _)| text.contains(word));
             let status = failure.filter(|_| !state.is_fixed).map_or(200, |(_, status)| status);
+            let status = state.gateway_status.unwrap_or(status);
             state.exchanges.push((head, body, status));
             status
         };
@@ -284,6 +291,40 @@ async fn a_failing_handler_is_not_in_doubt_and_uses_up_the_attempts_of_its_consu
     );
     assert_eq!(run_json(&["status"], &deployment.config, 0)["effects"][0]["in_doubt"], 0);
     assert!(!run_trace(&["bad"], &deployment.config, 0).mentions("may have been executed"));
+}
+
+/// Lets a gateway answer all pushes with `status` until one was repeated twice, and then lets them through.
+async fn pushes_outlast_a_gateway_that_answers(status: u16) {
+    let handler = Handler::start().await;
+    handler.set_gateway_status(Some(status));
+    let deployment = pushing(Database::Sqlite, &handler, "attempts_max = 1\nretry_delay_seconds = 0").await;
+    let payloads = ["[1]", "[2]"];
+    for (index, payload) in payloads.into_iter().enumerate() {
+        deployment.insert_event(&format!("e-{index}"), "Billed", payload).await;
+    }
+    let _program = Child::start("run", &deployment.config, &[]);
+
+    let was_repeated = async || handler.bodies(status).len() > 2 * payloads.len();
+    deployment.eventually(WAIT_LIMIT, "a push is sent for the third time", was_repeated).await;
+    let counts = run_json(&["status"], &deployment.config, 0)["pushes"][0].take();
+    assert_eq!([&counts["applied"], &counts["dead"]], [0, 0], "{counts}");
+
+    handler.set_gateway_status(None);
+    deployment.until(WAIT_LIMIT, SENT_PUSHES, 2).await;
+    let mut applied = handler.bodies(200);
+    applied.sort();
+    assert_eq!(applied, payloads.map(str::as_bytes));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_redirect_to_a_login_page_does_not_apply_a_push() {
+    pushes_outlast_a_gateway_that_answers(303).await;
+}
+
+/// Django answers 400 to every request whose host is not in `ALLOWED_HOSTS`.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_gateway_that_rejects_all_pushes_dead_letters_none() {
+    tokio::join!(pushes_outlast_a_gateway_that_answers(400), pushes_outlast_a_gateway_that_answers(402));
 }
 
 #[tokio::test(flavor = "multi_thread")]
