@@ -75,14 +75,14 @@ impl<D: Backend> Outbox<D> {
         };
         if !outdated.is_empty() {
             let text = format!(
-                "{} or their mapping changed after a failed publish, such as {:?}, and the relay first retries the \
-                 earlier message",
+                "{} or their mapping changed after a failed publish, such as {:?}, so the next retry sends the \
+                 current message, while `trace` and `dead` still show the earlier one",
                 counted(outdated.len(), "pending row"),
                 &outdated[..outdated.len().min(10)]
             );
             let fix = format!(
-                "to send only the current message, delete these events from {}; in ordered mode, also delete the \
-                 later events of their aggregates there, while the relay is stopped",
+                "wait for the retry; unless the mode is ordered, you can also delete these events from {} to send them \
+                 at once",
                 self.mapping().table()
             );
             findings.push(Finding::warning("source-copy-outdated", name, text, fix));

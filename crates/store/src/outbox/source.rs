@@ -6,14 +6,15 @@
 //!
 //! - The table: `table` has its settings, and `layout` its statements, built from `columns`, `key`, `expression`
 //!   and `fragments`.
-//! - The leader: `term` is its state, `pass` plans its reads, `page` runs them, `row` decodes, `removal` writes, and
-//!   `copies` follows the retry table.
+//! - The leader: `term` is its state, `pass` plans its reads, `page` runs them, `row` decodes, `removal` writes,
+//!   `copies` follows the retry table, and `edits` brings a copy's claim up to date with its row.
 //! - Operators: `intake` has the table's state, `kept` serves their queries, `survey` serves `consign init`, and
 //!   `latest` serves `consign preview`.
 //!   `sample` reads the rows that `init` and `doctor` compare with the settings.
 
 mod columns;
 mod copies;
+mod edits;
 mod expression;
 mod fragments;
 mod intake;
@@ -218,7 +219,10 @@ impl<D: Backend> SourceOutbox<D> {
                 }
             }
         }
-        let claimed = self.retries.claim(request).await;
+        let mut claimed = self.retries.claim(request).await;
+        if let Ok(Claimed { claims, .. }) = &mut claimed {
+            *claims = self.intake.apply_edits(std::mem::take(claims), &[]).await;
+        }
         let mut poll = self.retry_poll();
         let [least, most] = RETRY_POLL;
         let is_busy = claimed.as_ref().is_ok_and(|it| it.claims.len() + it.malformed.len() + it.deferred > 0);
@@ -244,7 +248,9 @@ impl<D: Backend> SourceOutbox<D> {
         let Some(token) = self.retries.shared.leader_token().filter(|_| !turn.leaving) else {
             return Ok(Claimed::default());
         };
-        let claimed = ordered.claim_as(request, Some(token)).await?;
+        let fresh = std::mem::take(&mut self.term().fresh_copies);
+        let mut claimed = ordered.claim_as(request, Some(token)).await?;
+        claimed.claims = self.intake.apply_edits(claimed.claims, &fresh).await;
         let mut poll = self.retry_poll();
         if !claimed.more {
             poll.next_feed = Monotonic::default();

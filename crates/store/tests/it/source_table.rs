@@ -1,5 +1,6 @@
 //! Source tables that keep their rows, with each kind of sent marker.
 
+mod edits;
 mod expressions;
 mod operators;
 mod order;
@@ -319,7 +320,7 @@ async fn a_row_that_changes_while_it_is_published_is_published_again(place: Plac
     published.sort();
     assert_eq!(
         published,
-        [(UUID.into(), "new".into()), ("b".into(), "new".into()), ("b".into(), "{}".into())]
+        [(UUID.into(), "new".into()), ("b".into(), "new".into()), ("b".into(), "new".into())]
     );
 }
 

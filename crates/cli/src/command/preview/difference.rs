@@ -96,7 +96,10 @@ impl Rules<'_> {
             let is_same = text(key) == new.key
                 || text(key).is_some() && new.key.as_ref().is_some_and(|key| self.may_differ(key));
             let fix = match key {
-                Json::Null => "remove columns.aggregate_id from [outbox.source]".into(),
+                Json::Null => "keep the key and pass --ignore key, unless a consumer needs it to be absent; without \
+                               columns.aggregate_id in [outbox.source], an aggregate's events go to different \
+                               partitions and lose their order"
+                    .into(),
                 _ => setting_fix("columns", "aggregate_id"),
             };
             if !is_same {

@@ -27,7 +27,8 @@ pub(super) async fn findings(
     for (code, state, fix, found) in [
         (
             "source-rows-unknown",
-            "neither pending nor sent, as when an earlier poller was stopped while it was sending them",
+            "neither pending nor sent, because the application writes new events with a value that `pending` lacks, or \
+             because an earlier poller was stopped while it was sending them",
             "make them pending again, or list their values in `pending` or `ignored` of [outbox.source]",
             intake.unknown_rows().await,
         ),

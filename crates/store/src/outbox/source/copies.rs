@@ -37,7 +37,7 @@ use crate::table::append::AppendError;
 use crate::table::diagnostic::fitted;
 
 /// The flags of a read that needs only the ids and checksums of rows, whether they have a copy or not.
-const CHECKSUMS_ONLY: [(&str, bool); 3] = [("any_state", true), ("measured", true), UNEVALUATED];
+pub(super) const CHECKSUMS_ONLY: [(&str, bool); 3] = [("any_state", true), ("measured", true), UNEVALUATED];
 
 /// The state in which an event arrives in the retry table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -161,32 +161,6 @@ fn record_entries(layout: &Layout, retries: &Prepared, rows: &[Key]) -> Query {
     (layout.query(sql::COPY_INSERT, &[]).list("row_keys", row_keys(layout, rows)))
         .list("ids", ids(retries, rows))
         .list("checksums", rows.iter().map(|key| key.checksum))
-}
-
-impl Intake {
-    /// Returns the ids of pending rows whose content or mapping has changed since they were copied. It looks at up to
-    /// [`ROWS_MAX`] waiting copies.
-    pub(crate) async fn outdated_copies(&self) -> Result<Vec<String>, StoreError> {
-        let layout = self.layout().await?;
-        if !self.table.keeps_rows() || !layout.has_unique_id {
-            return Ok(Vec::new());
-        }
-        let select = layout.query(sql::COPY_WAITING, &[]).set("limit", ROWS_MAX as u64);
-        let entry =
-            |row: &Row| Ok(Key { checksum: row.get("checksum")?, ..Key::of(row.get::<String>("event_id")?) });
-        let entries = self.list(select, entry).await?;
-        let reading = self.outbox.store().read(move |session| {
-            async move {
-                let words = [&CHECKSUMS_ONLY[..], &[("pending", true)]].concat();
-                let rows = layout.select(session, &entries, &words).await?.into_iter().map(|row| row.key);
-                let is_outdated =
-                    |row: &Key| entries.iter().any(|it| it.id == row.id && it.checksum != row.checksum);
-                Ok(rows.filter(is_outdated).map(|row| row.id.to_string()).collect())
-            }
-            .boxed()
-        });
-        reading.await
-    }
 }
 
 impl Leased {

@@ -134,6 +134,9 @@ impl<D: Backend> SourceOutbox<D> {
         }
         let queued = rows.extract_if(.., |row| is_ordered || row.key.has_dead_copy);
         let queued: Vec<Key> = queued.map(|row| row.key).collect();
+        if is_ordered {
+            self.term().fresh_copies = queued.iter().map(|row| Arc::clone(&row.id)).collect();
+        }
         let inherited = rows.len().min(self.term().to_inherit);
         let inherited: Vec<Key> = rows.drain(..inherited).map(|row| row.key).collect();
         for (keys, how) in [(&queued, Removal::Enqueue), (&inherited, Removal::Inherit)] {

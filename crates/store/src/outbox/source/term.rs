@@ -42,6 +42,8 @@ pub(super) struct Term {
     /// The number of rows still to *inherit* from a crashed leader. They go to the retry table, whose attempt counts
     /// expose a row that crashes relays.
     pub(super) to_inherit: usize,
+    /// In ordered mode: the ids of the rows that the current claim has copied to the retry table.
+    pub(super) fresh_copies: Vec<Arc<str>>,
     /// The number of open terms that `consign_intake` has.
     pub(super) recorded_open_terms: u64,
     /// The number of rows that were read, and that `consign_intake` does not count yet.

@@ -1,8 +1,10 @@
--- Purpose: lists some copies that wait for a retry, each with the checksum that its source row had, for `consign doctor`.
+-- Purpose: returns the checksums that source rows had when they were copied: of the `listed` copies, or of some that wait.
 -- Needs: consign_copy
 -- Locks: none.
 -- Index: primary key.
 SELECT event_id, checksum
 FROM consign_copy
-WHERE outbox = :outbox AND failed = 0
+WHERE outbox = :outbox
+-- ? listed: AND row_key IN (:row_keys)
+-- ? !listed: AND failed = 0
 LIMIT :limit;

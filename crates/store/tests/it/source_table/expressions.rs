@@ -226,7 +226,7 @@ async fn a_copy_from_an_earlier_expression_is_reported_and_does_not_mark_its_row
 
     assert!(finding(&new, "source-copy-outdated").await.unwrap().text.starts_with("2 pending rows"));
     site.run("DELETE FROM outbox_event WHERE event_id = 'a'").await;
-    for (id, payload) in [("a", "T"), ("b", "t"), ("b", "T")] {
+    for (id, payload) in [("a", "T"), ("b", "T"), ("b", "T")] {
         let [claim] = take(&new, 9).await.try_into().unwrap();
         assert_eq!(
             (claim.event().id.as_str(), claim.event().payload.as_deref()),
