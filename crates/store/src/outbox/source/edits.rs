@@ -43,7 +43,7 @@ impl Intake {
             match self.current_events(ids).await {
                 Ok(events) => current.extend(events.into_iter().map(|event| (event.id.clone(), event))),
                 Err(error) => {
-                    tracing::warn!(%error, "cannot check whether the rows of retried events were edited")
+                    tracing::warn!(%error, "cannot check whether the rows of retried events were edited");
                 }
             }
         }
