@@ -108,6 +108,7 @@ fn remove_unlisted_items(description: &mut Value) -> Option<()> {
         let unlisted = match item["inner"].as_object_mut().and_then(|kinds| kinds.iter_mut().next()) {
             Some((kind, module)) if kind == "module" && is_internal => module,
             Some((kind, implementation)) if kind == "impl" && !implementation["trait"].is_null() => {
+                implementation["provided_trait_methods"].as_array_mut()?.clear();
                 implementation
             }
             _ => continue,

@@ -45,7 +45,7 @@ fn the_list_of_commands_and_flags_is_current() {
     let mut cli = Cli::command().disable_help_subcommand(true).disable_help_flag(true);
     cli.build();
 
-    check_list("commands.txt", list_command("consign", &cli));
+    check_list("commands.txt", list_command("consign", &cli, &[]));
 }
 
 #[test]
@@ -54,10 +54,11 @@ fn the_list_of_metrics_is_current() {
 }
 
 /// Returns a line for the command and for each of its arguments and subcommands, including hidden ones and aliases.
-fn list_command(path: &str, command: &Command) -> BTreeSet<String> {
+/// A global option is listed only for the command that declares it, so those in `inherited` are left out.
+fn list_command(path: &str, command: &Command, inherited: &[&Arg]) -> BTreeSet<String> {
     let mut lines = BTreeSet::from([path.to_owned()]);
     lines.extend(command.get_all_aliases().map(|alias| format!("{path} (alias {alias})")));
-    for argument in command.get_arguments() {
+    for argument in command.get_arguments().filter(|argument| !inherited.contains(argument)) {
         let name = argument.get_long().map_or_else(|| argument.to_string(), |long| format!("--{long}"));
         let line = format!("{path} {name}");
         let aliases = argument.get_all_aliases().unwrap_or_default();
@@ -69,8 +70,9 @@ fn list_command(path: &str, command: &Command) -> BTreeSet<String> {
         );
         lines.insert(line);
     }
+    let global: Vec<&Arg> = command.get_arguments().filter(|argument| argument.is_global_set()).collect();
     for subcommand in command.get_subcommands() {
-        lines.extend(list_command(&format!("{path} {}", subcommand.get_name()), subcommand));
+        lines.extend(list_command(&format!("{path} {}", subcommand.get_name()), subcommand, &global));
     }
     lines
 }

@@ -160,6 +160,15 @@ brokers! {
     "http" => Http(Box<consign::effects::Options>) in http reads Nothing,
 }
 
+impl DestinationConfig {
+    /// Gives a started destination the settings that [`AnyBroker`] has no field for.
+    pub(crate) fn configure(&self, destination: &mut AnyDestination) {
+        if let (Self::RabbitMq(config), AnyDestination::RabbitMq(destination)) = (self, destination) {
+            consign_broker::internal::keep_bindings(destination, &config.topology);
+        }
+    }
+}
+
 impl RawBroker {
     /// Returns `content_type` for the types whose validated config has no field for it.
     pub fn content_type(&self) -> Option<&str> {
@@ -271,10 +280,6 @@ pub trait BrokerConfig: Send + Sync + 'static {
 
     /// Returns the settings for publishing and consuming, or `None` if this is not a broker. Does not connect.
     fn open<'a>(&'a self, at: At<'a>) -> Work<'a, Option<AnyBroker>>;
-
-    /// Gives the destination of [`open`](Self::open) the settings that [`AnyBroker`] has no field for.
-    #[doc(hidden)]
-    fn configure(&self, _destination: &mut AnyDestination) {}
 
     /// Builds the message that the relay would publish with this route key, or says why it could not. Does not
     /// connect.

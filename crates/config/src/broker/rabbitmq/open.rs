@@ -1,8 +1,8 @@
 //! RabbitMQ behind [`BrokerConfig`].
 
-use consign::adapters::{AnyBroker, AnyDestination};
+use consign::adapters::AnyBroker;
 use consign_broker::admin::{BrokerAdmin, Inspector};
-use consign_broker::internal::{WireMessage, keep_bindings, preview_rabbitmq};
+use consign_broker::internal::{WireMessage, preview_rabbitmq};
 use consign_broker::rabbitmq::{Administration, ConnectOptions, DestinationOptions, QueueKind, Topology};
 use consign_core::event::Event;
 use consign_core::finding::Finding;
@@ -116,12 +116,6 @@ impl BrokerConfig for RabbitMqConfig {
             let broker = if self.lean_properties { AnyBroker::LeanRabbitMq } else { AnyBroker::RabbitMq };
             Ok(Some(broker(Box::new(options))))
         })
-    }
-
-    fn configure(&self, destination: &mut AnyDestination) {
-        if let AnyDestination::RabbitMq(destination) = destination {
-            keep_bindings(destination, &self.topology);
-        }
     }
 
     fn preview(&self, at: At<'_>, event: &Event, key: &str) -> Result<WireMessage, String> {
