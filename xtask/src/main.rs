@@ -1,4 +1,4 @@
-//! The task runner of this repository: `cargo xtask services|test|tidy|model|explore|mutants|fuzz|torture|cost|compare|dist`.
+//! The task runner of this repository: `cargo xtask services|test|tidy|model|explore|mutants|fuzz|torture|cost|compare|dump|dist`.
 //!
 //! - [`services`] runs real servers for the tests, from privately unpacked Debian packages.
 //! - [`test`] runs the tests that need servers, and linters such as [`tidy`] (layout and style) and [`dependencies`] (`deny.toml`).
@@ -6,6 +6,7 @@
 //! - [`model`], [`simulate`], [`fuzz`] and [`torture`] start the model checker, the simulator, the fuzz
 //!   targets and the crash test.
 //! - [`cost`] counts the relay's work per event, and [`compare`] measures consign against Debezium.
+//! - [`dump`] writes the data of a release for the upgrade tests.
 //! - [`dist`] builds and checks the packages.
 //! - [`workspace`] locates the repository and cargo.
 
@@ -18,6 +19,7 @@ mod compare;
 mod cost;
 mod dependencies;
 mod dist;
+mod dump;
 mod fuzz;
 mod model;
 mod services;
@@ -89,6 +91,10 @@ usage: cargo xtask <command>
   compare --wire [--binary FILE] [--only mysql|postgres] [--json]
         check that Debezium and consign's preset write the same Kafka records for the same rows
 
+  dump --binary FILE --format N [--release NAME]
+        drive the release's binary into the states of the upgrade tests, and write its tables, queue and config
+        NAME is recorded in the files; by default it is the binary's version
+
   dist [--binary FILE]
         build the binary, or take FILE; write a tarball and a .deb to dist/, lint them, and run their demo
   dist --crates                run `cargo package` on every crate that can be published
@@ -113,8 +119,9 @@ fn main() -> ExitCode {
         ["torture", rest @ ..] => torture::run(rest),
         ["cost", rest @ ..] if !rest.contains(&"--help") => cost::run(rest),
         ["compare", rest @ ..] if !rest.contains(&"--help") => compare::run(rest),
+        ["dump", rest @ ..] if !rest.contains(&"--help") => dump::run(rest),
         ["dist", rest @ ..] => dist::run(rest),
-        [] | ["help" | "--help" | "-h"] | ["cost" | "compare", ..] => {
+        [] | ["help" | "--help" | "-h"] | ["cost" | "compare" | "dump", ..] => {
             print!("{USAGE}");
             return ExitCode::SUCCESS;
         }

@@ -1,0 +1,157 @@
+//! Runs the scenario's steps with the binary of a release, on one database.
+
+use std::collections::HashMap;
+use std::fs::{self, OpenOptions};
+use std::path::Path;
+use std::process::{Child, Command};
+use std::thread;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, bail, ensure};
+use rustix::process::{Pid, Signal, kill_process};
+
+use super::database::Database;
+use super::handler::Handler;
+use super::output;
+use super::queue::Queue;
+use super::scenario::{Scenario, Step};
+use crate::services::process::until;
+
+const WAIT_LIMIT: Duration = Duration::from_mins(1);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+
+pub struct Stage<'a> {
+    binary: &'a Path,
+    database: &'a Database<'a>,
+    folder: &'a Path,
+    pub queue: Queue,
+    handler: Handler,
+    /// The running processes, by their command.
+    processes: HashMap<String, Process>,
+}
+
+impl<'a> Stage<'a> {
+    /// Empties `folder`, which will hold the config, the embedded queue and the logs.
+    pub fn new(binary: &'a Path, database: &'a Database, folder: &'a Path, config: &str) -> Result<Self> {
+        if folder.exists() {
+            fs::remove_dir_all(folder).with_context(|| format!("cannot remove {}", folder.display()))?;
+        }
+        fs::create_dir_all(folder).with_context(|| format!("cannot create {}", folder.display()))?;
+        fs::write(folder.join("consign.toml"), config)?;
+        let queue = Queue::new(folder.join("queue.db"))?;
+        Ok(Self { binary, database, folder, queue, handler: Handler::start()?, processes: HashMap::new() })
+    }
+
+    /// Runs the steps, checks that all their states still hold, and returns the number of states.
+    pub fn play(&mut self, scenario: &Scenario) -> Result<usize> {
+        let server = self.database.service.name();
+        let steps = scenario.steps.iter().filter(|step| step.only.as_ref().is_none_or(|only| only == server));
+        for step in steps.clone() {
+            self.run(step)?;
+        }
+        ensure!(self.processes.is_empty(), "the scenario must stop or kill every process that it starts");
+        self.record_requests()?;
+        let states: Vec<_> = steps.flat_map(|step| &step.states).collect();
+        for (name, query) in &states {
+            ensure!(self.holds(query)?, "the state `{name}` was reached, but did not last: {query}");
+        }
+        Ok(states.len())
+    }
+
+    fn run(&mut self, step: &Step) -> Result<()> {
+        if let Some(command) = &step.stop {
+            self.take_process(command)?.stop().with_context(|| format!("cannot stop `consign {command}`"))?;
+        }
+        if let Some(command) = &step.kill {
+            drop(self.take_process(command)?);
+        }
+        if !step.command.is_empty() {
+            output(self.consign().args(&step.command)).with_context(|| step.command.join(" "))?;
+        }
+        if let Some(command) = &step.start {
+            let log = self.folder.join(format!("{command}.log"));
+            let log = OpenOptions::new().create(true).append(true).open(log)?;
+            let mut consign = self.consign();
+            consign.arg(command).envs(step.environment.clone()).stdout(log.try_clone()?).stderr(log);
+            self.processes.insert(command.clone(), Process(consign.spawn().context("cannot start consign")?));
+        }
+        if !step.sql.is_empty() {
+            self.database.transact(&step.sql)?;
+        }
+        for query in &step.until {
+            self.wait_for(query)?;
+        }
+        for (name, query) in &step.states {
+            self.wait_for(query).with_context(|| format!("the state `{name}` was not reached"))?;
+        }
+        Ok(())
+    }
+
+    /// Returns a command without this process's variables, which could point it at another database.
+    fn consign(&self) -> Command {
+        let mut command = Command::new(self.binary);
+        command.env_clear().current_dir(self.folder);
+        command.env("DATABASE_URL", self.database.url()).env("HANDLER_URL", &self.handler.url);
+        command
+    }
+
+    fn take_process(&mut self, command: &str) -> Result<Process> {
+        self.check_processes()?;
+        self.processes.remove(command).with_context(|| format!("no step has started `consign {command}`"))
+    }
+
+    fn check_processes(&mut self) -> Result<()> {
+        for (command, process) in &mut self.processes {
+            if let Some(status) = process.0.try_wait()? {
+                bail!("`consign {command}` exited early: {status}");
+            }
+        }
+        Ok(())
+    }
+
+    fn wait_for(&mut self, query: &str) -> Result<()> {
+        let deadline = Instant::now() + WAIT_LIMIT;
+        while !self.holds(query)? {
+            ensure!(Instant::now() < deadline, "no row within {WAIT_LIMIT:?}: {query}");
+            self.check_processes()?;
+            thread::sleep(POLL_INTERVAL);
+            self.record_requests()?;
+        }
+        Ok(())
+    }
+
+    fn holds(&self, query: &str) -> Result<bool> {
+        let is_on_queue = query.contains("consign_queue");
+        let rows = if is_on_queue { self.queue.query(query) } else { self.database.query(query) };
+        Ok(!rows?.is_empty())
+    }
+
+    fn record_requests(&self) -> Result<()> {
+        for request in self.handler.requests.try_iter() {
+            let values = format!("'{}', '{}'", request.name, request.idempotency_key);
+            self.database.query(&format!("INSERT INTO handled_request VALUES ({values})"))?;
+        }
+        Ok(())
+    }
+}
+
+/// A consign process, which gets SIGKILL when it is dropped.
+struct Process(Child);
+
+impl Process {
+    fn stop(mut self) -> Result<()> {
+        kill_process(Pid::from_child(&self.0), Signal::TERM)?;
+        let has_exited = until(WAIT_LIMIT, || self.0.try_wait().is_ok_and(|status| status.is_some()));
+        ensure!(has_exited, "it still runs after {WAIT_LIMIT:?}");
+        let status = self.0.wait()?;
+        ensure!(status.success(), "it ended with {status}");
+        Ok(())
+    }
+}
+
+impl Drop for Process {
+    fn drop(&mut self) {
+        let _ = self.0.kill();
+        let _ = self.0.wait();
+    }
+}
