@@ -11,7 +11,7 @@ mod own_consumers;
 mod pause;
 mod purge;
 mod push_settings;
-mod pushes;
+pub mod pushes;
 mod readiness;
 pub mod reconcile;
 mod reconcile_values;

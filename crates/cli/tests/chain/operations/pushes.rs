@@ -22,8 +22,8 @@ const SENT_PUSHES: &str =
 type Exchange = (String, Vec<u8>, u16);
 
 /// An endpoint. It answers 422 to a body with the word `reject`, and 500 to one with `fail`, until it is fixed.
-struct Handler {
-    url: String,
+pub struct Handler {
+    pub url: String,
     state: Arc<Mutex<State>>,
     _server: JoinSet<()>,
 }
@@ -37,7 +37,7 @@ struct State {
 }
 
 impl Handler {
-    async fn start() -> Self {
+    pub async fn start() -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let url = format!("http://{}/events?token=s3cr3t", listener.local_addr().unwrap());
         let state = Arc::<Mutex<State>>::default();
@@ -52,7 +52,7 @@ impl Handler {
         Self { url, state, _server: server }
     }
 
-    fn fix(&self) {
+    pub fn fix(&self) {
         self.state.lock().unwrap().is_fixed = true;
     }
 
@@ -60,7 +60,7 @@ impl Handler {
         self.state.lock().unwrap().gateway_status = status;
     }
 
-    fn exchanges(&self) -> Vec<Exchange> {
+    pub fn exchanges(&self) -> Vec<Exchange> {
         self.state.lock().unwrap().exchanges.clone()
     }
 

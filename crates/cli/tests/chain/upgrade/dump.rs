@@ -1,0 +1,167 @@
+//! Loads a dump of `cargo xtask dump`, and reads from `scenario.toml` what it contains.
+
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use serde_json::Value as Json;
+use toml::Value;
+
+use crate::harness::command::run_command;
+use crate::harness::{Broker, Database, Deployment};
+use crate::operations::pushes::Handler;
+
+pub const FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/chain/upgrade");
+
+pub fn folder(format: i64) -> PathBuf {
+    Path::new(FOLDER).join(format!("format{format}"))
+}
+
+/// An event of the scenario.
+pub struct Event {
+    pub id: String,
+    pub table: String,
+    /// Whether its effect is a request to the handler, and not a row in `effect`.
+    pub is_sent_by_http: bool,
+    /// Whether the event needs a repair.
+    pub is_stuck: bool,
+}
+
+/// A request that the HTTP handler has accepted.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Request {
+    pub name: String,
+    pub idempotency_key: String,
+}
+
+/// The migrated data and the config of an earlier release, just after its processes were killed.
+pub struct Upgrade {
+    pub deployment: Deployment,
+    pub events: Vec<Event>,
+    handler: Handler,
+    is_postgres: bool,
+}
+
+impl Upgrade {
+    pub async fn from_dump(format: i64, database: Database) -> Self {
+        let is_postgres = database == Database::Postgres;
+        let server = if is_postgres { "postgres" } else { "mysql" };
+        let read = |file: &str| std::fs::read_to_string(folder(format).join(file)).unwrap();
+        let steps = steps(format, server);
+        let deployment = Deployment::new(database, Broker::Embedded).await;
+        let handler = Handler::start().await;
+        handler.fix();
+
+        let config = read("consign.toml").replace("${DATABASE_URL}", &deployment.store_url());
+        deployment.write_config(&config.replace("${HANDLER_URL}", &handler.url));
+        let tables = read(&format!("{server}.sql"));
+        deployment.sql().run(&tables).await;
+        let queue = deployment.embedded_queue();
+        queue.run(&format!("BEGIN; {} COMMIT", read(&format!("{server}.queue.sql")))).await;
+        let upgrade = Self { deployment, events: events(&steps), handler, is_postgres };
+
+        let written_at = tables.lines().find_map(|line| line.strip_prefix("-- Unix time: ")).unwrap();
+        upgrade.move_times(queue.number(&format!("SELECT unixepoch() - {written_at}")).await).await;
+        upgrade.assert_states(&steps).await;
+        run_command(&["migrate"], &upgrade.deployment.config).assert_success();
+        upgrade
+    }
+
+    async fn assert_states(&self, steps: &[Value]) {
+        let queue = self.deployment.embedded_queue();
+        for (name, query) in steps.iter().filter_map(|step| step.get("state")?.as_table()).flatten() {
+            let query = query.as_str().unwrap();
+            let sql = if query.contains("consign_queue") { &queue } else { self.deployment.sql() };
+            assert!(!sql.rows(query).await.is_empty(), "the dump lacks the state {name}: {query}");
+        }
+    }
+
+    /// Makes everything that is stored older, so that leases and delays end. No process may be running.
+    pub async fn let_time_pass(&self, time: Duration) {
+        self.move_times(-i64::try_from(time.as_secs()).unwrap()).await;
+    }
+
+    /// Adds seconds to every stored time but the application's `occurred_at`, which stored checksums cover.
+    async fn move_times(&self, seconds: i64) {
+        let schema = if self.is_postgres { "current_schema()" } else { "DATABASE()" };
+        let updates = format!(
+            "SELECT CONCAT('UPDATE ', table_name, ' SET ', column_name, ' = ', column_name, ' + INTERVAL ''{seconds}'' SECOND')
+             FROM information_schema.columns
+             WHERE table_schema = {schema} AND column_name <> 'occurred_at'
+                 AND (data_type = 'datetime' OR data_type LIKE 'timestamp%')"
+        );
+        self.deployment.run(&self.deployment.lines(&updates).await.join("; ")).await;
+        let update = format!(
+            "UPDATE consign_queue_message
+             SET available_at = available_at + {seconds} * 1000, locked_until = locked_until + {seconds} * 1000"
+        );
+        self.deployment.embedded_queue().run(&update).await;
+    }
+
+    /// Returns the requests that the handler accepted from the earlier release.
+    pub async fn earlier_requests(&self) -> Vec<Request> {
+        let rows = self.deployment.sql().rows("SELECT name, idempotency_key FROM handled_request").await;
+        let request = |row: Vec<Option<String>>| {
+            let [name, idempotency_key] = [0, 1].map(|column| row[column].clone().unwrap());
+            Request { name, idempotency_key }
+        };
+        rows.into_iter().map(request).collect()
+    }
+
+    /// Returns the requests since the upgrade.
+    pub fn later_requests(&self) -> Vec<Request> {
+        let request = |(head, body, _): (String, Vec<u8>, u16)| {
+            let payload: Json = serde_json::from_slice(&body).unwrap();
+            let key = head.lines().find_map(|line| line.strip_prefix("idempotency-key: ")).unwrap();
+            Request { name: payload["name"].as_str().unwrap().into(), idempotency_key: key.into() }
+        };
+        self.handler.exchanges().into_iter().map(request).collect()
+    }
+
+    /// Returns an event's name for each of its effects, sorted. The handler deduplicates by idempotency key, and the table
+    /// `effect` does not deduplicate.
+    pub async fn effects(&self) -> Vec<String> {
+        let mut requests = self.earlier_requests().await;
+        requests.extend(self.later_requests());
+        requests.sort();
+        requests.dedup();
+        let mut names = self.deployment.lines("SELECT name FROM effect").await;
+        names.extend(requests.into_iter().map(|request| request.name));
+        names.sort();
+        names
+    }
+
+    /// Returns the sorted ids of the events that meet the condition.
+    pub fn ids(&self, condition: impl Fn(&Event) -> bool) -> Vec<String> {
+        let mut ids: Vec<_> =
+            self.events.iter().filter(|event| condition(event)).map(|event| event.id.clone()).collect();
+        ids.sort();
+        ids
+    }
+}
+
+/// Returns the steps that made the dump.
+fn steps(format: i64, server: &str) -> Vec<Value> {
+    let scenario: toml::Table = include_str!("scenario.toml").parse().unwrap();
+    let applies = |step: &&Value| {
+        let bound = |key| step.get(key).and_then(Value::as_integer).unwrap_or(format);
+        (bound("since")..=bound("last")).contains(&format)
+            && step.get("only").is_none_or(|only| only.as_str() == Some(server))
+    };
+    scenario["step"].as_array().unwrap().iter().filter(applies).cloned().collect()
+}
+
+fn events(steps: &[Value]) -> Vec<Event> {
+    let text = |value: &Value| value.as_str().unwrap().to_owned();
+    let mut events = Vec::new();
+    for step in steps {
+        for event in step.get("events").and_then(Value::as_array).into_iter().flatten() {
+            events.push(Event {
+                id: text(&event["id"]),
+                table: text(&step["table"]),
+                is_sent_by_http: text(&event["type"]) != "Paid",
+                is_stuck: event.get("stuck").and_then(Value::as_bool).unwrap_or(false),
+            });
+        }
+    }
+    events
+}
