@@ -219,9 +219,10 @@ impl<D: Backend> SourceOutbox<D> {
                 }
             }
         }
+        let token = request.token().bits();
         let mut claimed = self.retries.claim(request).await;
         if let Ok(Claimed { claims, .. }) = &mut claimed {
-            *claims = self.intake.apply_edits(std::mem::take(claims), &[]).await;
+            *claims = self.apply_edits(std::mem::take(claims), token).await;
         }
         let mut poll = self.retry_poll();
         let [least, most] = RETRY_POLL;
@@ -248,9 +249,9 @@ impl<D: Backend> SourceOutbox<D> {
         let Some(token) = self.retries.shared.leader_token().filter(|_| !turn.leaving) else {
             return Ok(Claimed::default());
         };
-        let fresh = std::mem::take(&mut self.term().fresh_copies);
+        let claim_token = request.token().bits();
         let mut claimed = ordered.claim_as(request, Some(token)).await?;
-        claimed.claims = self.intake.apply_edits(claimed.claims, &fresh).await;
+        claimed.claims = self.apply_edits(claimed.claims, claim_token).await;
         let mut poll = self.retry_poll();
         if !claimed.more {
             poll.next_feed = Monotonic::default();
@@ -303,6 +304,9 @@ impl<D: Backend> SourceOutbox<D> {
         let rest = Selection { settlements: open.map(|(one, _)| one).collect(), repeat: batch.repeat };
         let mut settled = Vec::new().into_iter();
         if !rest.settlements.is_empty() {
+            for settlement in &rest.settlements {
+                self.term().edits.settle(settlement);
+            }
             settled = self.retries.settle_selection(&rest).await?.into_iter();
             self.expect_retries();
             self.follow_settled(&rest).await;
@@ -329,11 +333,13 @@ impl<D: Backend> SourceOutbox<D> {
         let following = async {
             let Some(leased) = self.leader_lease().await? else { return Ok(()) };
             let _alone = self.shared.following_copies.lock().await;
-            leased.follow_copies(Some(&ids)).await.map(drop)
+            let confirmed = self.term().edits.confirmed.clone();
+            leased.follow_copies(Some(&ids), &confirmed).await.map(drop)
         };
         if let Err::<(), StoreError>(error) = following.await {
             tracing::debug!(%error, "cannot update the source rows of settled events yet");
         }
+        self.term().edits.confirmed.retain(|id, _| !ids.contains(&&**id));
     }
 
     /// Groups the batch's rows of the source table, each with its place in the batch.

@@ -318,10 +318,7 @@ async fn a_row_that_changes_while_it_is_published_is_published_again(place: Plac
         settle(&relay, claims.into_iter().map(sent)).await;
     }
     published.sort();
-    assert_eq!(
-        published,
-        [(UUID.into(), "new".into()), ("b".into(), "new".into()), ("b".into(), "new".into())]
-    );
+    assert_eq!(published, [(UUID.into(), "new".into()), ("b".into(), "new".into())]);
 }
 
 async fn a_row_is_not_published_before_its_time(place: Place) {

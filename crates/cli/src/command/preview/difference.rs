@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use consign_broker::internal::{AMQP_PROPERTIES, WireMessage};
 use consign_core::json::Json;
 
+use super::messages::OTHER_ATTRIBUTES;
 use super::recorded::{Recorded, text};
 
 /// The number of a body's differences that are reported.
@@ -44,6 +45,13 @@ fn find<'p>(pairs: &'p [(impl AsRef<str>, String)], name: &str) -> Option<&'p St
     pairs.iter().rfind(|(own, _)| own.as_ref() == name).map(|(_, value)| value)
 }
 
+/// Returns whether a header's value is not text. A header of a Kafka record is then read as `0x` and hex digits.
+fn is_binary(value: &Json) -> bool {
+    let Json::Text(text) = value else { return false };
+    let is_hex = |digits: &str| !digits.is_empty() && digits.bytes().all(|digit| digit.is_ascii_hexdigit());
+    text.contains('\0') || text.strip_prefix("0x").is_some_and(is_hex)
+}
+
 fn setting_fix(table: &str, name: &str) -> String {
     let key = if name.contains('.') { format!("{name:?}") } else { name.into() };
     format!("set {table}.{key} in [outbox.source] to a column, or to {{ sql = \"…\" }}")
@@ -52,7 +60,7 @@ fn setting_fix(table: &str, name: &str) -> String {
 /// `header_columns` cannot replace the CloudEvents attributes that consign sends itself.
 fn header_fix(name: &str, new: &WireMessage) -> String {
     let is_sent = find(&new.headers, name).is_some();
-    if find(&new.headers, "consign-headers").is_some_and(|others| others.contains(&format!("{name:?}:"))) {
+    if find(&new.headers, OTHER_ATTRIBUTES).is_some_and(|others| others.contains(&format!("{name:?}:"))) {
         return "only five headers become attributes, and none that begins with ce_: remove columns.headers, and list \
                 those that consumers need in header_columns"
             .into();
@@ -86,7 +94,7 @@ fn partition_difference(old: &Recorded, new: &WireMessage) -> Option<Difference>
 impl Rules<'_> {
     pub fn differences(self, old: &Recorded, new: &WireMessage) -> Vec<Difference> {
         let is_amqp = find(&new.properties, "delivery_mode").is_some();
-        let has_typed_headers = is_amqp || find(&new.headers, "consign-headers").is_some();
+        let has_typed_headers = is_amqp || find(&new.headers, OTHER_ATTRIBUTES).is_some();
         let mut all = address_differences(old, new, is_amqp);
         let mut add = |part: String, old: &Json, new: Option<&String>, fix: String| {
             all.push(Difference { part, old: text(old), new: new.cloned(), fix });
@@ -111,7 +119,8 @@ impl Rules<'_> {
             if *value == Json::Null || BROKER_HEADERS.iter().any(|start| name.starts_with(start)) {
                 continue;
             }
-            if has_typed_headers && !matches!(value, Json::Text(_)) {
+            let is_typed = has_typed_headers && !matches!(value, Json::Text(_));
+            if is_typed || is_binary(value) && !self.is_same_value(name, value, own) {
                 let fix =
                     "none: consign sends only text, so make consumers and subscription filters accept that"
                         .into();
@@ -282,6 +291,20 @@ mod tests {
             parts(r#"{"a/b":"1","c":null}"#, r#"{"a/b":1,"d":2}"#),
             ["body /a~1b", "body /c", "body /d"]
         );
+    }
+
+    #[test]
+    fn no_setting_is_suggested_for_a_binary_header() {
+        let fix = |value: &str| {
+            let old = Recorded {
+                headers: vec![("sequence".into(), Json::Text(value.into()))],
+                ..Recorded::default()
+            };
+            Rules::default().differences(&old, &WireMessage::default()).remove(0).fix
+        };
+
+        assert!(fix("0x00c7").starts_with("none: consign sends only text"));
+        assert!(fix("199").starts_with("set header_columns.sequence"));
     }
 
     #[test]

@@ -15,6 +15,9 @@ use serde_json::{Value, json};
 /// Besides one message of each type, this many are shown for their route keys, and this many for their problems.
 const FURTHER_MESSAGES_MAX: usize = 20;
 
+/// The attribute with the remaining headers, which every message to SQS and SNS has.
+pub const OTHER_ATTRIBUTES: &str = "consign-headers";
+
 #[derive(Default)]
 pub struct Preview {
     /// The newest first, in each outbox.
@@ -71,6 +74,15 @@ impl Preview {
             self.warnings.push(format!(
                 "rows of {name} with a NULL payload get an empty body. For Kafka's null value, set tombstones = true \
                  for the topic"
+            ));
+        }
+        let has_attributes = |it: &WireMessage| it.headers.iter().any(|(name, _)| name == OTHER_ATTRIBUTES);
+        let has_any_headers = outbox.append_only.as_ref().is_some_and(|source| source.headers.is_some());
+        if has_any_headers && messages.iter().flat_map(|it| &it.message).any(has_attributes) {
+            self.warnings.push(format!(
+                "only five headers of {name} become attributes on SQS and SNS, so a row with many headers can displace \
+                 one that a consumer needs, even one of header_columns. Remove columns.headers, and list the needed \
+                 ones in header_columns"
             ));
         }
         self.messages.extend(messages);

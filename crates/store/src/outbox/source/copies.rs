@@ -17,6 +17,7 @@ use consign_failpoint as failpoint;
 use futures_util::FutureExt;
 use uuid::Uuid;
 
+use super::edits::Checksums;
 use super::expression::UNEVALUATED;
 use super::intake::Intake;
 use super::key::Key;
@@ -165,15 +166,22 @@ fn record_entries(layout: &Layout, retries: &Prepared, rows: &[Key]) -> Query {
 
 impl Leased {
     /// Brings source rows up to date with their copies: those with these event ids, or any. Returns false if more
-    /// may be left.
-    pub(super) async fn follow_copies(&self, event_ids: Option<&[&str]>) -> Result<bool, StoreError> {
+    /// may be left. `confirmed` has the rows that were published with a later content than that of their copies.
+    pub(super) async fn follow_copies(
+        &self,
+        event_ids: Option<&[&str]>,
+        confirmed: &Checksums,
+    ) -> Result<bool, StoreError> {
         let layout = &self.layout;
         let retries = self.intake.outbox.prepared().await?;
         let listed = event_ids.unwrap_or_default().iter().filter_map(|id| layout.key.row_key(id));
         let limit = event_ids.map_or(ROWS_MAX, <[_]>::len);
         let select = on_retry_table(layout, &retries, sql::COPY_CHANGED, &[("listed", event_ids.is_some())]);
         let select = select.list("row_keys", listed).set("limit", limit as u64);
-        let changed = self.intake.list(select, |row| self.decode_change(&retries, row)).await?;
+        let mut changed = self.intake.list(select, |row| self.decode_change(&retries, row)).await?;
+        for (_, key) in changed.iter_mut().filter(|(change, _)| change.state == State::Sent) {
+            key.checksum = confirmed.get(&key.id).copied().unwrap_or(key.checksum);
+        }
         let is_done = changed.len() < limit;
         // Write each group in one transaction. If the database rejects a group, halve it until the row at
         // fault is alone. Rows that are rejected or locked are *passed by*: recorded, and tried again later.

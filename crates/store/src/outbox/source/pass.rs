@@ -157,7 +157,8 @@ impl<D: Backend> SourceOutbox<D> {
             return Ok(());
         }
         let _alone = self.shared.following_copies.lock().await;
-        let is_done = leased.follow_copies(None).await?;
+        let confirmed = self.term().edits.confirmed.clone();
+        let is_done = leased.follow_copies(None, &confirmed).await?;
         let pause = if is_done { FOLLOW_INTERVAL.max(20 * self.now().since(began)) } else { Duration::ZERO };
         self.term().next_follow = self.now().plus(pause);
         Ok(())

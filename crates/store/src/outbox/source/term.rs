@@ -4,12 +4,13 @@
 //! leader and 1 with one. A higher number tells a new leader that its predecessors crashed, and so may have published
 //! rows that still look unsent.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use consign_core::time::Monotonic;
 
+use super::edits::Edits;
 use super::key::Key;
 use super::layout::Cursor;
 use super::page::{Page, Read};
@@ -43,7 +44,8 @@ pub(super) struct Term {
     /// expose a row that crashes relays.
     pub(super) to_inherit: usize,
     /// In ordered mode: the ids of the rows that the current claim has copied to the retry table.
-    pub(super) fresh_copies: Vec<Arc<str>>,
+    pub(super) fresh_copies: HashSet<Arc<str>>,
+    pub(super) edits: Edits,
     /// The number of open terms that `consign_intake` has.
     pub(super) recorded_open_terms: u64,
     /// The number of rows that were read, and that `consign_intake` does not count yet.

@@ -14,6 +14,7 @@ use crate::site::{Place, Site};
 on_every_database!(
     a_retry_publishes_the_corrected_row_and_never_the_stale_copy,
     a_corrected_row_keeps_its_place_in_ordered_mode,
+    a_second_correction_during_the_retry_is_published_too,
 );
 
 /// Takes the next events, and postpones them as a failed publish does.
@@ -54,7 +55,7 @@ async fn a_retry_publishes_the_corrected_row_and_never_the_stale_copy(place: Pla
     site.run("UPDATE jobs SET kind = 'Fixed', payload = '[9]'").await;
 
     assert!(finding(&relay, "source-copy-outdated").await.unwrap().text.contains("shop-a"));
-    assert_eq!(publish_all(&site, &relay).await, ["shop-a Fixed [9]"; 2]);
+    assert_eq!(publish_all(&site, &relay).await, ["shop-a Fixed [9]"]);
 }
 
 async fn a_corrected_row_keeps_its_place_in_ordered_mode(place: Place) {
@@ -65,5 +66,19 @@ async fn a_corrected_row_keeps_its_place_in_ordered_mode(place: Place) {
 
     site.run("UPDATE jobs SET kind = 'Fixed' WHERE id = 'a1'").await;
 
-    assert_eq!(publish_all(&site, &relay).await, ["a1 Fixed {}", "a2 T {}", "a1 Fixed {}"]);
+    assert_eq!(publish_all(&site, &relay).await, ["a1 Fixed {}", "a2 T {}"]);
+}
+
+async fn a_second_correction_during_the_retry_is_published_too(place: Place) {
+    let site = site(place).await;
+    let relay = relay_of(&site, table(), Order::Competing).await;
+    insert(&site, "a").await;
+    postpone(&relay).await;
+    site.run("UPDATE jobs SET payload = '[1]'; UPDATE outbox_event SET available_at = '2020-01-01'").await;
+    let in_flight = take(&relay, 9).await;
+
+    site.run("UPDATE jobs SET payload = '[2]'").await;
+    settle(&relay, in_flight.into_iter().map(sent)).await;
+
+    assert_eq!(publish_all(&site, &relay).await, ["a T [2]"]);
 }

@@ -21,7 +21,7 @@ on_every_database!(
     a_changing_value_is_no_edit_but_a_changed_input_is,
     large_computed_payloads_stay_within_the_byte_limit_and_their_rows_can_be_deleted,
     a_trigger_on_the_relays_own_write_is_no_edit,
-    a_copy_from_an_earlier_expression_is_reported_and_does_not_mark_its_row,
+    a_copy_from_an_earlier_expression_is_reported_and_never_published,
     an_invalid_expression_is_named_at_the_start,
 );
 
@@ -214,7 +214,7 @@ async fn a_trigger_on_the_relays_own_write_is_no_edit(place: Place) {
     assert_eq!(site.lines("SELECT state FROM jobs WHERE tries = 1").await, ["done"]);
 }
 
-async fn a_copy_from_an_earlier_expression_is_reported_and_does_not_mark_its_row(place: Place) {
+async fn a_copy_from_an_earlier_expression_is_reported_and_never_published(place: Place) {
     let site = site(place).await;
     let old = relay_of(&site, computing(&[("payload", "LOWER(kind)")]), Order::Competing).await;
     insert(&site, "a b").await;
@@ -226,7 +226,7 @@ async fn a_copy_from_an_earlier_expression_is_reported_and_does_not_mark_its_row
 
     assert!(finding(&new, "source-copy-outdated").await.unwrap().text.starts_with("2 pending rows"));
     site.run("DELETE FROM outbox_event WHERE event_id = 'a'").await;
-    for (id, payload) in [("a", "T"), ("b", "T"), ("b", "T")] {
+    for (id, payload) in [("a", "T"), ("b", "T")] {
         let [claim] = take(&new, 9).await.try_into().unwrap();
         assert_eq!(
             (claim.event().id.as_str(), claim.event().payload.as_deref()),

@@ -39,7 +39,7 @@ pub async fn reject(table: &Existing<'_>, tables: &[String]) -> anyhow::Result<(
                 "{name} has no sent marker, and seems to be read by the cursor {other}.{}, so nothing was written. \
                  consign does not follow a cursor, because that skips the rows of transactions that commit late.\n\
                  Add a nullable timestamp sent_at to {name}, stop the poller, set sent_at in the rows up to the cursor, \
-                 and run init again. If no program needs the sent rows, delete them, and pass --delete-sent.",
+                 and run init again. Advance the cursor before you ever start that poller again. If no program needs the sent rows, delete them, and pass --delete-sent.",
                 column.name
             )));
         }
