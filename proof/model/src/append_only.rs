@@ -3,9 +3,9 @@
 //!
 //! | Action | Production code in `store/src/outbox` |
 //! |---|---|
-//! | `TakeOver`, `Leave` | `begin_term` and `end_term` (`append_only/pass.rs`), under the lease of [`owner`](crate::owner) |
+//! | `TakeOver`, `Leave` | `begin_term` and `end_term` (`source/pass.rs`), under the lease of [`owner`](crate::owner) |
 //! | `BeginPass`, `Read`, `EndBacklog` | `end_pass`, `take` with `intake_read.sql`, and `Term::advance` |
-//! | `Write` | `confirm` (`append_only.rs`) or `move_in` (`append_only/removal.rs`), up to the commit |
+//! | `Write` | `confirm` (`source.rs`) or `move_in` (`source/removal.rs`), up to the commit |
 //! | `Commit`, `CommitUnanswered` | that write commits, and is repeated if the reply is lost |
 //! | `Refuse` | `Leased::pass_by`, for a row that the retry table refuses |
 //! | `Clear` | `clear_receipts`: one step deletes the row, and the next one deletes its receipt |

@@ -1,4 +1,4 @@
-//! The append-only table, which mirrors `store/src/outbox/append_only/pass.rs`. Its rows are marked as `appended`,
+//! The append-only table, which mirrors `store/src/outbox/source/pass.rs`. Its rows are marked as `appended`,
 //! and a claim moves a row to the retry table. Everything else works as in exclusive mode.
 
 use consign_core::leader::{FetchMode, Leader};
