@@ -13,7 +13,7 @@ use super::{features, succeeds};
 use crate::workspace;
 
 /// The commit of the last release. Programs that compile against it must still compile.
-const BASELINE: &str = "ad2d82fd0ac30b1c5f07b8acda10ac6896137881";
+const BASELINE: &str = "7549133e48e21dfc56939334728bcec3733a3bf5";
 /// The flags with which the tool itself runs rustdoc.
 const RUSTDOC_FLAGS: &str = "-Zunstable-options --output-format=json --document-private-items --document-hidden-items --cap-lints=allow";
 
