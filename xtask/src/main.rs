@@ -52,11 +52,12 @@ usage: cargo xtask <command>
         kafka kafka-cluster (the nodes kafkac1 kafkac2 kafkac3) sqs sns
         `up` and `fetch` default to: mysql mariadb postgres pgbouncer rabbitmq rabbitmq4
 
-  test [--full] [--only STEP]... [--keep]
+  test [--full] [--strict] [--only STEP]... [--keep]
         run the linters, and the tests that `cargo test` ignores on one server of each product
         STEP: fmt tidy deny clippy api test clients examples browser torture,
               and with --full: features semver sim fuzz frameworks
         --full adds further server versions and table layouts; --keep leaves the servers running
+        --strict fails the run if a check could not run, for example because its tool is missing
   test [--full] [--keep] -- ARG...
         start the servers and run `cargo test ARG...`, including the ignored tests
   api                          rewrite the lists in api/, and the generated parts of the reference pages

@@ -64,6 +64,9 @@ pub fn run(words: &[&str]) -> Result<ExitCode> {
             check_on_servers(&options, &site, &mut summary)?;
         }
     }
+    if options.strict {
+        summary.fail_on_warnings();
+    }
     summary.print();
     Ok(if summary.has_failure() { ExitCode::FAILURE } else { ExitCode::SUCCESS })
 }

@@ -94,6 +94,8 @@ pub struct Options {
     only: Vec<Step>,
     /// Adds further server versions and table layouts, and the steps in [`Step::FULL_ONLY`].
     pub full: bool,
+    /// Fails the run if a check could not run, for example because its tool is missing.
+    pub strict: bool,
     pub keep_servers: bool,
     for_cargo_test: Vec<String>,
 }
@@ -110,9 +112,12 @@ impl Options {
                     options.only.push(Step::from_name(name)?);
                 }
                 "--full" => options.full = true,
+                "--strict" => options.strict = true,
                 "--keep" => options.keep_servers = true,
                 "--" => options.for_cargo_test = words.by_ref().map(|&word| word.to_owned()).collect(),
-                other => bail!("unknown option `{other}` for `xtask test`; use --full, --only, --keep or --"),
+                other => bail!(
+                    "unknown option `{other}` for `xtask test`; use --full, --strict, --only, --keep or --"
+                ),
             }
         }
         Ok(options)

@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use anyhow::Result;
+use anyhow::{Result, ensure};
 
 use super::cpu_time;
 use super::runner::Finished;
@@ -56,6 +56,15 @@ impl Summary {
             failure: outcome.as_ref().err().map(|error| format!("{error:#}")),
         });
         outcome.ok()
+    }
+
+    /// Adds a step that fails if any check could not run.
+    pub fn fail_on_warnings(&mut self) {
+        let count = self.warnings.len();
+        self.step("strict", || {
+            ensure!(count == 0, "checks that did not run: {count} (see the warnings below)");
+            Ok(())
+        });
     }
 
     pub fn has_failure(&self) -> bool {
@@ -136,6 +145,17 @@ mod tests {
         summary.step::<()>("first", || bail!("broken"));
         summary.step("second", || Ok(()));
 
+        assert!(summary.has_failure());
+    }
+
+    #[test]
+    fn check_that_did_not_run_fails_only_a_strict_run() {
+        let mut summary = Summary::default();
+        summary.fail_on_warnings();
+        summary.warnings.push("the tool is missing".into());
+        assert!(!summary.has_failure());
+
+        summary.fail_on_warnings();
         assert!(summary.has_failure());
     }
 }
