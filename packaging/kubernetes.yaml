@@ -4,8 +4,11 @@
 #   kubectl create secret generic consign \
 #     --from-literal=database-url='postgres://consign:PASSWORD@db.example.com/shop?sslmode=verify-full' \
 #     --from-literal=amqp-url='amqps://consign:PASSWORD@mq.example.com/%2f' \
-#     --from-literal=dashboard-token="$(openssl rand -hex 32)"
+#     --from-literal=dashboard-token="$(openssl rand -hex 32)" \
+#     --from-literal=metrics-token="$(openssl rand -hex 32)"
 #   kubectl apply --filename kubernetes.yaml
+#
+# The file needs Kubernetes 1.27 or newer. With the Prometheus operator, also apply kubernetes-podmonitor.yaml.
 
 apiVersion: v1
 kind: ConfigMap
@@ -30,7 +33,10 @@ data:
     # The probes need no token.
     [dashboard]
     listen = "0.0.0.0:9185"
-    token = [{ name = "operator", role = "operator", file = "/run/secrets/consign/dashboard-token" }]
+    token = [
+      { name = "operator", role = "operator", file = "/run/secrets/consign/dashboard-token" },
+      { name = "prometheus", role = "viewer", file = "/run/secrets/consign/metrics-token" },
+    ]
 ---
 apiVersion: apps/v1
 kind: Deployment
@@ -57,6 +63,14 @@ spec:
         runAsGroup: 10001
         fsGroup: 10001
         seccompProfile: { type: RuntimeDefault }
+      # Prefers one pod on each node. The old pods of a rollout do not count, and a single node still works.
+      topologySpreadConstraints:
+        - topologyKey: kubernetes.io/hostname
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels: *labels
+          matchLabelKeys: [pod-template-hash]
 
       # Both steps are safe to repeat. --online fails instead of blocking the producers' writes.
       initContainers:
@@ -112,7 +126,9 @@ spec:
           secret:
             secretName: consign
             defaultMode: 288 # 0440
-            items: [{ key: dashboard-token, path: dashboard-token }]
+            items:
+              - { key: dashboard-token, path: dashboard-token }
+              - { key: metrics-token, path: metrics-token }
         - name: temporary
           emptyDir: { sizeLimit: 1Gi }
 ---
@@ -127,3 +143,15 @@ spec:
     app.kubernetes.io/name: consign
   ports:
     - { name: http, port: 9185, targetPort: http }
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: consign
+spec:
+  maxUnavailable: 1
+  # No pod is ready while the database is down, which must not block the drain of a node.
+  unhealthyPodEvictionPolicy: AlwaysAllow
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: consign
