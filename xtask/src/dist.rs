@@ -1,5 +1,5 @@
 //! `cargo xtask dist`: builds the packages in `dist/`, and checks them. The files that they contain, and the
-//! scripts that assemble and lint them, are in `packaging/`.
+//! scripts that assemble and check them, are in `packaging/`.
 
 mod notices;
 
@@ -10,6 +10,7 @@ use std::process::{Command, ExitCode};
 use anyhow::{Context, Result, bail};
 use serde_json::Value;
 
+use crate::services::archive;
 use crate::test::succeeds;
 use crate::{dependencies, workspace};
 
@@ -21,10 +22,14 @@ pub fn run(arguments: &[&str]) -> Result<ExitCode> {
     let target = Path::new(metadata["target_directory"].as_str().context("cargo names no target directory")?);
     let packages = metadata["packages"].as_array().context("cargo metadata lists no packages")?;
     match arguments {
-        [] => package(&build()?, packages, target)?,
-        ["--binary", file] => package(Path::new(file), packages, target)?,
+        [] => package_and_check(None, packages, target)?,
+        ["--binary", file] => package_and_check(Some(file), packages, target)?,
+        ["--no-check"] => package(None, packages, target)?,
+        ["--binary", file, "--no-check"] | ["--no-check", "--binary", file] => {
+            package(Some(file), packages, target)?;
+        }
         ["--crates"] => verify_crates(packages, target)?,
-        _ => bail!("usage: cargo xtask dist [--binary FILE | --crates]"),
+        _ => bail!("usage: cargo xtask dist [--binary FILE] [--no-check], or cargo xtask dist --crates"),
     }
     Ok(ExitCode::SUCCESS)
 }
@@ -36,23 +41,43 @@ pub fn build() -> Result<PathBuf> {
     Ok(workspace::target_folder()?.join("dist/consign"))
 }
 
-fn package(binary: &Path, packages: &[Value], target: &Path) -> Result<()> {
-    let bytes = fs::metadata(binary).with_context(|| format!("cannot read {}", binary.display()))?.len();
+fn package_and_check(binary: Option<&str>, packages: &[Value], target: &Path) -> Result<()> {
+    // The build takes long, so first find out whether the checks can run.
+    succeeds(script("check.sh").arg("--tools"))
+        .context("cannot check the packages on this machine; --no-check builds them without the checks")?;
+    let mirror = archive::mirror()?;
+    package(binary, packages, target)?;
+    succeeds(script("clients.sh").arg(output_folder())).context("cannot build the client packages")?;
+    succeeds(script("check.sh").arg(output_folder()).env("CONSIGN_DEBIAN_MIRROR", mirror))
+        .context("the packages failed a check")
+}
+
+/// Writes the tarball and the Debian package. Builds the binary unless one is given.
+fn package(binary: Option<&str>, packages: &[Value], target: &Path) -> Result<()> {
+    let binary = binary.map_or_else(build, |file| Ok(file.into()))?;
+    let bytes = fs::metadata(&binary).with_context(|| format!("cannot read {}", binary.display()))?.len();
     let licences = target.join("THIRD-PARTY-LICENSES");
     fs::create_dir_all(target)?;
     fs::write(&licences, notices::of_binary(packages)?)?;
 
     // Packages of an earlier version would match the same file name patterns.
-    let output = workspace::root().join("dist");
+    let output = output_folder();
     if output.exists() {
         fs::remove_dir_all(&output).context("cannot empty dist/")?;
     }
     fs::create_dir(&output)?;
-    let script = |name: &str| Command::new(workspace::root().join("packaging").join(name));
     succeeds(script("assemble.sh").arg(binary).arg(&licences).arg(&output))
         .context("cannot assemble the packages, which needs a Debian host with dpkg-dev")?;
     println!("wrote the packages to {}; the binary has {bytes} bytes", output.display());
-    succeeds(script("check.sh").arg(&output)).context("the packages failed a check")
+    Ok(())
+}
+
+fn output_folder() -> PathBuf {
+    workspace::root().join("dist")
+}
+
+fn script(name: &str) -> Command {
+    Command::new(workspace::root().join("packaging").join(name))
 }
 
 /// Packages every publishable crate, and compiles each one from its archive.

@@ -96,8 +96,10 @@ usage: cargo xtask <command>
         drive the release's binary into the states of the upgrade tests, and write its tables, queue and config
         NAME is recorded in the files; by default it is the binary's version
 
-  dist [--binary FILE]
-        build the binary, or take FILE; write a tarball and a .deb to dist/, lint them, and run their demo
+  dist [--binary FILE] [--no-check]
+        build the binary, or take FILE; write a tarball, a .deb and the client packages to dist/; lint, install
+        and run them and the image, which needs root and the tools of packaging/install-tools.sh
+        --no-check only writes the tarball and the .deb, and needs neither
   dist --crates                run `cargo package` on every crate that can be published
 ";
 

@@ -233,7 +233,7 @@ fn missing_download(path: &Path) -> Unavailable {
 }
 
 /// Returns `CONSIGN_DEBIAN_MIRROR`, or else the first Debian mirror in the host's apt sources.
-fn mirror() -> Result<String> {
+pub fn mirror() -> Result<String> {
     if let Ok(chosen) = std::env::var("CONSIGN_DEBIAN_MIRROR")
         && !chosen.is_empty()
     {

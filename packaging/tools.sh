@@ -1,0 +1,30 @@
+# shellcheck shell=bash
+# Sourced by the scripts that need the tools of `cargo xtask dist`. Adds those of install-tools.sh to the PATH.
+
+tools=${XDG_CACHE_HOME:-$HOME/.cache}/consign/dist-tools
+PATH=$tools/bin:$PATH:/usr/sbin
+
+# Compose is a program of its own, or a plugin of docker.
+compose=(docker-compose)
+if ! command -v docker-compose >/dev/null && docker compose version >/dev/null 2>&1; then
+    compose=(docker compose)
+fi
+
+# Fails with a list of everything that the checks need and this machine lacks.
+require_tools() {
+    local tool missing=() status=0
+    for tool in actionlint buildah curl debootstrap "${compose[0]}" dockerfile-utils dpkg-shlibdeps go ip javac \
+        jq kubernetes-validate lintian mvn npm pyproject-build shellcheck sqlite3 systemd-analyze; do
+        command -v "$tool" >/dev/null || missing+=("$tool")
+    done
+    if ((${#missing[@]})); then
+        echo "missing tools: ${missing[*]}" >&2
+        echo "Install Go, Node and micromamba, and then run packaging/install-tools.sh as root." >&2
+        status=1
+    fi
+    if ! unshare --mount --net --pid --fork true 2>/dev/null; then
+        echo "The checks cannot create namespaces. Run them as root, and in a container with --privileged." >&2
+        status=1
+    fi
+    return $status
+}
