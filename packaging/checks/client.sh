@@ -42,7 +42,9 @@ Java)
   <modelVersion>4.0.0</modelVersion>
   <groupId>check</groupId><artifactId>check</artifactId><version>1</version>
   <dependencies>
-    <dependency><groupId>consign</groupId><artifactId>consign-outbox</artifactId><version>$version</version></dependency>
+    <dependency>
+      <groupId>consign</groupId><artifactId>consign-outbox</artifactId><version>$version</version>
+    </dependency>
   </dependencies>
 </project>
 END

@@ -5,7 +5,8 @@ repository=$(realpath "$(dirname "${BASH_SOURCE[0]}")/../..")
 
 # write_example DIRECTORY writes consign.toml and the files that it names. The data goes to /var/lib/consign.
 write_example() {
-    install -m 644 -D --target-directory "$1" "$repository"/examples/points/{schema.sqlite.sql,order-paid.schema.json}
+    install -m 644 -D --target-directory "$1" \
+        "$repository"/examples/points/{schema.sqlite.sql,order-paid.schema.json}
     sed -E 's,(points|queues)\.db,/var/lib/consign/&,' "$repository/examples/points/consign.sqlite.toml" |
         install -m 644 /dev/stdin "$1/consign.toml"
 }
