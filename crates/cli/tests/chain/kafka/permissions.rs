@@ -131,9 +131,14 @@ async fn consuming_and_tracing_need_no_producer_and_no_further_group() {
     allow(USER, READ, TOPIC, &deployment.name).await;
     let config = deployment.config.with_file_name("user.toml");
 
-    for _ in 0..8 {
+    // `trace` gives Kafka two seconds, which a busy machine can exceed. No try may be denied.
+    let finds_record = async || {
         let trace = run_command(&["trace", "e-1"], &config).stdout;
-        assert!(trace.contains("offset 0") && !trace.contains("uthorization"), "{trace}");
+        assert!(!trace.contains("uthorization"), "{trace}");
+        trace.contains("offset 0")
+    };
+    for _ in 0..8 {
+        deployment.eventually(PATIENCE, "trace finds the record", &finds_record).await;
     }
     let consumer = Child::start("consume", &config, &[("CONSIGN_LOG", "debug")]);
     deployment.until(PATIENCE, POINTS, 5).await;
