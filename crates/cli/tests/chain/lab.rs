@@ -25,7 +25,7 @@ fn lab(flag: &str, variable: &str, only: &[&str]) -> (Vec<Value>, bool) {
 }
 
 #[test]
-#[ignore = "needs MySQL, RabbitMQ and Redis"]
+#[ignore = "needs MySQL, RabbitMQ and Redis (--full)"]
 fn every_scenario_fails_without_consign_and_passes_with_it() {
     let (scenarios, passed) = lab("--mysql", "CONSIGN_TEST_MYSQL_URL", &["redis"]);
 

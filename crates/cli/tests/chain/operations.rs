@@ -23,14 +23,22 @@ mod trace;
 mod undone_writes;
 
 /// Runs each test on MySQL with RabbitMQ, and on SQLite with the embedded queue.
+///
+/// The tests after `full:` run on the servers only with `--full`. List a test there if an earlier one already runs its
+/// command on servers.
 macro_rules! on_both {
-    ($($name:ident)*) => {
+    ($($name:ident)* $(; full: $($further:ident)+)?) => {
         mod on_mysql_and_rabbitmq {
             $(#[tokio::test(flavor = "multi_thread")]
             #[ignore = "needs MySQL and RabbitMQ"]
             async fn $name() {
                 super::$name(crate::harness::Deployment::on_mysql_and_rabbitmq().await).await;
             })*
+            $($(#[tokio::test(flavor = "multi_thread")]
+            #[ignore = "needs MySQL and RabbitMQ (--full)"]
+            async fn $further() {
+                super::$further(crate::harness::Deployment::on_mysql_and_rabbitmq().await).await;
+            })+)?
         }
 
         mod on_sqlite_and_embedded {
@@ -38,6 +46,10 @@ macro_rules! on_both {
             async fn $name() {
                 super::$name(crate::harness::Deployment::on_sqlite_and_embedded().await).await;
             })*
+            $($(#[tokio::test(flavor = "multi_thread")]
+            async fn $further() {
+                super::$further(crate::harness::Deployment::on_sqlite_and_embedded().await).await;
+            })+)?
         }
     };
 }

@@ -114,7 +114,7 @@ async fn each_contradiction_is_reported_until_it_is_answered_on_mysql() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs MariaDB"]
+#[ignore = "needs MariaDB (--full)"]
 async fn each_contradiction_is_reported_until_it_is_answered_on_mariadb() {
     check_cases(Database::MariaDb).await;
 }

@@ -34,7 +34,7 @@ const WINDOWS: [&str; 24] = [
 ];
 
 #[test]
-#[ignore = "needs MySQL and RocketMQ"]
+#[ignore = "needs MySQL and RocketMQ (--full)"]
 fn every_rocketmq_scenario_fails_without_consign_and_passes_with_it() {
     let mysql = environment("CONSIGN_TEST_MYSQL_URL");
     let proxy = environment("CONSIGN_TEST_ROCKETMQ_URL");

@@ -4,6 +4,7 @@
 macro_rules! on {
     (@test mysql $behaviour:ident) => { on!(@define mysql MYSQL $behaviour "needs MySQL"); };
     (@test mariadb $behaviour:ident) => { on!(@define mariadb MARIADB $behaviour "needs MariaDB"); };
+    (@test mariadb_in_full $behaviour:ident) => { on!(@define mariadb MARIADB $behaviour "needs MariaDB (--full)"); };
     (@test postgres $behaviour:ident) => { on!(@define postgres POSTGRES $behaviour "needs PostgreSQL"); };
     (@test sqlite $behaviour:ident) => { on!(@define sqlite SQLITE $behaviour); };
     (@define $database:ident $place:ident $behaviour:ident $($reason:literal)?) => {
@@ -22,8 +23,10 @@ macro_rules! on {
     ($($database:ident),+: $($behaviour:ident),+ $(,)?) => { on!(@each [$($database),+] $($behaviour)+); };
 }
 
+/// Runs behaviours on every database. MariaDB shares MySQL's driver, so it repeats them only with `--full`. Where the
+/// two differ, as in locking, JSON and migrations, use one of the other macros.
 macro_rules! on_every_database {
-    ($($behaviours:tt)+) => { on!(mysql, mariadb, postgres, sqlite: $($behaviours)+); };
+    ($($behaviours:tt)+) => { on!(mysql, mariadb_in_full, postgres, sqlite: $($behaviours)+); };
 }
 
 /// Runs behaviours on the databases that lock rows and so support several relays.

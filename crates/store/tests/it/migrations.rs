@@ -7,7 +7,7 @@ use consign_store::mapping::{ComparisonColumn, Identifier};
 
 use crate::site::{Place, Site, in_parallel};
 
-on_every_database!(
+on!(mysql, mariadb, postgres, sqlite:
     a_plan_changes_nothing_and_an_applied_one_leaves_nothing_to_do,
     concurrent_migrations_do_not_collide,
     an_unrelated_table_is_rejected,

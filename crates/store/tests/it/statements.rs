@@ -9,7 +9,7 @@ use sqlx::{AssertSqlSafe, Executor, SqlSafeStr};
 
 use crate::site::{Place, Site};
 
-on_every_database!(every_statement_has_a_purpose_and_can_be_prepared);
+on!(mysql, mariadb, postgres, sqlite: every_statement_has_a_purpose_and_can_be_prepared);
 
 /// Creates all tables and indexes.
 pub async fn complete(place: Place) -> Site {

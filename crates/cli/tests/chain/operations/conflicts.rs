@@ -8,7 +8,8 @@ use crate::harness::{Child, Deployment, WAIT_LIMIT};
 
 on_both! {
     a_conflict_is_listed_shown_and_kept_and_opens_again_with_the_same_content
-    a_reprocessed_conflict_is_applied_by_the_running_consumer_on_top_of_the_first
+    a_reprocessed_conflict_is_applied_by_the_running_consumer_on_top_of_the_first;
+    full:
     a_truncated_message_cannot_be_reprocessed
     the_list_filters_by_consumer_and_key_and_reports_truncation
 }

@@ -10,11 +10,12 @@ use crate::harness::{Child, Deployment, WAIT_LIMIT, assert_contains};
 
 on_both! {
     a_dead_delivery_is_requeued_and_applied_once_its_account_exists
-    a_dead_delivery_is_discarded_and_stays_in_its_table
     a_dead_event_is_requeued_and_sent_under_its_event_id
+    dead_letters_at_a_broker_are_named_with_their_queue;
+    full:
+    a_dead_delivery_is_discarded_and_stays_in_its_table
     filters_alone_choose_what_is_requeued_or_discarded
     the_destination_filter_follows_the_routes
-    dead_letters_at_a_broker_are_named_with_their_queue
     missing_tables_are_reported_and_the_rest_is_listed
     requeuing_beyond_the_replay_horizon_needs_force
     operators_are_warned_that_an_event_may_have_been_sent

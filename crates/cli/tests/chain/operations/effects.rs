@@ -15,7 +15,8 @@ use crate::harness::{Child, Deployment, WAIT_LIMIT, assert_contains};
 use crate::web::Client;
 
 on_both! {
-    a_provider_with_idempotency_keys_charges_once_under_every_fault
+    a_provider_with_idempotency_keys_charges_once_under_every_fault;
+    full:
     an_in_doubt_call_is_looked_up_or_left_to_an_operator
     a_call_executed_twice_is_detected_and_reported
     no_kill_around_a_request_charges_twice

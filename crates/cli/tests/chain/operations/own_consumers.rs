@@ -10,8 +10,9 @@ use crate::harness::config::base_config;
 use crate::harness::{Child, Deployment, WAIT_LIMIT, assert_contains};
 
 super::on_both! {
+    an_external_consumer_is_traced_and_reconciled_but_never_run;
+    full:
     a_pushed_message_has_one_effect_although_both_sides_are_killed
-    an_external_consumer_is_traced_and_reconciled_but_never_run
 }
 super::on_postgres! { a_pushed_message_has_one_effect_although_both_sides_are_killed }
 

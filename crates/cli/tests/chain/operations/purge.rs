@@ -10,8 +10,9 @@ use crate::harness::{Child, Deployment, WAIT_LIMIT};
 
 on_both! {
     markers_are_purged_only_beyond_the_horizon
+    purging_sent_rows_is_a_dry_run_until_confirmed;
+    full:
     restored_events_from_before_a_purge_wait_for_an_operator
-    purging_sent_rows_is_a_dry_run_until_confirmed
     a_relay_purges_sent_rows_and_attempts_beyond_their_retention
     an_outbox_without_retention_deletes_sent_rows
 }

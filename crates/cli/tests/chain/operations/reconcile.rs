@@ -12,8 +12,9 @@ use crate::web::Client;
 
 on_both! {
     discrepancies_between_events_and_markers_are_found_and_located
+    rows_and_balances_are_compared_and_a_row_gets_its_event_once;
+    full:
     recent_unsent_and_purged_events_are_not_discrepancies
-    rows_and_balances_are_compared_and_a_row_gets_its_event_once
     a_lost_event_is_replayed_unless_it_is_queued_or_too_old
     changes_between_scans_are_not_discrepancies
     one_process_reconciles_and_all_report_the_result

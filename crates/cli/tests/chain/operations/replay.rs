@@ -8,7 +8,8 @@ use crate::harness::command::{run_command, run_json};
 use crate::harness::{Child, Deployment, WAIT_LIMIT};
 
 on_both! {
-    a_confirmed_replay_republishes_events_under_their_ids
+    a_confirmed_replay_republishes_events_under_their_ids;
+    full:
     events_are_selected_by_id_aggregate_and_date
     an_interrupted_replay_resumes_after_its_key_without_duplicates
     replaying_beyond_the_horizon_needs_force

@@ -12,9 +12,10 @@ use crate::harness::{Broker, Child, Deployment, WAIT_LIMIT, assert_contains, pro
 
 on_both! {
     an_event_is_followed_from_its_row_to_its_effect
+    an_event_without_an_effect_is_looked_for_in_its_queue;
+    full:
     a_duplicate_and_a_conflict_name_the_applied_event
     dead_and_parked_deliveries_are_shown_with_their_reason
-    an_event_without_an_effect_is_looked_for_in_its_queue
     an_unknown_event_lists_the_searched_sources_and_their_retention
     a_purged_row_leaves_its_attempts_and_its_key
     purged_or_undated_evidence_is_unknown_with_a_reason

@@ -4,7 +4,11 @@ use crate::harness::child::{DEBUG_LOG, drain};
 use crate::harness::command::{doctor_finding, until_problem};
 use crate::harness::{Child, Deployment, WAIT_LIMIT};
 
-super::on_both! { a_row_that_cannot_be_claimed_is_reported_and_never_published a_row_that_cannot_be_marked_sent_is_published_once }
+super::on_both! {
+    a_row_that_cannot_be_claimed_is_reported_and_never_published;
+    full:
+    a_row_that_cannot_be_marked_sent_is_published_once
+}
 super::on_postgres! { a_row_that_cannot_be_claimed_is_reported_and_never_published a_row_that_cannot_be_marked_sent_is_published_once }
 
 /// Makes every change of the event `stuck` to `status` end as NEW.

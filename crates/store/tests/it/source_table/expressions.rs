@@ -14,7 +14,7 @@ use super::{HOUR, assert_idle, audit, finding, insert, relay_of, site, states, t
 use crate::append_only::{names, send, settle, take};
 use crate::site::{Place, Site};
 
-on_every_database!(
+on!(mysql, mariadb, postgres, sqlite:
     every_part_can_be_computed_and_its_copy_is_the_same,
     a_row_on_which_an_expression_fails_is_reported_and_stops_no_other,
     in_ordered_mode_a_failing_row_holds_back_only_its_aggregate,

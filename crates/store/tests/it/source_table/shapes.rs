@@ -12,7 +12,7 @@ use super::{migrate, name, relay_of};
 use crate::append_only::{send, settle, take};
 use crate::site::{Place, Site};
 
-on_every_database!(
+on!(mysql, mariadb, postgres, sqlite:
     a_composite_key_and_a_payload_of_columns_survive_the_retry_table,
     the_type_and_the_route_come_from_the_row,
     rows_that_share_an_id_are_both_published,
