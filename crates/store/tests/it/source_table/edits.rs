@@ -3,7 +3,6 @@
 use consign_conformance::store::settlement::sent;
 use consign_core::lease::Claim;
 use consign_core::relay::{DeadHead, Order};
-use consign_store::ids::IdSettings;
 use consign_store::mapping::OutboxMapping;
 use consign_store::{Outbox, SourceOutbox};
 
@@ -45,10 +44,11 @@ async fn publish_all(site: &Site, relay: &SourceOutbox) -> Vec<String> {
 
 async fn a_retry_publishes_the_corrected_row_and_never_the_stale_copy(place: Place) {
     let site = site(place).await;
-    let mapping = OutboxMapping::default()
-        .with_ids(IdSettings { prefix: Some("shop-".into()), ..IdSettings::default() });
+    let mut table = table();
+    table.ids.prefix = Some("shop-".into());
+    let mapping = OutboxMapping::default().with_ids(table.ids.clone());
     let outbox = Outbox::new(site.database().await, mapping, "relay-test");
-    let relay = outbox.source(table(), Order::Competing, "ada".into(), HOUR, 2);
+    let relay = outbox.source(table, Order::Competing, "ada".into(), HOUR, 2);
     insert(&site, "a").await;
     postpone(&relay).await;
 
