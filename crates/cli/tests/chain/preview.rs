@@ -178,3 +178,23 @@ async fn compare_reports_another_partition_and_a_numeric_attribute() {
         assert_eq!(report["comparisons"][0]["differences"][0]["part"], part);
     }
 }
+
+#[cfg(feature = "aws")]
+#[tokio::test(flavor = "multi_thread")]
+async fn a_column_with_any_number_of_headers_gets_a_warning_on_sqs() {
+    let (deployment, _) = deploy().await;
+    let config = deployment.copy_parsed_config("sqs.toml", |config| {
+        let keys = "type = 'sqs'\nurl = 'sqs://eu-west-1/123456789012?endpoint=http://127.0.0.1:1'\nqueue = [{ name = 'orders' }]";
+        config["destination"]["main"] = keys.parse::<toml::Table>().unwrap().into();
+        config["route"][0].as_table_mut().unwrap().insert("key".into(), "orders".into());
+    });
+    let warnings = || run_json(&["preview"], &config, 0)["warnings"].to_string();
+    assert_eq!(warnings(), "[]");
+
+    deployment.run("ALTER TABLE outbox ADD extra TEXT DEFAULT '{\"a\": \"1\"}'").await;
+    let text = std::fs::read_to_string(&config).unwrap();
+    let columns = "[outbox.source.columns]\n";
+    std::fs::write(&config, text.replace(columns, &format!("{columns}headers = 'extra'\n"))).unwrap();
+
+    assert!(warnings().contains("only five headers"), "{}", warnings());
+}

@@ -308,6 +308,16 @@ mod tests {
     }
 
     #[test]
+    fn the_fix_for_an_added_key_keeps_the_order_of_an_aggregate() {
+        let old = Recorded { key: Some(Json::Null), ..Recorded::default() };
+        let new = WireMessage { key: Some("7".into()), ..WireMessage::default() };
+
+        let fix = Rules::default().differences(&old, &new).remove(0).fix;
+
+        assert!(fix.starts_with("keep the key and pass --ignore key"), "{fix}");
+    }
+
+    #[test]
     fn a_shape_has_names_and_types_and_an_ignored_field_is_left_out() {
         let rules = Rules { ignored: &["/at".to_owned()], is_shape_only: true, event_type: "Paid" };
 
