@@ -245,6 +245,7 @@ trait DynReceipt: Send + Sync {
     fn retry(self: Box<Self>, delay: Duration) -> Boxed<'static, Result<(), ReceiptLost>>;
     fn put_aside(self: Box<Self>, permit: AckPermit) -> Boxed<'static, Result<(), ReceiptLost>>;
     fn stays_with_broker(&self) -> bool;
+    fn retries_locally(&self) -> bool;
     fn is_stale(&self) -> bool;
     fn refusals(&self) -> Option<u32>;
 }
@@ -264,6 +265,10 @@ impl<R: Receipt + Sync + 'static> DynReceipt for Adapter<R> {
 
     fn stays_with_broker(&self) -> bool {
         self.0.stays_with_broker()
+    }
+
+    fn retries_locally(&self) -> bool {
+        self.0.retries_locally()
     }
 
     fn is_stale(&self) -> bool {
@@ -290,6 +295,10 @@ impl Receipt for CustomReceipt {
 
     fn stays_with_broker(&self) -> bool {
         self.0.stays_with_broker()
+    }
+
+    fn retries_locally(&self) -> bool {
+        self.0.retries_locally()
     }
 
     fn is_stale(&self) -> bool {

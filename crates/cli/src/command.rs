@@ -20,7 +20,6 @@ pub mod retry;
 pub mod run;
 #[cfg(feature = "tools")]
 pub mod sim;
-#[cfg(feature = "kafka")]
 pub mod skip;
 pub mod sql;
 pub mod status;

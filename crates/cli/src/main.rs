@@ -105,8 +105,7 @@ enum Command {
     Dashboard(command::dashboard::Arguments),
     /// Publish sent events again, selected by id, type, aggregate or time.
     Replay(command::replay::Arguments),
-    /// Move a Kafka group past a record that kills its consumer, or past lost records.
-    #[cfg(feature = "kafka")]
+    /// Dead-letter a message that holds up its consumer, or move a Kafka group past lost records.
     Skip(command::skip::Arguments),
     /// Delete old sent events and deduplication records in small batches.
     Purge(command::purge::Arguments),
@@ -200,7 +199,6 @@ async fn dispatch(command: Command) -> anyhow::Result<Exit> {
         Command::Reconcile(arguments) => Box::pin(command::reconcile::run(arguments)).await,
         Command::Dashboard(arguments) => command::dashboard::run(arguments).await,
         Command::Replay(arguments) => command::replay::run(arguments).await,
-        #[cfg(feature = "kafka")]
         Command::Skip(arguments) => command::skip::run(arguments).await,
         Command::Purge(arguments) => command::purge::run(arguments).await,
         Command::Completions(arguments) => command::generate::completions(&arguments),

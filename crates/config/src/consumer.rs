@@ -11,6 +11,7 @@ use super::checker::Checker;
 use super::outbox::OutboxConfig;
 use super::raw::{RawConsumer, RawDeadLetter};
 use super::store::InboxConfig;
+use crate::push::direct::is_direct;
 use crate::schema::{PayloadSchema, Validated};
 use crate::text;
 
@@ -20,6 +21,7 @@ mod handling;
 mod sharing;
 mod source;
 
+pub use handling::check_push_destination;
 pub use sharing::unhandled_name;
 
 /// Just under 4 GiB, which exceeds the message size limit of every broker.
@@ -113,7 +115,7 @@ pub struct Context<'a> {
     pub outboxes: &'a [OutboxConfig],
 }
 
-/// Validates every `[[consumer]]`. Invalid consumers are reported and omitted.
+/// Validates every `[[consumer]]` that reads a queue. Invalid consumers are reported and omitted.
 pub fn consumers(
     checker: &mut Checker<'_>,
     raw: Vec<RawConsumer>,
@@ -127,6 +129,7 @@ pub fn consumers(
     sharing::check_headers(checker, &raw);
     raw.into_iter()
         .enumerate()
+        .filter(|(_, raw)| !is_direct(raw))
         .filter_map(|(index, raw)| consumer(checker, &format!("consumer[{index}]"), raw, context))
         .collect()
 }
@@ -140,6 +143,7 @@ fn consumer(
 ) -> Option<ConsumerConfig> {
     let name = checker.required_name(&format!("{key}.name"), raw.name.take(), "points-award");
     let handling = handling::handling(checker, key, &mut raw, context);
+    let compares_content = handling::default_comparison(&mut raw, &handling);
     let is_ordered = raw.ordered;
     let events = std::mem::take(&mut raw.events);
     let source = source::source(checker, key, &mut raw, context);
@@ -178,6 +182,8 @@ fn consumer(
     let guard = guard.map(|(guard, _)| guard);
     let external = raw.external;
     let declared = declared::declared(checker, key, name, raw, guard, context.inbox);
+    let declared =
+        if compares_content { declared.map(DeclaredConsumer::comparing_content) } else { declared };
     let (source, queue) = source?;
     let reader = Reader {
         queue: &queue,

@@ -21,6 +21,7 @@ use std::path::{Path, PathBuf};
 use consign::effects::Options;
 use consign::once::OnceSettings;
 use consign_core::finding::Finding;
+use consign_core::retry::RetryPolicy;
 use consign_core::route::{DestinationName, RouteTable};
 
 // First, because it defines `sections!`.
@@ -137,7 +138,7 @@ pub struct Config {
     pub destinations: BTreeMap<DestinationName, DestinationConfig>,
     /// The rules that map event types to destinations.
     pub routes: RouteTable,
-    /// The consumers defined by `[[consumer]]`.
+    /// The consumers that read a queue. See also [`Self::direct_consumers`].
     pub consumers: Vec<ConsumerConfig>,
     /// The service that resolves RocketMQ transactional messages.
     pub transaction: Option<TransactionConfig>,
@@ -198,7 +199,13 @@ impl Config {
         self.providers().next().is_some()
     }
 
-    /// Returns whether the config has consumers and therefore needs deduplication records.
+    /// Returns whether the config needs the marker table: for its consumers, or for the handler of a consumer without a
+    /// queue, in which the client packages store their markers.
+    pub fn needs_markers(&self) -> bool {
+        self.consumes() || self.direct_consumers().next().is_some()
+    }
+
+    /// Returns whether the config has consumers that read a queue.
     pub const fn consumes(&self) -> bool {
         !self.consumers.is_empty()
     }
@@ -328,8 +335,13 @@ impl Config {
         }
         // The destinations and their retry policies. Each URL in a consumer's `push_to` adds a destination.
         let with_retry = push::destinations_with_retry(&raw.destination);
-        let of_destinations = retry::take_destination_policies(checker, &mut raw.destination, retry);
+        let mut of_destinations = retry::take_destination_policies(checker, &mut raw.destination, retry);
         let push_retries = push::retry_policies(checker, &raw.consumer, &of_destinations, &with_retry);
+        // A direct consumer has its destination to itself.
+        let direct = &written.settings.direct_consumers;
+        of_destinations.extend(
+            push_retries.iter().filter_map(|(name, retry)| Some((direct.get(name)?.clone(), *retry))),
+        );
         let endpoints = push::endpoints(checker, &mut raw.consumer, &raw.destination, &relay.settings);
         let owned_names: Vec<String> = raw.destination.keys().cloned().collect();
         let names =
@@ -347,27 +359,20 @@ impl Config {
         }
         let policies = route::Policies { relay: retry, destinations: of_destinations };
         let routes = route::read_routes(checker, raw.route, &names, &policies);
-        let routes = broker::http::check_follow_ups(checker, &destinations, &routes);
-        let routes =
-            push_retries.iter().fold(routes, |routes, (name, retry)| routes.with_push_retry(name, *retry));
-        // The consumers, and from all retry policies the horizon: how late a duplicate can arrive.
         let context = consumer::Context {
             destinations: &destinations,
             names: &names,
             inbox: &inbox,
             outboxes: &outboxes,
         };
+        let routes = push::direct::add_routes(checker, &raw.consumer, &context, routes);
+        let routes = broker::http::check_follow_ups(checker, &destinations, &routes);
+        let routes =
+            push_retries.iter().fold(routes, |routes, (name, retry)| routes.with_push_retry(name, *retry));
+        // The consumers, and from all retry policies the horizon: how late a duplicate can arrive.
         let consumers = consumer::consumers(checker, raw.consumer, &context);
-        let of_rules =
-            routes.rules().iter().filter_map(|rule| Some((&rule.destination, rule.retry.as_ref()?)));
-        // HTTP calls are not deduplicated by consumers, so their retries do not extend the horizon.
-        let is_broker = |name| destinations.get(name).and_then(DestinationConfig::provider).is_none();
-        let others = policies
-            .destinations
-            .iter()
-            .chain(of_rules)
-            .filter_map(|(name, policy)| is_broker(name).then_some(policy));
-        let horizon = Horizon::of(&relay.settings, others, transaction.as_ref(), &inbox, &consumers);
+        let retries = broker_retries(&routes, &policies, &destinations);
+        let horizon = Horizon::of(&relay.settings, retries, transaction.as_ref(), &inbox, &consumers);
         horizon::check_retention(checker, &inbox, horizon);
         // The optional sections.
         let filter = filter::read_filter(checker, raw.filter, horizon);
@@ -401,6 +406,22 @@ impl Config {
             written,
         })
     }
+}
+
+/// Returns the retry policies of routes and destinations that lead to a broker. Consumers do not deduplicate HTTP calls,
+/// so their retries do not extend the horizon.
+fn broker_retries<'a>(
+    routes: &'a RouteTable,
+    policies: &'a route::Policies,
+    destinations: &'a BTreeMap<DestinationName, DestinationConfig>,
+) -> impl Iterator<Item = &'a RetryPolicy> {
+    let of_rules = routes.rules().iter().filter_map(|rule| Some((&rule.destination, rule.retry.as_ref()?)));
+    let is_broker = |name| destinations.get(name).and_then(DestinationConfig::provider).is_none();
+    policies
+        .destinations
+        .iter()
+        .chain(of_rules)
+        .filter_map(move |(name, policy)| is_broker(name).then_some(policy))
 }
 
 /// Lists where each route and each consumer's `dead_letter` sends messages.

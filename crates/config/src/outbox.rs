@@ -179,8 +179,9 @@ fn ids(checker: &mut Checker<'_>, key: &str, prefix: Option<String>, bytes: &str
 /// Rejects two outboxes with the same `id_prefix`, whose event ids could collide.
 fn different_prefixes(checker: &mut Checker<'_>, outboxes: &[OutboxConfig]) {
     for (index, outbox) in outboxes.iter().enumerate() {
-        let same =
-            |other: &&OutboxConfig| outbox.ids.prefix.is_some() && other.ids.prefix == outbox.ids.prefix;
+        // An empty prefix declares that the ids are unique without one.
+        let has_prefix = outbox.ids.prefix.as_ref().is_some_and(|prefix| !prefix.is_empty());
+        let same = |other: &&OutboxConfig| has_prefix && other.ids.prefix == outbox.ids.prefix;
         if let Some(other) = outboxes[..index].iter().find(same) {
             let prefix = outbox.ids.prefix.as_deref().unwrap_or_default();
             let other = &other.name;

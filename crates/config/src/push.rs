@@ -1,4 +1,7 @@
-//! What a consumer with `push_to` adds to the relay: a destination for its URL, a retry policy, and ordered mode.
+//! What a consumer with `push_to` adds to the relay: a destination for its URL, a retry policy, and ordered mode. Without
+//! a `source`, it also adds routes ([`direct`]).
+
+pub mod direct;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -21,7 +24,8 @@ pub fn select_order(checker: &mut Checker<'_>, raw: &mut Raw) {
         let key = format!("consumer[{index}].ordered");
         if consumer.push_to.is_none() {
             checker.reject(&key, "applies only with push_to: remove it, or use a guard");
-        } else if raw.outbox.iter().any(|outbox| outbox.append_only.is_some()) {
+        } else if !direct::is_direct(consumer) && raw.outbox.iter().any(|outbox| outbox.append_only.is_some())
+        {
             checker.reject(&key, "an append-only table keeps no order: remove this key, or move the consumer to its own config");
         } else if checker.has("relay.mode") && raw.relay.mode != "ordered" {
             checker
@@ -72,6 +76,12 @@ pub fn retry_policies(
         Some((consumer.name.clone()?, policy))
     };
     consumers.iter().enumerate().filter_map(policy).collect()
+}
+
+/// Returns the name of the destination that a consumer pushes to.
+pub fn destination_of(consumer: &RawConsumer) -> Option<DestinationName> {
+    let push_to = consumer.push_to.as_deref()?;
+    Some(DestinationName::new(if is_url(push_to) { consumer.name.as_deref()? } else { push_to }))
 }
 
 /// Returns whether the value of `push_to` is meant as a URL. A malformed URL must not be taken for a name, which errors

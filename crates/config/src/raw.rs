@@ -162,8 +162,9 @@ sections! {
     }
 
     pub struct RawOutbox {
-        /// The outbox's name in messages and logs.
-        pub name: String = "outbox".into(),
+        /// The outbox's name in messages and logs. It is also part of the `webhook-id` of a
+        /// [push without a broker](../guides/own-consumers.md#without-a-broker).
+        pub name: String = consign_core::internal::DEFAULT_OUTBOX.into(),
         /// The outbox's database, if it is not that of `[store]`, as with a shard. It must be of the same
         /// kind. The time zone, certificate authorities and connection limit of `[store]` apply, and so do
         /// `schema` and `pooled` unless this URL has `schema=` or `pgbouncer=`.

@@ -16,7 +16,7 @@ pub struct Written {
     /// Maps each key's path, such as `route[0].key`, to its value in JSON, defaults and overrides included. Values may
     /// be secret. They are only compared and shown, and never parsed.
     values: BTreeMap<String, String>,
-    settings: Settings,
+    pub(crate) settings: Settings,
 }
 
 /// The result of comparing a running relay's config with a new one.

@@ -207,6 +207,10 @@ impl Receipt for AnyReceipt {
         on_each!(self, receipt => receipt.stays_with_broker())
     }
 
+    fn retries_locally(&self) -> bool {
+        on_each!(self, receipt => receipt.retries_locally())
+    }
+
     fn is_stale(&self) -> bool {
         on_each!(self, receipt => receipt.is_stale())
     }

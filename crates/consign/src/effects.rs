@@ -21,6 +21,10 @@ use tokio::time::{Instant, timeout, timeout_at};
 use crate::clock::ProcessClock;
 use crate::draw::SystemDraw;
 
+mod handler;
+
+use handler::{Handler, HandlerConversation};
+
 pub use consign_broker::http::*;
 pub use consign_core::effect::{SecondCopy, Verdict};
 
@@ -33,17 +37,32 @@ pub struct Effects {
     provider: Arc<Provider>,
     doubts: InDoubtTable,
     clock: ProcessClock,
+    handler: Option<Arc<Handler>>,
 }
 
 impl Effects {
     /// Creates the destination. Pass the relay's `clock`. Requires a tokio runtime.
     pub fn new<D: Backend>(provider: Arc<Provider>, outbox: &Outbox<D>, clock: ProcessClock) -> Self {
-        Self { provider, doubts: outbox.doubts(), clock }
+        Self { provider, doubts: outbox.doubts(), clock, handler: None }
+    }
+
+    /// Treats the provider as the handler of `consumer`: only 2xx and 422 count as its decision, and the ids of its
+    /// requests are unique among outboxes with different names.
+    #[must_use]
+    pub fn pushing(self, consumer: &str, outbox: &str) -> Self {
+        Self { handler: Some(Arc::new(Handler { consumer: consumer.into(), outbox: outbox.into() })), ..self }
     }
 
     /// Makes the call in its own task, so that a response is recorded even after the relay stops waiting.
     async fn attempt(self, attempt: Attempt, deadline: Instant, relay: oneshot::Sender<Outcome>) {
-        let outcome = attempt.run(&mut self.provider.talk(&attempt.event, deadline), &self.doubts).await;
+        let outcome = if let Some(handler) = &self.handler {
+            let push = handler.as_push(&attempt.event);
+            let mut conversation =
+                HandlerConversation { inner: self.provider.talk(&push, deadline), handler };
+            attempt.run(&mut conversation, &self.doubts).await
+        } else {
+            attempt.run(&mut self.provider.talk(&attempt.event, deadline), &self.doubts).await
+        };
         // `send` returns the outcome if the relay has stopped waiting. No settle will store the provider's
         // response then, so add it to the in-doubt record, where the next attempt finds it.
         if let Err(Outcome::Confirmed(Proof::Answered(ending)) | Outcome::Declined { ending, .. }) =

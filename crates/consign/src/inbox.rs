@@ -98,6 +98,7 @@ use std::time::Duration;
 
 use consign_core::event::{EventId, Headers};
 use consign_core::inbox::Handler;
+use consign_core::internal::content_fingerprint;
 use consign_core::json::{Json, unmarked};
 use consign_core::ports::InboxStore;
 use futures_util::FutureExt;
@@ -110,7 +111,7 @@ use crate::dialect::{Change, Dialect};
 pub use consign_core::delivery::Message;
 pub use consign_core::guard::{Guard, Step};
 pub use consign_core::inbox::{HandlerError, Inbox, Processed};
-pub use consign_core::operation::{Compared, Comparison, Operation};
+pub use consign_core::operation::{Compared, Comparison, EarlierComparison, Operation};
 pub use consign_core::ports::InboxTransaction;
 pub use consign_core::value::{Value, ValueType};
 pub use consign_store::mapping::{ComparisonColumn, MarkerMapping};
@@ -206,7 +207,7 @@ impl<Tx, T> Unkeyed<Tx, T> {
 impl<Tx, T> Keyed<Tx, T> {
     /// Sets the values that two messages with the same key must share to be duplicates rather than a
     /// conflict. They are stored in columns of the marker table. By default, a hash of the canonical payload
-    /// is compared.
+    /// is compared, and also the message's type if the key contains the message's id.
     #[must_use]
     pub fn compare(
         mut self,
@@ -310,24 +311,35 @@ where
             message_type: message.message_type.clone(),
             headers: message.headers.clone(),
         };
-        let comparison = if let Some(columns) = &keyed.columns {
-            Comparison::Columns(columns(&received))
-        } else {
-            let json = Json::parse(&message.body).map_err(|error| format!("the payload is {error}"))?;
-            Comparison::fingerprint_of(&json)
+        let key = (keyed.key)(&received);
+        let (comparison, earlier) = match &keyed.columns {
+            Some(columns) => (Comparison::Columns(columns(&received)), Vec::new()),
+            None => fingerprints(message, &key)?,
         };
         let event_id = message.id.as_deref().filter(|id| !id.is_empty()).map(EventId::new).transpose();
         let operation = Operation {
             consumer: keyed.name.clone(),
-            key: (keyed.key)(&received),
+            key,
             event_id: event_id
                 .map_err(|invalid| format!("the message id is not a valid event id: {invalid}"))?,
             comparison,
+            earlier,
             guard: keyed.guard.as_ref().map(|guard| guard(&received)),
             ..Operation::default()
         };
         Ok((operation, HandledChange { parts: Arc::clone(&self.parts), received }))
     }
+}
+
+/// Returns the fingerprint to store: that of the payload and, if the key contains the message's id, also of its type.
+/// The other kind is returned too, because an earlier message or release may have stored that one.
+fn fingerprints(message: &Message, key: &str) -> Result<(Comparison, Vec<EarlierComparison>), String> {
+    let json = Json::parse(&message.body).map_err(|error| format!("the payload is {error}"))?;
+    let payload = Comparison::fingerprint_of(&json);
+    let content = content_fingerprint(&payload, message);
+    let is_by_id = message.id.as_deref().is_some_and(|id| !id.is_empty() && key.contains(id));
+    let (stored, comparison) = if is_by_id { (content, payload) } else { (payload, content) };
+    Ok((stored, vec![EarlierComparison { version: 1, comparison }]))
 }
 
 impl<Tx, T> Handler<Tx> for HandledChange<Tx, T>

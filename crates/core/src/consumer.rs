@@ -29,6 +29,7 @@ use crate::time::Monotonic;
 
 mod attempts;
 mod attribution;
+mod blocking;
 mod dead_letter;
 mod failure;
 #[cfg(feature = "mutants")]
@@ -174,6 +175,17 @@ pub trait WorkerContext: Send + Sync {
 
     /// Resumes fetching deliveries.
     fn resume(&self) {}
+
+    /// Reports that the message with this id keeps failing while later messages wait behind it. Repeated after every
+    /// attempt, which is at least once a minute.
+    fn report_blocking(&self, message: &str, error: &str) {
+        let _ = (message, error);
+    }
+
+    /// Ends the report of [`WorkerContext::report_blocking`] for this message, if there is one.
+    fn withdraw_blocking(&self, message: &str) {
+        let _ = message;
+    }
 
     /// Reports progress for logs and metrics. Must not block: it runs between a commit and its ack.
     fn tell(&self, news: &News<'_>);

@@ -99,6 +99,7 @@ pub struct DeclaredConsumer {
     skipped: BTreeMap<String, Vec<String>>,
     handling: Handling,
     orders_pushes: bool,
+    compares_content: bool,
     format: MessageFormat,
     on_tombstone: Option<OnTombstone>,
 }
@@ -140,6 +141,7 @@ impl DeclaredConsumer {
                 skipped: BTreeMap::new(),
                 handling: Handling::Statements,
                 orders_pushes: false,
+                compares_content: false,
                 format: MessageFormat::default(),
                 on_tombstone: None,
             })
@@ -181,6 +183,17 @@ impl DeclaredConsumer {
     #[must_use]
     pub fn with_ordered_pushes(self, orders_pushes: bool) -> Self {
         Self { orders_pushes, ..self }
+    }
+
+    /// Compares each message's type and whole payload, in place of the current comparison, which should be empty.
+    #[must_use]
+    pub fn comparing_content(self) -> Self {
+        Self { compares_content: true, ..self }
+    }
+
+    /// Returns whether [`Self::comparing_content`] was called.
+    pub const fn compares_content(&self) -> bool {
+        self.compares_content
     }
 
     /// Sets how the producer writes its messages.
@@ -333,7 +346,11 @@ impl DeclaredConsumer {
             consumer: self.name.to_string(),
             key: self.key.render(&fields, KEY_CHARACTERS_MAX)?,
             event_id: event_id(message)?,
-            comparison: compared(&self.comparison),
+            comparison: if self.compares_content {
+                Comparison::content_of(message)
+            } else {
+                compared(&self.comparison)
+            },
             comparison_version: self.comparison_version,
             earlier: earlier.collect(),
             aggregate_version: header_version,

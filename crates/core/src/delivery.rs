@@ -162,6 +162,11 @@ pub trait Receipt: Send + Sized {
         false
     }
 
+    /// Returns true if [`Receipt::retry`] keeps the message in this process, so that the broker counts no delivery.
+    fn retries_locally(&self) -> bool {
+        false
+    }
+
     /// Returns true if the broker has given the message to another consumer, so that it should not be started here.
     fn is_stale(&self) -> bool {
         false

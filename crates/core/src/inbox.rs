@@ -228,6 +228,10 @@ impl<R: Receipt> Committed<R> {
         self.receipt.ack(AckPermit(())).await.map(|()| self.processed)
     }
 
+    pub(crate) fn stays_with_broker(&self) -> bool {
+        self.receipt.stays_with_broker()
+    }
+
     /// Converts the result into a failure, for a conflict that is dead-lettered or stops the consumer.
     pub fn refuse(self, reason: impl Into<String>) -> Failed<R> {
         let Self { message, receipt, .. } = self;
@@ -271,6 +275,10 @@ impl<R: Receipt> Failed<R> {
     /// See [`Receipt::stays_with_broker`].
     pub fn stays_with_broker(&self) -> bool {
         self.receipt.stays_with_broker()
+    }
+
+    pub(crate) fn retries_locally(&self) -> bool {
+        self.receipt.retries_locally()
     }
 
     /// Returns the number of earlier failed attempts; see [`Receipt::refusals`].

@@ -2,8 +2,12 @@
 
 use std::sync::Arc;
 
+use crate::answer::uuid_of;
+use crate::delivery::Message;
 use crate::event::Event;
+pub use crate::forwarded::forwarded_json;
 use crate::lease::Claim;
+use crate::operation::Comparison;
 
 /// The code of an unroutable outcome if the exchange or topic exists, and no queue subscribes to the message. It is
 /// AMQP's `NO_ROUTE`.
@@ -18,4 +22,21 @@ pub fn with_event(mut claim: Claim, event: Event) -> Claim {
     assert_eq!(claim.event.id, event.id, "a claim is settled by its event's id");
     claim.event = Arc::new(event);
     claim
+}
+
+/// Marks a message that an operator has released from the conflicts, to be applied as a second operation.
+pub const REPROCESSED_HEADER: &str = "consign-reprocessed";
+
+/// The name of an outbox that the config does not name.
+pub const DEFAULT_OUTBOX: &str = "outbox";
+
+/// Extends the fingerprint of a message's whole payload to its type.
+pub fn content_fingerprint(payload: &Comparison, message: &Message) -> Comparison {
+    payload.with_type_of(message)
+}
+
+/// Returns the id under which an event is pushed straight from this outbox. `key` is its idempotency key, which only
+/// its own outbox keeps unique. Handlers store the result, so it must never change.
+pub fn push_id(outbox: &str, key: &str) -> String {
+    if outbox == DEFAULT_OUTBOX { key.to_owned() } else { uuid_of(&format!("outbox {outbox} {key}")) }
 }

@@ -35,6 +35,7 @@ pub mod failure;
 mod fencing;
 pub mod filter;
 pub mod finding;
+mod forwarded;
 pub mod guard;
 pub mod inbox;
 #[doc(hidden)]

@@ -4,10 +4,15 @@ use std::collections::BTreeMap;
 
 use sha2::{Digest, Sha256};
 
+use crate::delivery::Message;
 use crate::event::EventId;
 use crate::guard::Guard;
 use crate::json::Json;
 use crate::value::Value;
+
+/// Starts a *content fingerprint*, which covers a message's type and whole payload. Consumers that deduplicate by
+/// message id write one by default. It has 64 characters, like any other fingerprint.
+const CONTENT_PREFIX: &str = "content:";
 
 /// One business operation of one consumer.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -44,7 +49,8 @@ pub struct EarlierComparison {
 pub enum Comparison {
     /// Named columns of the marker table.
     Columns(Vec<Compared>),
-    /// A digest of selected payload fields in canonical form: 64 lower-case hexadecimal digits.
+    /// A digest of selected payload fields in canonical form: 64 lower-case hexadecimal digits. A digest of the
+    /// message's type and whole payload has `content:` in place of the first eight.
     Fingerprint(String),
 }
 
@@ -97,11 +103,14 @@ impl Operation {
     /// Returns true if the marker records this operation, under the comparison version that wrote it.
     pub fn same_as(&self, stored: &StoredMarker) -> Result<bool, UnknownComparison> {
         let version = stored.comparison_version.unwrap_or(1);
-        if version == self.comparison_version {
-            return Ok(self.comparison.matches(stored));
-        }
-        let earlier = self.earlier.iter().find(|earlier| earlier.version == version);
-        earlier.map(|earlier| earlier.comparison.matches(stored)).ok_or(UnknownComparison(version))
+        let current = (version == self.comparison_version).then_some(&self.comparison);
+        let earlier = self.earlier.iter().filter(|earlier| earlier.version == version);
+        let mut candidates = current.into_iter().chain(earlier.map(|earlier| &earlier.comparison));
+        // A Rust consumer has both kinds of fingerprint in one version, and the marker shows which one it stored.
+        let of_same_kind =
+            candidates.clone().find(|comparison| comparison.is_content() == stored.has_content());
+        let comparison = of_same_kind.or_else(|| candidates.next()).ok_or(UnknownComparison(version))?;
+        Ok(comparison.matches(stored))
     }
 
     /// Returns the distinct marker columns of all comparison versions.
@@ -118,9 +127,11 @@ impl Operation {
         names
     }
 
-    /// Returns true if any comparison version uses a fingerprint.
+    /// Returns true if any comparison version needs the column `fingerprint`. The default comparison of a message's
+    /// content uses that column only if it exists.
     pub fn uses_fingerprint(&self) -> bool {
-        self.comparisons().any(|comparison| matches!(comparison, Comparison::Fingerprint(_)))
+        self.comparisons()
+            .any(|comparison| matches!(comparison, Comparison::Fingerprint(_)) && !comparison.is_content())
     }
 
     fn comparisons(&self) -> impl Iterator<Item = &Comparison> {
@@ -128,7 +139,35 @@ impl Operation {
     }
 }
 
+impl StoredMarker {
+    fn has_content(&self) -> bool {
+        self.fingerprint.as_deref().is_some_and(|fingerprint| fingerprint.starts_with(CONTENT_PREFIX))
+    }
+}
+
 impl Comparison {
+    /// Returns the content fingerprint of a message. A payload that is not JSON counts byte by byte.
+    pub(crate) fn content_of(message: &Message) -> Self {
+        let payload = match Json::parse(&message.body) {
+            Ok(json) => Self::fingerprint_of(&json),
+            Err(_) => Self::Fingerprint(hex::encode(Sha256::digest(&message.body))),
+        };
+        payload.with_type_of(message)
+    }
+
+    /// Extends the fingerprint of a whole payload to a content fingerprint. Markers store the result, so it must never
+    /// change.
+    pub(crate) fn with_type_of(&self, message: &Message) -> Self {
+        let event_type = message.message_type.as_deref().unwrap_or_default();
+        let digest = hex::encode(Sha256::new().chain_update(self.text()).chain_update(event_type).finalize());
+        Self::Fingerprint(format!("{CONTENT_PREFIX}{}", &digest[CONTENT_PREFIX.len()..]))
+    }
+
+    /// Returns true for the default comparison of a message's type and whole payload.
+    pub fn is_content(&self) -> bool {
+        matches!(self, Self::Fingerprint(digest) if digest.starts_with(CONTENT_PREFIX))
+    }
+
     /// Fingerprints a whole payload. Key order, white space and number formatting do not affect the result.
     pub fn fingerprint_of(payload: &Json) -> Self {
         Self::Fingerprint(hex::encode(Sha256::digest(payload.canonical())))
@@ -143,6 +182,8 @@ impl Comparison {
                     .get(&compared.column)
                     .is_some_and(|text| compared.value.same_as_stored(text.as_deref()))
             }),
+            // Without a content fingerprint, the marker is from a time or a table in which the key alone decided.
+            Self::Fingerprint(_) if self.is_content() && !stored.has_content() => true,
             Self::Fingerprint(wanted) => stored.fingerprint.as_deref() == Some(wanted),
         }
     }
@@ -220,6 +261,38 @@ mod tests {
         assert_eq!(one.text(), format!("fingerprint={digest}"));
         assert!(one.matches(&marker) && !other.matches(&marker));
         assert!(!one.matches(&StoredMarker::default()));
+    }
+
+    fn content(event_type: &str, body: &'static str) -> Comparison {
+        Comparison::content_of(&Message {
+            message_type: Some(event_type.into()),
+            body: body.into(),
+            ..Message::default()
+        })
+    }
+
+    fn marker_of(comparison: &Comparison) -> StoredMarker {
+        let Comparison::Fingerprint(digest) = comparison else { panic!("{comparison:?}") };
+        assert_eq!(digest.len(), 64);
+        StoredMarker { fingerprint: Some(digest.clone()), ..StoredMarker::default() }
+    }
+
+    #[test]
+    fn content_differs_by_type_and_by_canonical_payload() {
+        let marker = marker_of(&content("Paid", r#"{"a":1,"b":2}"#));
+
+        assert!(content("Paid", r#"{ "b": 2, "a": 1.0 }"#).matches(&marker));
+        assert!(!content("Shipped", r#"{"a":1,"b":2}"#).matches(&marker));
+        assert!(!content("Paid", r#"{"a":1,"b":3}"#).matches(&marker));
+        assert!(!content("Paid", "<a/>").matches(&marker_of(&content("Paid", "<b/>"))));
+    }
+
+    #[test]
+    fn a_marker_without_a_content_fingerprint_means_a_duplicate() {
+        let other_kind = marker_of(&Comparison::fingerprint_of(&Json::Null));
+
+        assert!(content("Paid", "{}").matches(&StoredMarker::default()));
+        assert!(content("Paid", "{}").matches(&other_kind));
     }
 
     #[test]

@@ -450,6 +450,26 @@ pub trait Parking: Send + Sync {
         async { Ok(()) }
     }
 
+    /// Deletes the parked row of a message whose result or dead letter is durable, whatever its lease. Optional.
+    fn remove_copy(
+        &self,
+        consumer: &str,
+        message: &Message,
+    ) -> impl Future<Output = Result<(), StoreError>> + Send {
+        let _ = (consumer, message);
+        async { Ok(()) }
+    }
+
+    /// Returns whether the dead-letter table has this message, and no operator has requeued or discarded it. Optional.
+    fn has_dead_letter(
+        &self,
+        consumer: &str,
+        message: &Message,
+    ) -> impl Future<Output = Result<bool, StoreError>> + Send {
+        let _ = (consumer, message);
+        async { Ok(false) }
+    }
+
     /// Makes some [`ParkReason::Held`] deliveries due now, and returns true if more may remain. Optional.
     fn release(&self, consumer: &str) -> impl Future<Output = Result<bool, StoreError>> + Send {
         let _ = consumer;

@@ -17,11 +17,19 @@ pub enum ProblemKind {
     HiddenRows,
     /// A relay cannot bind a queue of its config to the exchange.
     UnboundQueue,
+    /// A message keeps failing, and the later messages of its FIFO group wait behind it.
+    BlockedGroup,
 }
 
 impl ProblemKind {
-    const ALL: [Self; 5] =
-        [Self::CannotRead, Self::PositionAsKey, Self::RejectedRows, Self::HiddenRows, Self::UnboundQueue];
+    const ALL: [Self; 6] = [
+        Self::CannotRead,
+        Self::PositionAsKey,
+        Self::RejectedRows,
+        Self::HiddenRows,
+        Self::UnboundQueue,
+        Self::BlockedGroup,
+    ];
 
     /// Returns the code of the finding. It is also stored in tables, so do not change it.
     pub const fn code(self) -> &'static str {
@@ -31,6 +39,7 @@ impl ProblemKind {
             Self::RejectedRows => "outbox-rows-rejected",
             Self::HiddenRows => "outbox-rows-hidden",
             Self::UnboundQueue => "queue-unbound",
+            Self::BlockedGroup => "consumer-blocked",
         }
     }
 
@@ -95,6 +104,17 @@ impl Problem {
                     "a relay cannot bind a configured queue, which may miss events that count as sent: {detail}"
                 ),
                 "run consign topology apply and replay the missed events, or remove the queue from the config",
+            ),
+            ProblemKind::BlockedGroup => Finding::error(
+                kind.code(),
+                subject,
+                format!(
+                    "a message keeps failing while no other message succeeds, and the rest of its group waits: {detail}"
+                ),
+                format!(
+                    "fix the cause that the error names, and the messages are applied in order; if the message itself \
+                     is at fault, run `consign skip --consumer {subject} --message ID --reason TEXT`"
+                ),
             ),
             ProblemKind::RejectedRows => Finding::error(
                 kind.code(),

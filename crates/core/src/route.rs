@@ -79,6 +79,8 @@ pub struct RouteTable {
     limits: BTreeMap<DestinationName, Limits>,
     /// The retry policies of pushed events, by consumer.
     push_retry: BTreeMap<String, RetryPolicy>,
+    /// The destinations that are the handlers of consumers without a queue.
+    handlers: Vec<DestinationName>,
     /// The `event_type` of each rule whose events need no subscriber.
     optional_subscribers: Vec<String>,
 }
@@ -139,6 +141,18 @@ impl RouteTable {
     pub fn with_push_retry(mut self, consumer: &str, retry: RetryPolicy) -> Self {
         self.push_retry.insert(consumer.into(), retry);
         self
+    }
+
+    /// Adds a rule whose destination is a consumer's handler, so that its calls count as pushes.
+    #[must_use]
+    pub fn with_push_rule(mut self, rule: Rule) -> Self {
+        self.handlers.push(rule.destination.clone());
+        self.rules.push(rule);
+        self
+    }
+
+    pub(crate) fn is_push(&self, event: &Event, destination: &DestinationName) -> bool {
+        event.pushed_by().is_some() || self.handlers.contains(destination)
     }
 
     /// Declares that the events of the rule with this `event_type` need no subscriber. If the broker answers that no

@@ -14,10 +14,11 @@ pub async fn findings(config: &Config) -> anyhow::Result<Vec<Finding>> {
     let summary = [
         counted(config.outboxes.len(), "outbox"),
         counted(config.destinations.len(), "destination"),
-        counted(config.consumers.len(), "consumer"),
+        counted(config.consumers.len() + config.direct_consumers().count(), "consumer"),
     ];
     let mut findings = vec![Finding::fine("config", "config", summary.join(", "))];
     findings.extend(config.findings.iter().cloned());
+    findings.extend(colliding_ids_finding(config));
     let mut failing = Vec::new();
     match parts::open_store(config).await {
         Ok(store) => {
@@ -42,6 +43,27 @@ pub async fn findings(config: &Config) -> anyhow::Result<Vec<Finding>> {
     // Drop the "fine" finding of a provider that accepts connections but fails requests.
     findings.retain(|finding| finding.code != "provider" || !failing.contains(&finding.subject));
     Ok(findings)
+}
+
+/// Warns if two outboxes may give different events the same id. Nothing but a prefix rules that out.
+fn colliding_ids_finding(config: &Config) -> Option<Finding> {
+    // A push without a broker has the outbox's name in its id.
+    let mut rules = config.routes.rules().iter();
+    rules.find(|rule| config.direct_consumer(rule.destination.as_str()).is_none())?;
+    let without_prefix = config.outboxes.iter().filter(|outbox| outbox.ids.prefix.is_none());
+    let names: Vec<&str> = without_prefix.map(|outbox| outbox.name.as_str()).collect();
+    let [first, second, others @ ..] = &names[..] else { return None };
+    let others = if others.is_empty() { String::new() } else { format!(", like {} more,", others.len()) };
+    Some(Finding::warning(
+        "outbox-ids-may-collide",
+        "config",
+        format!(
+            "outboxes {first:?} and {second:?}{others} have no id_prefix: if both use an event id, a consumer that \
+             deduplicates by id applies only one of the two events"
+        ),
+        "give each [[outbox]] its own id_prefix while no event is pending, or write id_prefix = \"\" if its ids are \
+         unique anyway, as random UUIDs are",
+    ))
 }
 
 /// Adds the findings about stuck events, and returns the destinations at which events fail.

@@ -57,6 +57,11 @@ pub async fn set(
     paused: bool,
     audit: &Audit,
 ) -> anyhow::Result<(bool, String)> {
+    // A consumer without a queue is a route, so its destination is paused.
+    let (kind, name) = match config.direct_destination(name).filter(|_| kind == Pausable::Consumer) {
+        Some(destination) => (Pausable::Destination, destination.as_str()),
+        None => (kind, name),
+    };
     let word = kind.word();
     let known = names(config, kind);
     let pauses = list(config, store).await?.unwrap_or_default();

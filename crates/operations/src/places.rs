@@ -9,9 +9,10 @@ use std::time::Duration;
 use consign_broker::envelope;
 pub use consign_config::QueueInfo;
 use consign_config::{Config, ConsumerConfig, OutboxConfig, parts};
+use consign_core::declared::MessageFormat;
 use consign_core::delivery::{Message, Position};
 use consign_core::event::Event;
-use consign_core::operation::Operation;
+use consign_core::operation::{Comparison, Operation};
 use consign_core::ports::StoreError;
 use consign_store::trace::{TracedDelivery, TracedKey};
 use consign_store::{Inbox, Outbox};
@@ -146,8 +147,20 @@ impl Receiver {
             source: self.consumer.queue.clone(),
             ..Message::default()
         };
-        let operation = self.consumer.interpreter().operation(&message).map(|(operation, _)| operation);
+        let operation = self.consumer.interpreter().operation(&message).map(|(mut operation, _)| {
+            if operation.comparison.is_content() && self.reads_foreign_format() {
+                operation.comparison = Comparison::Columns(Vec::new());
+            }
+            operation
+        });
         (message, operation)
+    }
+
+    /// Returns whether a message's type or payload may differ from its event's, so that its content is unknown.
+    fn reads_foreign_format(&self) -> bool {
+        let source = self.config.destinations.get(&self.consumer.source);
+        *self.consumer.consumer.format() != MessageFormat::default()
+            || source.is_some_and(|it| it.imitates_debezium())
     }
 
     /// Returns the id of the event that pushes this message, if the consumer has `push_to`.

@@ -10,6 +10,8 @@ use consign_store::Outbox;
 use consign_store::effect::OpenEffects;
 use consign_store::record::DeadEvent;
 
+use crate::reach;
+
 /// The rows of one status.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
@@ -31,6 +33,11 @@ pub async fn count(config: &Config, outbox: &Outbox, status: &'static str) -> Re
 
 /// Returns the consumer whose message a row pushes.
 pub fn consumer_of<'c>(config: &'c Config, event: &DeadEvent) -> Option<&'c str> {
+    if let Ok(destination) = reach::destination(config, &event.event_type, event.destination.as_deref())
+        && let Some(consumer) = config.direct_consumer(destination.as_str())
+    {
+        return Some(consumer);
+    }
     let consumer =
         config.push_consumers().find(|it| Some(it.consumer.name()) == event.aggregate_type.as_deref())?;
     (event.destination.as_deref() == Some(consumer.push_to()?.as_str())).then(|| consumer.consumer.name())
@@ -41,7 +48,7 @@ pub(crate) fn retries_safely(config: &Config, destination: &str) -> bool {
     let is_safe = config
         .providers()
         .any(|(name, it)| name.as_str() == destination && it.second_copy != SecondCopy::Harmful);
-    is_safe && !config.sole_pushers(destination).is_empty()
+    is_safe && (config.direct_consumer(destination).is_some() || !config.sole_pushers(destination).is_empty())
 }
 
 /// Like [`Outbox::open_effects`], without the failed pushes that need no operator.

@@ -21,6 +21,7 @@ use std::time::Duration;
 use anyhow::Context;
 use consign_config::Config;
 use consign_config::reconcile::DeclaredCheck;
+use consign_core::route::DestinationName;
 use consign_store::Database;
 
 use crate::places::{self, Places, QueryError, Receiver};
@@ -66,6 +67,8 @@ pub struct Reconciler<'r> {
 enum Check<'c> {
     /// The comparison of a consumer's markers with the sent events.
     Effects(&'c Receiver),
+    /// The pushes of a consumer without a queue, which has this name and destination.
+    Direct(&'c str, &'c DestinationName),
     /// A `[[reconcile.check]]` of the config.
     Declared(&'c DeclaredCheck),
     /// The HTTP calls to a destination.
@@ -92,6 +95,7 @@ pub fn checks(config: &Config) -> Vec<String> {
     let neighbours = places::load_other_services(config);
     let mut names: Vec<String> = config.reconcile.checks.iter().map(|check| check.name.clone()).collect();
     names.extend(config.providers().map(|(name, _)| provider::name(name)));
+    names.extend(config.direct_consumers().map(|(name, _)| name.to_owned()));
     let mut services = vec![(None, config)];
     for (name, neighbour) in &neighbours {
         match neighbour {
@@ -175,6 +179,7 @@ impl<'r> Reconciler<'r> {
                 push::check(self, receiver, folder).await
             }
             Check::Effects(receiver) => effects::check(self, receiver, folder).await,
+            Check::Direct(name, destination) => push::check_direct(self, name, destination, folder).await,
             Check::Declared(check) => declared::check(self, check, folder).await,
             Check::Provider(destination) => provider::check(self, destination).await,
             Check::Unread(failure) => Err(failure.clone().into()),
@@ -194,8 +199,10 @@ impl<'r> Reconciler<'r> {
             .providers()
             .find(|(own, _)| provider::name(own) == name)
             .map(|(own, _)| Check::Provider(own.as_str()));
+        let direct = self.config.direct_consumers().find(|(own, _)| *own == name);
         declared
             .or(provider)
+            .or(direct.map(|(own, destination)| Check::Direct(own, destination)))
             .or_else(effects)
             .or_else(unread)
             .with_context(|| format!("there is no check {name:?}"))

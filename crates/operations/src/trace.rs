@@ -115,7 +115,7 @@ impl Tracer<'_> {
             };
             return provider::report(
                 &mut lines,
-                config,
+                sender,
                 (event_id, destination),
                 Some(&traced.status),
                 &records,

@@ -25,6 +25,7 @@ use crate::table::mapping::{MarkerMapping, OutboxMapping};
 mod apply;
 pub(crate) mod check;
 mod conflict;
+pub(crate) mod content;
 mod cutoff;
 mod dead;
 pub mod demand;
@@ -36,6 +37,7 @@ mod parking;
 pub(crate) mod progress;
 mod purge;
 mod record;
+pub(crate) mod skip;
 mod trace;
 pub(crate) mod transaction;
 

@@ -1,5 +1,7 @@
 //! Plumbing between consign's own crates. It is not part of the API, and may change in any release.
 
+pub use crate::inbox::content::content_findings;
+pub use crate::inbox::skip::skip_parked;
 pub use crate::operators::source::contradictions::{
     Contradiction, ContradictionKind, contradiction_findings, find_contradictions,
 };

@@ -100,6 +100,8 @@ faults! {
     EarlySweeps "early-sweeps" "In ordered mode, the database clock jumps ahead by one lease just before a sweep, so running relays lose their rows.",
     RefusedMoves "refused-moves" "The retry table refuses a row of the append-only table.",
     IgnoredDeletes "ignored-deletes" "A DELETE leaves a sent row in the append-only table, without an error.",
+    SlowTraffic "slow-traffic" "Messages arrive seconds apart, too slowly to open a circuit, and a missing column lasts until the faults stop.",
+    FifoGroups "fifo-groups" "The queue delivers one message of each stream at a time, and a failed message stays in it.",
 }
 
 /// The set of enabled faults.
@@ -120,6 +122,7 @@ impl Faults {
         const OF_MOVES: u64 = 0x6d6f_7665;
         const OF_DELETES: u64 = 0x6465_6c65_7465;
         const OF_PROVIDERS: u64 = 0x7072_6f76_6964;
+        const OF_QUEUES: u64 = 0x7175_6575_6573;
         if draw.chance(3) {
             return Self::NONE;
         }
@@ -145,6 +148,12 @@ impl Faults {
         faults.0[Fault::EarlySweeps as usize] = Seeded::new(seed ^ OF_SWEEPS).chance(20);
         faults.0[Fault::RefusedMoves as usize] = Seeded::new(seed ^ OF_MOVES).chance(30);
         faults.0[Fault::IgnoredDeletes as usize] = Seeded::new(seed ^ OF_DELETES).chance(20);
+        let mut of_queues = Seeded::new(seed ^ OF_QUEUES);
+        if of_queues.chance(12) {
+            for fault in [Fault::SlowTraffic, Fault::FifoGroups] {
+                faults.0[fault as usize] = of_queues.chance(65);
+            }
+        }
         faults
     }
 

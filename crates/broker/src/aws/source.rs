@@ -111,6 +111,10 @@ impl Receipt for SqsReceipt {
     fn stays_with_broker(&self) -> bool {
         self.is_fifo
     }
+
+    fn retries_locally(&self) -> bool {
+        self.is_fifo
+    }
 }
 
 impl Drop for SqsReceipt {

@@ -5,6 +5,7 @@ use std::time::UNIX_EPOCH;
 
 use bytes::Bytes;
 use consign_core::event::Event;
+use consign_core::internal::forwarded_json;
 use consign_core::json::{Json, unmarked};
 use consign_core::route::DestinationName;
 use hyper::Method;
@@ -69,6 +70,9 @@ pub(super) fn post(options: &Options, name: &DestinationName, event: &Event) -> 
     }
     for (name, value) in event.trace_context() {
         set(&mut request, name, value.trim())?;
+    }
+    if let Some(headers) = event.pushed_by().and_then(|_| forwarded_json(&event.headers)) {
+        set(&mut request, "consign-headers", &headers)?;
     }
     if options.encoding == Encoding::CloudEvents {
         for (name, value) in envelope::headers(event, &format!("consign/{name}")) {

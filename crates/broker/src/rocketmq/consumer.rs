@@ -195,6 +195,10 @@ impl Receipt for RocketMqReceipt {
     fn stays_with_broker(&self) -> bool {
         self.shared.ordered || self.shared.broker_retries
     }
+
+    fn retries_locally(&self) -> bool {
+        self.shared.ordered
+    }
 }
 
 impl Drop for RocketMqReceipt {

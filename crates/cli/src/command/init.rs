@@ -2,12 +2,14 @@
 //!
 //! `draft` collects the text and asks questions. `table` chooses the outbox. `source` describes an
 //! application's own table, and `columns` and `statuses` map one that consign may change. `schema` offers a
-//! separate schema, and `broker` writes the destination: a new one, or with `poller` the one that is in use.
+//! separate schema, and `broker` writes the destination: a new one, or with `poller` the one that is in use. `push`
+//! writes a consumer instead.
 
 mod broker;
 mod columns;
 mod draft;
 mod poller;
+mod push;
 mod schema;
 mod source;
 mod statuses;
@@ -33,6 +35,7 @@ use draft::{Draft, Usage};
 #[derive(Debug, clap::Args)]
 #[expect(clippy::struct_excessive_bools, reason = "command-line flags")]
 #[command(after_help = "Examples:\n  consign init\n  \
+    consign init --database postgres://app@db/shop --push-to http://127.0.0.1:8000/events --yes\n  \
     consign init --database mysql://app@db/shop --broker amqp://app@mq/%2f --yes\n  \
     consign init --database postgres://app@db/shop --broker kafka://kafka-1:9092,kafka-2:9092 --yes\n  \
     consign init --database sqlite:shop.db --broker embedded:queues.db --yes\n  \
@@ -42,7 +45,7 @@ use draft::{Draft, Usage};
     consign init --table outbox --column payload=body --status NEW=pending --status SENT=done\n\n\
     An existing outbox table is published as it is, to the topic, queue or exchange that you name. The command shows what it has inferred about the table, and asks \
     wherever a mistake would resend, skip or delete events.\n\n\
-    Writes only the config file, and no password into it. Exits with 2 if it needs an answer, and with 3 if it \
+    Writes only the config file, with no password in it, and for --push-to a signing key. Exits with 2 if it needs an answer, and with 3 if it \
     wrote the config but the table, the broker or a route needs a change.")]
 pub struct Arguments {
     #[command(flatten)]
@@ -53,9 +56,16 @@ pub struct Arguments {
     #[arg(long, env = "AMQP_URL", hide_env_values = true, value_name = "URL")]
     #[arg(help = format!("Where events go: {}", broker::KINDS))]
     broker: Option<String>,
+    /// Instead of a broker: the URL of your service's endpoint, which gets every event in a signed POST request.
+    #[arg(long, value_name = "URL", conflicts_with_all = [
+        "poller", "name_server", "sasl_mechanism", "key_converter", "value_converter", "tls_ca_file", "allow_network",
+        "duplicates",
+    ])]
+    push_to: Option<String>,
     #[command(flatten)]
     poller: poller::Arguments,
-    /// The name of a new exchange or topic, and of its first queue [default: DATABASE-events].
+    /// The name of a new exchange or topic, and of its first queue [default: DATABASE-events]. With --push-to, the
+    /// consumer's name [default: app].
     #[arg(long)]
     name: Option<String>,
     /// The outbox table. If it does not exist, `consign migrate` creates it.
@@ -191,7 +201,10 @@ async fn init(arguments: &Arguments) -> anyhow::Result<Exit> {
         schema::offer(&mut draft, arguments, database.as_ref()).await?;
         draft.errors =
             table::section(&mut draft, arguments, &store.database, database.as_ref(), name).await?;
-        broker::section(&mut draft, arguments, database.as_ref(), name).await
+        match &arguments.push_to {
+            Some(url) => push::section(&mut draft, arguments, url).await.map(|()| Destination::Handler),
+            None => broker::section(&mut draft, arguments, database.as_ref(), name).await,
+        }
     };
     let destination = sections.await;
     if let Some(database) = database {
@@ -217,6 +230,9 @@ async fn init(arguments: &Arguments) -> anyhow::Result<Exit> {
     match messages::read(&config, &config.outboxes[0], None).await {
         Ok(latest) => preview.add(&config, &config.outboxes[0], latest),
         Err(error) => draft.notes.push(format!("no message can be shown yet: {error:#}.")),
+    }
+    if matches!(destination, Destination::Handler) {
+        push::add_signing_key(&mut draft, folder(file))?;
     }
     write(file, &draft.text, arguments.force).with_context(|| format!("cannot write {}", file.display()))?;
     report(arguments, &draft, &config, &preview, destination)
@@ -268,6 +284,7 @@ fn report(
     }
     let steps = match destination {
         Destination::New => "consign migrate && consign topology apply && consign doctor && consign run",
+        Destination::Handler => "consign migrate && consign run",
         Destination::Existing => {
             "consign preview --compare FILE, with a message that your poller has sent. If the poller wraps the payload \
              or adds headers, your consumers cannot use these messages yet.\n\

@@ -111,7 +111,7 @@ fn marker_retention(config: &Config, arguments: &Arguments) -> Result<Duration, 
         "no retention is configured for markers: set retention_days under [inbox], or give --older-than, \
          such as 30d",
     )?;
-    if !config.consumers.is_empty() && retention < config.horizon.total() {
+    if config.needs_markers() && retention < config.horizon.total() {
         return Err(format!(
             "markers that are {} ({} s) old are still needed: duplicates of an event may arrive for {}, and \
              a duplicate is applied again if its marker is gone; give --older-than {}d or more, or lower \

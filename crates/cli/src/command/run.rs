@@ -5,7 +5,7 @@ mod transactions;
 
 use std::sync::Arc;
 
-use anyhow::{Context, bail};
+use anyhow::{Context, bail, ensure};
 use consign::clock::ProcessClock;
 use consign::consumer::ConsumerEnd;
 use consign::faults;
@@ -17,6 +17,7 @@ use consign::service::assembly::{Ended, Service};
 use consign::shutdown::{Shutdown, shutdown};
 use consign_core::finding::{Finding, Severity};
 use consign_store::Inbox;
+use consign_store::internal::content_findings;
 use tokio::task::JoinSet;
 
 use crate::reload::{Reloads, reconfigure_dashboard, rotate_credentials};
@@ -134,6 +135,11 @@ pub async fn run(arguments: Arguments, role: Role) -> anyhow::Result<Exit> {
 }
 
 fn check_role(config: &Config, role: Role) -> anyhow::Result<()> {
+    if let Some((name, _)) = config.direct_consumers().next().filter(|_| role == Role::Consumers) {
+        let text = format!("consumer {name:?} has no source, so the relay pushes its events");
+        ensure!(config.consumes(), "{text}: use consign run or consign relay");
+        tracing::warn!("{text}: also run `consign relay` with this config, or use `consign run`");
+    }
     if role == Role::Consumers && config.consumers.is_empty() {
         bail!("the config declares no consumer: add a [[consumer]], or run consign relay");
     }
@@ -240,15 +246,18 @@ async fn log_results(mut service: Service) -> anyhow::Result<Exit> {
     Ok(exit)
 }
 
-/// Starts a task for each consumer that logs the problems of its SQL statements.
+/// Starts a task for each consumer that logs the problems of its SQL statements and its comparison.
 fn check_statements(config: &Config, inbox: &Inbox, shutdown: &Shutdown, checks: &mut JoinSet<()>) {
     for consumer in config.own_consumers() {
         let consumer = Arc::clone(&consumer.consumer);
         let inbox = inbox.clone();
         let stop = shutdown.clone();
         checks.spawn(async move {
-            faults::report_of_consumer(consumer.name(), || inbox.all_statement_findings(&consumer), stop)
-                .await;
+            let check = async || {
+                let statements = inbox.all_statement_findings(&consumer).await?;
+                Ok([statements, content_findings(&inbox, &consumer).await?].concat())
+            };
+            faults::report_of_consumer(consumer.name(), check, stop).await;
         });
     }
 }

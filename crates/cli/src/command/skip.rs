@@ -1,40 +1,44 @@
-//! `consign skip`: moves a Kafka group past one record, or past records that retention has deleted.
-//!
-//! The dead letter and the audit record are durable before the offset moves, so a killed command loses nothing.
+//! `consign skip`: stores a message that holds up its consumer as a dead letter. `record` does so on Kafka, where it
+//! also moves the group's offset.
 
-use anyhow::{Context, bail, ensure};
-use consign_broker::kafka::{Admin, PartitionLag};
-use consign_config::{Config, ConfigArguments, ConsumerConfig, parts, unhandled_name};
-use consign_core::delivery::Message;
-use consign_core::ports::{DeadDelivery, InboxStore};
+#[cfg(feature = "kafka")]
+mod record;
+
+use anyhow::Context;
+use consign_config::{Config, ConfigArguments, parts};
 use consign_operations::output::{self, Decisions, Exit, Form};
+use consign_store::internal::skip_parked;
 
 use crate::actor::ActorArguments;
 
 #[derive(Debug, clap::Args)]
 #[command(
-    after_help = "Examples:\n  consign skip --consumer points --partition 3 --offset 1207 --reason \"out of memory\" \
-         --dry-run\n  consign skip --consumer points --partition 3 --offset 1207 --reason \"out of memory\"\n  \
-         consign skip --consumer points --partition 3 --lost --reason TICKET-812\n\nStop all consumers of the \
-         group first. `consign status` shows each partition's next offset. The record is stored as a dead letter, \
-         which `consign dead` can show and requeue. The command is safe to repeat."
+    after_help = "Examples:\n  consign skip --consumer points --message order-42-paid --reason TICKET-811\n  \
+         consign skip --consumer points --partition 3 --offset 1207 --reason \"out of memory\" --dry-run\n  \
+         consign skip --consumer points --partition 3 --lost --reason TICKET-812\n\nThe message is stored as a dead \
+         letter, which `consign dead` can show, requeue and discard. The command is safe to repeat.\n\nWith \
+         --message, the consumers keep running. With --partition, stop all consumers of the group first; `consign \
+         status` shows each partition's next offset."
 )]
 pub struct Arguments {
     #[command(flatten)]
     config: ConfigArguments,
-    /// The consumer whose group moves on.
+    /// The consumer that is held up.
     #[arg(long, value_name = "NAME")]
     consumer: String,
-    /// The partition of the group's topic.
-    #[arg(long, value_name = "P", value_parser = clap::value_parser!(i32).range(0..))]
-    partition: i32,
-    /// The offset of the record to skip. It must be the group's next record in the partition.
-    #[arg(long, value_name = "O", required_unless_present = "lost", value_parser = clap::value_parser!(i64).range(0..))]
+    /// The id of a message that keeps failing, as `consign status` shows it.
+    #[arg(long, value_name = "ID", conflicts_with_all = ["partition", "offset", "lost"])]
+    message: Option<String>,
+    /// Kafka: the partition of the group's topic.
+    #[arg(long, value_name = "P", required_unless_present = "message", value_parser = clap::value_parser!(i32).range(0..))]
+    partition: Option<i32>,
+    /// Kafka: the offset of a record that kills the consumer. It must be the group's next record in the partition.
+    #[arg(long, value_name = "O", required_unless_present_any = ["lost", "message"], value_parser = clap::value_parser!(i64).range(0..))]
     offset: Option<i64>,
-    /// Accept that unread records were deleted, and continue at the partition's oldest record.
+    /// Kafka: accept that unread records were deleted, and continue at the partition's oldest record.
     #[arg(long, conflicts_with = "offset")]
     lost: bool,
-    /// The reason to record in the dead letter and the audit log, of at most 500 bytes.
+    /// The reason to record in the audit log, of at most 500 bytes.
     #[arg(long, value_name = "TEXT", value_parser = parse_reason)]
     reason: String,
     /// Print what would be skipped, and change nothing.
@@ -47,130 +51,54 @@ pub struct Arguments {
     json: bool,
 }
 
-/// The change that moves the group on.
-struct Step {
-    /// The record to store, and the consumer that gets the dead letter. `None` accepts a loss.
-    letter: Option<(Message, String)>,
-    /// The offset at which the group continues.
-    next: i64,
-    text: String,
-}
-
 fn parse_reason(text: &str) -> Result<String, &'static str> {
     (text.len() <= 500 && !text.trim().is_empty()).then(|| text.to_owned()).ok_or("use 1 to 500 bytes")
 }
 
 pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
     let config = arguments.config.load()?;
-    let on_kafka = config.consumers.iter().filter_map(|consumer| {
-        let source = config.destinations.get(&consumer.source)?;
-        Some((consumer, source.offsets()?, source.topic_of(&consumer.queue)?))
-    });
-    let Some((consumer, admin, topic)) =
-        on_kafka.clone().find(|(it, ..)| it.consumer.name() == arguments.consumer)
-    else {
-        let names: Vec<&str> = on_kafka.map(|(it, ..)| it.consumer.name()).collect();
-        output::print_error(format_args!(
-            "--consumer must be one of the consumers that read from Kafka: {names:?}"
-        ));
+    #[cfg(feature = "kafka")]
+    if let Some(partition) = arguments.partition {
+        return record::run(&config, partition, &arguments).await;
+    }
+    let Some(name) = &arguments.message else {
+        output::print_error("--partition needs a build with the feature kafka");
         return Ok(Exit::Usage);
     };
-    let id = format!("group {:?}, topic {topic:?}, partition {}", consumer.queue, arguments.partition);
+    let consumers: Vec<&str> = config.own_consumers().map(|it| it.consumer.name()).collect();
+    if !consumers.contains(&arguments.consumer.as_str()) {
+        output::print_error(format_args!(
+            "--consumer must be one of the consumers that read a queue: {consumers:?}"
+        ));
+        return Ok(Exit::Usage);
+    }
     let mut decisions = Decisions::new(Form::of(arguments.json));
-    match skip(&config, consumer, &admin?, (topic, &id), &arguments).await {
-        Ok((word, text)) => decisions.done(id, word, &text)?,
-        Err(error) => decisions.failed(id, &error),
+    match skip_message(&config, name, &arguments).await {
+        Ok((word, text)) => decisions.done(name.as_str(), word, &text)?,
+        Err(error) => decisions.failed(name.as_str(), &error),
     }
     Ok(decisions.end("skipped", serde_json::Map::new())?)
 }
 
-/// Moves the group on in one partition, unless this is a dry run or it has already moved. `id` names the partition in
-/// the audit log. Returns a word for the result, and its description.
-async fn skip(
+/// Returns a word for the result, and its description.
+async fn skip_message(
     config: &Config,
-    consumer: &ConsumerConfig,
-    admin: &Admin,
-    (topic, id): (&str, &str),
+    name: &str,
     arguments: &Arguments,
 ) -> anyhow::Result<(&'static str, String)> {
-    let group = &consumer.queue;
-    let partition = arguments.partition;
-    let partitions = admin.lag(group, topic).await?.partitions;
-    let lag = partitions.iter().find(|lag| lag.partition == partition);
-    let lag =
-        lag.context("there is no such partition; `consign status --json` lists the topic's partitions")?;
-    // No offset means `--lost`. There is a loss if the group's committed offset is outside the partition.
-    let step = match (arguments.offset, lag.loss()) {
-        (None, None) => return Ok(("unchanged", "no records are lost".into())),
-        (None, Some(loss)) => Step { letter: None, next: lag.first, text: loss },
-        (Some(_), Some(loss)) => bail!("{loss}; accept that first, with --lost instead of --offset"),
-        (Some(offset), None) if offset < lag.next() => {
-            return Ok((
-                "unchanged",
-                format!("the group has passed offset {offset}; its next offset is {}", lag.next()),
-            ));
-        }
-        (Some(offset), None) => read_next_record(config, consumer, admin, (topic, lag), offset).await?,
-    };
-    let Step { letter, next, text } = step;
-    if arguments.dry_run {
-        return Ok(("planned", format!("{text}; without --dry-run, the group continues at offset {next}")));
-    }
-    let store = parts::open_store(config).await?;
-    // This commit moves nothing. It fails while the group has members, before anything is recorded.
-    admin.commit(group, topic, partition, lag.committed.unwrap_or(lag.first)).await?;
+    let consumer = &arguments.consumer;
     let mut audit = arguments.actor.audit();
     let note = audit.detail.map(|note| format!("; {note}")).unwrap_or_default();
-    audit.detail = Some(format!("{text}: {}{note}", arguments.reason));
-    let (action, see) = if let Some((message, consumer)) = &letter {
-        let reason = format!("skipped by {}: {}", audit.actor, arguments.reason);
-        store
-            .inbox(config)?
-            .record_dead(&DeadDelivery { consumer, business_key: None, message, reason: &reason })
-            .await?;
-        ("record_skip", format!("`consign dead list --consumer {consumer}` shows the dead letter"))
+    audit.detail = Some(format!("{}{note}", arguments.reason));
+    let inbox = parts::open_store(config).await?.inbox(config)?;
+    let error = skip_parked(&inbox, consumer, name, (!arguments.dry_run).then_some(&audit)).await?.context(
+        "the consumer has no waiting message with this id: check it with `consign trace`, and see `consign status` \
+         for the messages that wait",
+    )?;
+    Ok(if arguments.dry_run {
+        ("planned", format!("without --dry-run, it becomes a dead letter; its last error: {error}"))
     } else {
-        ("lost_records_accept", "`consign replay` can send the lost events again".into())
-    };
-    store.home.note(&audit, action, id).await?;
-    admin
-        .commit(group, topic, partition, next)
-        .await
-        .context("the skip is recorded, but the group has not moved")?;
-    Ok(("skipped", format!("{text}; the group continues at offset {next}, and {see}")))
-}
-
-/// Reads the group's next record, which must be the one at `offset`.
-async fn read_next_record(
-    config: &Config,
-    consumer: &ConsumerConfig,
-    admin: &Admin,
-    (topic, lag): (&str, &PartitionLag),
-    offset: i64,
-) -> anyhow::Result<Step> {
-    let message = admin.record(&consumer.queue, topic, lag.partition, lag.next()).await?;
-    let message = message.context("the group has no unread record here, or an open transaction blocks it")?;
-    let next = message.position().context("the record has no position")?.offset;
-    ensure!(
-        next == offset,
-        "the group's next record is at offset {next}, and only that one can be skipped: use --offset {next}, or run \
-         the consumer with prefetch = 1 until it stops at the record"
-    );
-    // Consumers that share a group each take their own event types.
-    let takes = |other: &&ConsumerConfig| {
-        (&other.source, &other.queue) == (&consumer.source, &consumer.queue)
-            && (other.events.is_empty()
-                || message.message_type.as_ref().is_some_and(|it| other.events.contains(it)))
-    };
-    let taker = std::iter::once(consumer).chain(&config.consumers).find(takes);
-    let owner = taker.map_or_else(
-        || unhandled_name(&consumer.source, &consumer.queue),
-        |it| it.consumer.name().to_owned(),
-    );
-    let text = format!(
-        "offset {offset} holds message {:?} of {} bytes",
-        message.id.as_deref().unwrap_or_default(),
-        message.body.len()
-    );
-    Ok(Step { letter: Some((message, owner)), next: offset + 1, text })
+        let see = format!("`consign dead list --consumer {consumer}` shows the dead letter");
+        ("skipped", format!("the consumer moves on after its next attempt, and {see}"))
+    })
 }

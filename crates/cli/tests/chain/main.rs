@@ -28,6 +28,7 @@ mod consumer_kills;
 mod consumer_options;
 mod crash;
 mod deployment;
+mod evidence;
 mod exclusive;
 mod harness;
 mod init;

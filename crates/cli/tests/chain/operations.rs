@@ -3,6 +3,7 @@
 mod conflicts;
 mod dashboard;
 mod dead;
+mod direct_pushes;
 mod effects;
 mod external_queues;
 mod other_databases;

@@ -42,17 +42,27 @@ pub fn handling(
             checker.reject(&unused, format!("has no effect with {why}: remove it"));
         }
     }
-    // Such a consumer runs no SQL. By default, it deduplicates by event id and compares nothing.
+    // Such a consumer runs no SQL. By default, it deduplicates by event id.
     raw.statement = Vec::new();
     raw.statements = Some("none".into());
     raw.key.get_or_insert_with(|| "{event_id}".into());
-    if raw.fingerprint.is_none() {
-        raw.compare.get_or_insert(RawCompare::Names(Vec::new()));
-    }
     handling
 }
 
-fn check_push(checker: &mut Checker<'_>, key: &str, name: &str, context: &Context<'_>) {
+/// Fills in an empty `compare` where the key is optional. Returns whether the consumer then compares each message's type
+/// and payload, which is the default if it deduplicates by message id: producers may reuse an id for other content.
+pub fn default_comparison(raw: &mut RawConsumer, handling: &Handling) -> bool {
+    let is_by_id = raw.key.as_deref().is_some_and(|key| key.contains("{event_id}"));
+    let is_optional = is_by_id || *handling != Handling::Statements;
+    if !is_optional || raw.compare.is_some() || raw.fingerprint.is_some() {
+        return false;
+    }
+    raw.compare = Some(RawCompare::Names(Vec::new()));
+    // The service of an external consumer writes the markers.
+    is_by_id && *handling != Handling::External
+}
+
+pub fn check_push_destination(checker: &mut Checker<'_>, key: &str, name: &str, context: &Context<'_>) {
     checker.known(
         key,
         name,
@@ -62,6 +72,10 @@ fn check_push(checker: &mut Checker<'_>, key: &str, name: &str, context: &Contex
     if context.destinations.get(&DestinationName::new(name)).is_some_and(|it| it.provider().is_none()) {
         checker.reject(key, format!("{name:?} is a broker: name a destination with type = \"http\""));
     }
+}
+
+fn check_push(checker: &mut Checker<'_>, key: &str, name: &str, context: &Context<'_>) {
+    check_push_destination(checker, key, name, context);
     if context.outboxes.iter().all(|outbox| outbox.database.is_some()) {
         checker.reject(key, "needs an outbox in the database of [store]: add an [[outbox]] without url");
     }

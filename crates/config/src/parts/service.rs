@@ -34,7 +34,13 @@ impl Broker {
         spec.wakeup_address.clone_from(&config.relay.wakeup);
         for (outbox_config, (name, outbox)) in config.outboxes.iter().zip(outboxes) {
             let options = relay_options(config, outbox_config);
-            let destinations = self.destinations_of(outbox.table());
+            let mut destinations = self.destinations_of(outbox.table());
+            for (consumer, to) in config.direct_consumers() {
+                if let Some(AnyDestination::Http(calls)) = destinations.get(to).map(Arc::as_ref) {
+                    let pushes = AnyDestination::Http(calls.clone().pushing(consumer, &name));
+                    destinations.insert(to.clone(), Arc::new(pushes));
+                }
+            }
             let pauses = store.pauses(Some(&name));
             let mut relay = RelaySpec::new(options, outbox, destinations, config.routes.clone(), pauses);
             relay.home = store.home.clone();

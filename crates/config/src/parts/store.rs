@@ -194,11 +194,12 @@ impl Store {
                 }
             }
         }
-        if config.consumes() {
+        if config.needs_markers() {
             let inbox = self.inbox(config)?;
             findings.extend(inbox.findings().await?);
             for consumer in config.own_consumers() {
                 findings.extend(inbox.all_statement_findings(&consumer.consumer).await?);
+                findings.extend(consign_store::internal::content_findings(&inbox, &consumer.consumer).await?);
             }
         }
         findings.extend(self.grant_findings(config).await?);

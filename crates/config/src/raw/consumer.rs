@@ -16,11 +16,12 @@ sections! {
     pub struct RawConsumer {
         /// Required. Up to 64 characters. The name is part of every marker, so never change it.
         pub name: Option<String>,
-        /// Required. The name of the destination to read from.
+        /// The name of the destination to read from. Required, unless the consumer has `push_to` and gets its events
+        /// [straight from the outbox](../guides/own-consumers.md#without-a-broker).
         pub source: Option<String>,
-        /// Required. RabbitMQ and embedded: the queue to read. Streams are not supported.
+        /// Required with `source`. RabbitMQ, SQS and embedded: the queue to read. Streams are not supported.
         pub queue: Option<String>,
-        /// Required. Kafka and RocketMQ, instead of `queue`: the consumer group to read.
+        /// Required with `source`. Kafka and RocketMQ, instead of `queue`: the consumer group to read.
         pub group: Option<String>,
         /// The event types to handle, if the queue also holds other types. Empty means all. On Kafka, records
         /// of other types are skipped.
@@ -39,9 +40,10 @@ sections! {
         /// and the `compare` keys, which serve `trace` and `reconcile`. The queue may be a stream, and cannot
         /// be shared with a consumer that consign runs.
         pub external: bool,
-        /// The URL of your service's endpoint, or the name of an HTTP destination. It receives each new message
-        /// through the first outbox in the `[store]` database, and needs no route. `message_bytes_max` is then at
-        /// most 1048576, which is also its default.
+        /// The URL of your service's endpoint, or the name of an HTTP destination. It needs no route. A message
+        /// from `source` goes through the first outbox in the `[store]` database, and `message_bytes_max` is then at
+        /// most 1048576, which is also its default. Without `source`, the only other keys are `name`, `events`,
+        /// `signing_files`, `ordered`, `attempts_max` and `retry_delay_seconds`.
         pub push_to: Option<String>,
         /// With a URL in `push_to`: files with the keys that sign each request, as for an HTTP destination.
         pub signing_files: Vec<String>,
@@ -68,10 +70,12 @@ sections! {
         /// Required. The business key: a template with `{binding}` placeholders. The result can have up to
         /// 128 characters.
         pub key: Option<String>,
-        /// Required. The bindings that a duplicate must share with the first message. They are stored in
-        /// marker columns: `["user_id"]`, or `{ column = "binding" }`. `[]` compares nothing.
+        /// The bindings that a duplicate must share with the first message. They are stored in marker columns:
+        /// `["user_id"]`, or `{ column = "binding" }`. `[]` compares nothing. If `key` uses `{event_id}`, the
+        /// default is [the type and the whole payload](consumers.md#reused-ids). Otherwise a SQL consumer needs this key
+        /// or `fingerprint`.
         pub compare: Option<RawCompare>,
-        /// Required. Instead of `compare`: the bindings whose SHA-256 is stored in the column `fingerprint`.
+        /// Instead of `compare`: the bindings whose SHA-256 is stored in the column `fingerprint`.
         pub fingerprint: Option<Vec<String>>,
         /// The version of `compare` or `fingerprint`, stored in each marker. Increase it whenever you change
         /// them.

@@ -95,3 +95,71 @@ fn the_dead_letter_queue_is_found_behind_an_exchange() {
         assert_eq!(dead_queue(keys).as_deref(), expected, "{keys}");
     }
 }
+
+const DIRECT: &str = "[[consumer]]\nname = 'billing'\npush_to = 'http://localhost/'\n";
+
+#[test]
+fn a_consumer_without_a_source_is_a_route_to_its_handler() {
+    let other = "[[consumer]]\nname = 'mail'\npush_to = 'http://localhost/mail'\nevents = ['C']";
+    let config = read(&format!("{LEAST}{DIRECT}events = ['A', 'B']\n{other}")).unwrap();
+
+    let rules = config.routes.rules().iter().map(|rule| format!("{} {}", rule.event_type, rule.destination));
+    assert_eq!(rules.collect::<Vec<_>>(), ["A billing", "B billing", "C mail"]);
+    assert!(config.produces() && config.needs_markers() && !config.consumes());
+}
+
+#[test]
+fn a_consumer_without_a_source_refuses_what_needs_a_queue() {
+    let route = |event_type: &str, to: &str| {
+        format!(
+            "[destination.main]\ntype = 'embedded'\npath = 'q.db'\nqueue = [{{ name = 'q', bindings = ['*'] }}]\n\
+             [[route]]\nevent_type = '{event_type}'\ndestination = '{to}'"
+        )
+    };
+    let second = "[[consumer]]\nname = 'mail'\npush_to = 'http://localhost/mail'\nevents = ['A']";
+    for (rest, expected) in [
+        ("key = '{event_id}'", "[0].key: has no effect without a source, because your handler deduplicates"),
+        ("compare = []", "[0].compare: has no effect without a source"),
+        ("workers = 2", "[0].workers: applies only to messages from a queue"),
+        ("attempts_max = 0", "[0].attempts_max: "),
+        ("queue = 'q'", "[0].source: required key is missing"),
+        (
+            second,
+            "[1].events: events of type \"A\" also go to \"billing\", but without a broker an event has only one receiver: add a queue",
+        ),
+        (&route("A", "main"), "[0].events: events of type \"A\" also go to \"main\""),
+        (
+            &format!("events = ['Paid']\n{}", route("P*", "main")),
+            "[0].events: events of type \"Paid\" also go",
+        ),
+        (
+            &format!("events = ['A']\n{}", route("B", "billing")),
+            "[0].push_to: a route or another consumer also uses",
+        ),
+    ] {
+        let found = error_messages(&format!("{LEAST}{DIRECT}{rest}"));
+
+        assert!(
+            matches!(&found[..], [only] if only.contains(&format!("consumer{expected}"))),
+            "{rest}: {found:?}"
+        );
+    }
+}
+
+#[test]
+fn only_a_consumer_that_deduplicates_by_id_compares_content_by_default() {
+    let by_field = "key = '{order}'\nbind.order = { pointer = '/order', type = 'integer' }";
+    for (keys, expected) in [
+        ("push_to = 'http://a/'", true),
+        ("push_to = 'http://a/'\ncompare = []", false),
+        (&format!("push_to = 'http://a/'\n{by_field}"), false),
+        ("external = true", false),
+        ("key = 'mail:{event_id}'\nstatements = 'none'", true),
+    ] {
+        assert_eq!(
+            read(&pushing(keys)).unwrap().consumers[0].consumer.compares_content(),
+            expected,
+            "{keys}"
+        );
+    }
+}

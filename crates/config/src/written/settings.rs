@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use consign_core::route::DestinationName;
 
+use crate::push::direct::is_direct;
 use crate::raw::Raw;
 use crate::{Config, push};
 
@@ -20,7 +21,9 @@ pub struct Settings {
     pub text_outboxes: BTreeSet<String>,
     /// The names of the consumers whose `push_to` is a URL, and not the name of a destination.
     pub url_consumers: BTreeSet<String>,
-    /// Whether a consumer has `ordered = true`.
+    /// The destination of each consumer that has `push_to` and no `source`.
+    pub direct_consumers: BTreeMap<String, DestinationName>,
+    /// Whether a consumer of a queue has `ordered = true`.
     pub has_ordered_consumer: bool,
     /// The files with the credentials of HTTP providers, as they are written.
     pub provider_secret_files: Vec<String>,
@@ -34,12 +37,19 @@ impl Settings {
         let has_source_table = raw.outbox.iter().any(|it| it.source.is_some() || it.append_only.is_some());
         let text_outboxes = raw.outbox.iter().filter(|outbox| outbox.payload_type == "text");
         let url_consumers = raw.consumer.iter().filter(|it| it.push_to.as_deref().is_some_and(push::is_url));
+        let direct = raw.consumer.iter().filter(|consumer| is_direct(consumer));
         let mut settings = Self {
             listen_channel: raw.relay.listen_channel.clone(),
             has_leader: raw.relay.mode == "exclusive" || has_source_table,
             text_outboxes: text_outboxes.map(|outbox| outbox.name.clone()).collect(),
             url_consumers: url_consumers.filter_map(|consumer| consumer.name.clone()).collect(),
-            has_ordered_consumer: raw.consumer.iter().any(|consumer| consumer.ordered),
+            direct_consumers: direct
+                .filter_map(|it| Some((it.name.clone()?, push::destination_of(it)?)))
+                .collect(),
+            has_ordered_consumer: raw
+                .consumer
+                .iter()
+                .any(|consumer| consumer.ordered && !is_direct(consumer)),
             provider_secret_files: raw.consumer.iter().flat_map(|it| it.signing_files.clone()).collect(),
             content_types: BTreeMap::new(),
             route_keys: BTreeMap::new(),

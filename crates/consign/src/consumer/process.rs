@@ -118,6 +118,14 @@ impl WorkerContext for Process {
         }
     }
 
+    fn report_blocking(&self, message: &str, error: &str) {
+        self.progress.record_blocking(&self.consumer, message, error);
+    }
+
+    fn withdraw_blocking(&self, message: &str) {
+        self.progress.forget_blocking(message);
+    }
+
     fn tell(&self, news: &News<'_>) {
         self.tell_about(None, news);
     }

@@ -1,5 +1,6 @@
 //! Detects a stalled consumer, for readiness checks.
 
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -31,6 +32,8 @@ struct State {
     source: SourceFailure,
     /// The id of a recent record whose position was used in a business key, and when it arrived.
     position_key: Option<(String, Instant)>,
+    /// The last error of each message that blocks its group, and when it occurred.
+    blocking: BTreeMap<String, (String, Instant)>,
 }
 
 #[derive(Debug)]
@@ -44,6 +47,13 @@ impl State {
     fn recent_position_key(&self) -> Option<&str> {
         let (id, at) = self.position_key.as_ref()?;
         (at.elapsed() < POSITION_KEY_EXPIRES_AFTER).then_some(id)
+    }
+
+    /// Describes one of the messages that block their groups. `status` lists them all.
+    fn blockage(&mut self) -> Option<String> {
+        self.blocking.retain(|_, (_, failed_at)| failed_at.elapsed() < FAILURES_EXPIRE_AFTER);
+        let (message, (error, _)) = self.blocking.first_key_value()?;
+        Some(describe_blockage(message, error))
     }
 }
 
@@ -77,12 +87,14 @@ impl Progress {
 
     /// Returns the problems that `status` and `doctor` cannot see by themselves.
     pub(super) fn problems(&self, consumer: &str) -> Vec<Problem> {
-        let state = self.state();
+        let mut state = self.state();
+        let blocked = state.blockage().map(|detail| (ProblemKind::BlockedGroup, detail));
         let cannot_read = state.source.get().map(|error| (ProblemKind::CannotRead, one_line(&error)));
         let position_key = state.recent_position_key().map(|id| (ProblemKind::PositionAsKey, id.to_owned()));
         cannot_read
             .into_iter()
             .chain(position_key)
+            .chain(blocked)
             .map(|(kind, detail)| Problem::new(kind, consumer, detail))
             .collect()
     }
@@ -95,6 +107,19 @@ impl Progress {
             let finding = Problem::new(ProblemKind::PositionAsKey, consumer, id).finding();
             tracing::warn!(consumer, fix = finding.fix, "{}", finding.text);
         }
+    }
+
+    /// Records a failure of a message that blocks its group, and logs the first.
+    pub(super) fn record_blocking(&self, consumer: &str, message: &str, error: &str) {
+        if self.state().blocking.insert(message.to_owned(), (one_line(error), Instant::now())).is_none() {
+            let detail = describe_blockage(message, &one_line(error));
+            let finding = Problem::new(ProblemKind::BlockedGroup, consumer, detail).finding();
+            tracing::error!(consumer, fix = finding.fix, "{}", finding.text);
+        }
+    }
+
+    pub(super) fn forget_blocking(&self, message: &str) {
+        self.state().blocking.remove(message);
     }
 
     pub(super) fn record_start(&self) {
@@ -127,6 +152,10 @@ impl Progress {
     fn state(&self) -> MutexGuard<'_, State> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
+}
+
+fn describe_blockage(message: &str, error: &str) -> String {
+    format!("message {:?}: {error}", one_line(message))
 }
 
 fn one_line(error: &str) -> String {

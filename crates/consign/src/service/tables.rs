@@ -3,13 +3,12 @@
 use std::time::Duration;
 
 use consign_core::ports::{InboxStore, InboxTransaction, StoreError};
-use consign_core::relay::Order;
 use consign_store::mapping::{MarkerMapping, OutboxMapping};
-use consign_store::{Database, Inbox, PayloadColumn, Schema};
+use consign_store::{Database, Inbox};
 use sqlx::Pool;
 
 use super::StartError;
-use super::assembly::{RelayMode, RelayOptions};
+use super::assembly::RelayOptions;
 use crate::dialect::{Dialect, Supported};
 use crate::partitions::RelayOutbox;
 
@@ -32,17 +31,7 @@ impl Tables {
     ) -> Result<Opened<DB>, StartError> {
         let store = DB::Backend::beside(pool).await.map_err(StartError::Store)?;
         if self.creates {
-            let schema = Schema::<Database>::new(store.clone().into());
-            let schema = schema.with_outbox(self.outbox.clone(), PayloadColumn::default());
-            let schema = match &relay.mode {
-                RelayMode::Competing | RelayMode::Exclusive => schema,
-                RelayMode::Ordered => schema.with_order(),
-                RelayMode::Source(table) if relay.settings.order == Order::Competing => {
-                    schema.with_source(table)
-                }
-                RelayMode::Source(table) => schema.with_source(table).with_order(),
-            };
-            let schema = if self.records_calls { schema.with_effects() } else { schema };
+            let schema = relay.schema(store.clone().into(), self.outbox.clone(), self.records_calls);
             let schema = if consumes { schema.with_markers(self.markers.clone()) } else { schema };
             schema.apply().await.map_err(StartError::Store)?;
         }

@@ -14,6 +14,8 @@ use crate::world::{AWARDS, DEAD, PARKED, PATIENCE, Paid, Started, World, paid};
 
 #[derive(Default)]
 struct Counts {
+    /// The value of `Receipt::retries_locally`.
+    is_local: bool,
     returned: AtomicU64,
     put_aside: AtomicU64,
     taken: AtomicU64,
@@ -73,10 +75,22 @@ impl Receipt for StayingReceipt {
     fn stays_with_broker(&self) -> bool {
         true
     }
+
+    fn retries_locally(&self) -> bool {
+        self.counts.is_local
+    }
 }
 
 async fn start(world: &World, adjust: impl FnOnce(&mut ConsumerSettings)) -> (Started, Arc<Counts>) {
-    let counts = Arc::<Counts>::default();
+    start_with(world, Counts { is_local: true, ..Counts::default() }, adjust).await
+}
+
+async fn start_with(
+    world: &World,
+    counts: Counts,
+    adjust: impl FnOnce(&mut ConsumerSettings),
+) -> (Started, Arc<Counts>) {
+    let counts = Arc::new(counts);
     let source = RetryingSource { inner: world.source(), counts: Arc::clone(&counts) };
     (world.start_on(source, world.consumer(false).await, adjust).await, counts)
 }
@@ -106,7 +120,7 @@ async fn a_failed_delivery_is_returned_to_a_retrying_broker_and_not_parked() {
 
 /// The dead letter is committed to the database before the broker dead-letters the message.
 #[tokio::test]
-async fn a_delivery_at_the_brokers_attempt_limit_is_recorded_and_dead_lettered() {
+async fn an_exhausted_delivery_stays_with_its_broker_until_another_one_succeeds() {
     let world = World::new().await;
     world.publish(&Paid { user: 8, ..paid(1, 5) }).await;
 
@@ -114,12 +128,34 @@ async fn a_delivery_at_the_brokers_attempt_limit_is_recorded_and_dead_lettered()
         settings.retry_delay = Duration::from_millis(10);
     })
     .await;
+    // The third attempt was the last, and has stored a copy.
+    eventually(PATIENCE, async || counts.returned.load(Ordering::Relaxed) >= 3).await;
+    assert_eq!((world.number(DEAD).await, world.number(PARKED).await, world.queued().await), (0, 1, 1));
+    world.publish(&paid(2, 5)).await;
     world.until(DEAD, 1).await;
     world.until_queued(0).await;
     let end = consumer.drain().await;
 
-    assert_eq!((end.totals.retried, end.totals.dead, end.totals.parked), (2, 1, 0), "{end:?}");
+    assert_eq!((end.totals.dead, world.number(PARKED).await), (1, 0), "{end:?}");
     assert_eq!(counts.put_aside.load(Ordering::Relaxed), 1);
+}
+
+#[tokio::test]
+async fn the_copy_of_a_blocking_delivery_is_applied_after_the_broker_has_dropped_it() {
+    let world = World::new().await;
+    world.publish(&Paid { user: 8, ..paid(1, 5) }).await;
+    let (consumer, _) = start(&world, |settings| settings.attempts_max = 1).await;
+    world.until(PARKED, 1).await;
+    consumer.drain().await;
+
+    world.lose_queued_messages().await;
+    world.open_account(8).await;
+    world.run("UPDATE consign_parked_delivery SET due_at = parked_at").await;
+    let (consumer, counts) = start(&world, |_| {}).await;
+
+    world.until(AWARDS, 1).await;
+    consumer.drain().await;
+    assert_eq!(counts.taken.load(Ordering::Relaxed), 0);
 }
 
 /// A running source could redeliver the message immediately, and RabbitMQ could put it behind the backlog.
@@ -130,7 +166,7 @@ async fn during_a_store_outage_deliveries_are_returned_only_after_the_source_sto
     world.run("DROP TABLE consumed_operation").await;
     world.publish(&paid(1, 5)).await;
 
-    let (consumer, counts) = start(&world, |settings| {
+    let (consumer, counts) = start_with(&world, Counts::default(), |settings| {
         // With a batch size of 1, processing starts as soon as the delivery arrives.
         settings.batch = 1;
         settings.retry_delay = Duration::from_mins(1);

@@ -19,6 +19,7 @@ mod order_api;
 mod outages;
 mod publish_timeout;
 mod relay;
+mod reused_ids;
 mod service;
 mod service_options;
 mod shop;

@@ -174,9 +174,19 @@ impl World {
 
     pub async fn publish_raw(&self, payload: &str) {
         let number = self.published.fetch_add(1, std::sync::atomic::Ordering::Relaxed);
+        self.publish_event(event(&format!("event-{number}"), payload)).await;
+    }
+
+    /// Empties the queue, as the end of a broker's retention does.
+    pub async fn lose_queued_messages(&self) {
+        Sql::Sqlite(pool(&self.folder.path().join("queue.db")).await)
+            .run("DELETE FROM consign_queue_message")
+            .await;
+    }
+
+    pub async fn publish_event(&self, event: Event) {
         let clock = ProcessClock::start();
         let destination = self.queue.destination(clock.origin(), "test");
-        let event = event(&format!("event-{number}"), payload);
         let route = Route { destination: DestinationName::new("points"), key: "OrderPaid".into() };
         let deadline = clock.now().plus(LONG);
         let outcome = destination

@@ -10,6 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::attribution::DeliveryId;
+use super::blocking::may_have_copy;
 use super::failure::HELD_FOR;
 #[cfg(feature = "mutants")]
 use super::mutants;
@@ -26,6 +27,25 @@ use crate::ports::{Destination, InboxStore, ParkReason, Parking, PublishMode, St
 use crate::route::Route;
 #[cfg(feature = "mutants")]
 use crate::safeguard::{Safeguard, is_enabled};
+
+/// The facts of a dead letter that are needed after its receipt was used.
+struct Letter<'a> {
+    message: Message,
+    key: Option<&'a str>,
+    reason: String,
+    may_have_copy: bool,
+}
+
+impl<'a> Letter<'a> {
+    fn of<R: Receipt>(failed: &Failed<R>, key: Option<&'a str>) -> Self {
+        Self {
+            message: failed.message.clone(),
+            key,
+            reason: failed.error.to_string(),
+            may_have_copy: may_have_copy(&failed.message, failed.stays_with_broker()),
+        }
+    }
+}
 
 impl<S, D, F, E> Worker<S, D, F, E>
 where
@@ -86,6 +106,7 @@ where
         self.surroundings
             .tell_about(failed.message.id.as_deref(), &News::Unread { reason: &reason, attempt });
         if failed.stays_with_broker() {
+            let failed = self.hold_with_broker(failed, None, attempt, report).await?;
             self.hand_back(failed, HELD_FOR, report).await;
             return None;
         }
@@ -115,12 +136,11 @@ where
         report: &mut Report,
     ) -> Result<(), Failed<R>> {
         let reason = failed.error.to_string();
-        let delivery_id = DeliveryId::new(&failed.message, key).name;
         let DeadLetters::Destination(destination, route) = self.dead_letters.as_ref() else {
             return self.store_dead_letter(failed, key, report).await;
         };
         let publish = self.dead_letter_publish(&failed.message, &reason, route.clone());
-        let id = failed.message.id.clone();
+        let letter = Letter::of(&failed, key);
         let outcome = destination.publish(PublishMode::Window, publish).await;
         let ack = match &outcome {
             Outcome::Confirmed(proof) => failed.dead_lettered(proof).await,
@@ -145,8 +165,7 @@ where
                 return Err(failed);
             }
         };
-        self.surroundings.tell_about(id.as_deref(), &News::Dead { key, reason: &reason });
-        self.record_dead_letter(delivery_id, key, ack.is_ok(), report);
+        self.record_dead_letter(letter, ack.is_ok(), report).await;
         Ok(())
     }
 
@@ -157,13 +176,10 @@ where
         key: Option<&str>,
         report: &mut Report,
     ) -> Result<(), Failed<R>> {
-        let reason = failed.error.to_string();
-        let delivery_id = DeliveryId::new(&failed.message, key).name;
-        let id = failed.message.id.clone();
+        let letter = Letter::of(&failed, key);
         match failed.record_dead(self.inbox.store(), &self.name, key).await {
             Ok(ack) => {
-                self.surroundings.tell_about(id.as_deref(), &News::Dead { key, reason: &reason });
-                self.record_dead_letter(delivery_id, key, ack.is_ok(), report);
+                self.record_dead_letter(letter, ack.is_ok(), report).await;
                 Ok(())
             }
             Err((failed, error)) => {
@@ -173,15 +189,14 @@ where
         }
     }
 
-    /// Counts a stored dead letter, and forgets the failures of its delivery.
-    fn record_dead_letter(
-        &self,
-        delivery_id: u64,
-        key: Option<&str>,
-        is_acknowledged: bool,
-        report: &mut Report,
-    ) {
-        self.attribution().forget_delivery(delivery_id);
+    /// Reports and counts a stored dead letter, and forgets the failures of its delivery.
+    async fn record_dead_letter(&self, letter: Letter<'_>, is_acknowledged: bool, report: &mut Report) {
+        let Letter { message, key, reason, may_have_copy } = letter;
+        self.surroundings.tell_about(message.id.as_deref(), &News::Dead { key, reason: &reason });
+        if may_have_copy {
+            self.remove_copy(&message, key).await;
+        }
+        self.attribution().forget_delivery(DeliveryId::new(&message, key).name);
         if let Some(key) = key {
             self.attempts().forget(key);
         }

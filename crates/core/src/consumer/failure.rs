@@ -6,7 +6,7 @@
 //!   attempt.
 //! - `Systemic`: others fail too. The message waits, and the attempt does not count.
 //! - `Undecided`: there is no evidence yet. The message is retried, and after its last attempt it is *held*:
-//!   parked until other messages show which case applies.
+//!   parked until other messages show which case applies. `blocking.rs` holds a message that cannot be parked.
 //!
 //! A message that arrives before an earlier version of its aggregate (a *gap*) is parked to wait for it.
 //!
@@ -129,10 +129,6 @@ where
             Verdict::Poison if is_last_attempt && handler_failed => {
                 return self.dead_letter_or_retry(failed, operation, report).await;
             }
-            // Later messages wait behind this one and give no evidence, and the broker would drop it.
-            Verdict::Undecided if is_last_attempt && handler_failed && failed.stays_with_broker() => {
-                return self.dead_letter_or_retry(failed, operation, report).await;
-            }
             Verdict::Poison | Verdict::Undecided if !is_last_attempt && handler_failed => {
                 self.plan_for_retry(attempt)
             }
@@ -215,13 +211,16 @@ where
         report: &mut Report,
     ) -> Option<Failed<R>> {
         let key = operation.key.as_str();
-        if failed.stays_with_broker() && plan.reason != ParkReason::Gap {
-            if plan.in_memory {
-                return Some(failed);
+        match plan.reason {
+            ParkReason::Held if failed.stays_with_broker() => {
+                return self.hold_with_broker(failed, Some(key), plan.attempts, report).await;
             }
-            self.attempts().count(key);
-            self.hand_back(failed, plan.delay, report).await;
-            return None;
+            ParkReason::Retry if failed.stays_with_broker() => {
+                self.attempts().count(key);
+                self.hand_back(failed, plan.delay, report).await;
+                return None;
+            }
+            ParkReason::Held | ParkReason::Retry | ParkReason::Gap | ParkReason::Requeued => {}
         }
         let detail = failed.error.to_string();
         let RetryPlan { reason, attempts, .. } = plan;

@@ -109,6 +109,10 @@ impl<R: Receipt, S: Parking> Receipt for AnyReceipt<R, S> {
         matches!(self, Self::Broker(receipt) if receipt.stays_with_broker())
     }
 
+    fn retries_locally(&self) -> bool {
+        matches!(self, Self::Broker(receipt) if receipt.retries_locally())
+    }
+
     fn is_stale(&self) -> bool {
         matches!(self, Self::Broker(receipt) if receipt.is_stale())
     }

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use super::attempts::Attempts;
 use super::attribution::{Attribution, CircuitReport, Round};
+use super::blocking::may_have_copy;
 #[cfg(feature = "mutants")]
 use super::mutants;
 use super::{
@@ -324,6 +325,9 @@ where
         self.attempts().forget(key);
         self.record_result(&committed, key, round);
         self.report_news(&News::Processed { operation, processed, message: &committed.message });
+        if may_have_copy(&committed.message, committed.stays_with_broker()) {
+            self.remove_copy(&committed.message, Some(key)).await;
+        }
         match processed {
             Processed::Applied => report.totals.applied += 1,
             Processed::Duplicate => report.totals.duplicates += 1,

@@ -7,6 +7,8 @@ use crate::answer::uuid_of;
 use crate::declared::binding::header;
 use crate::delivery::Message;
 use crate::event::{Aggregate, EventId, NewEvent};
+use crate::forwarded::forwarded_headers;
+use crate::internal::REPROCESSED_HEADER;
 use crate::operation::Operation;
 use crate::route::DestinationName;
 
@@ -54,7 +56,10 @@ pub(super) fn pushed(
     let Operation { consumer, key, comparison, .. } = operation;
     // The id is the idempotency key, so this input must never change. It includes the compared values because
     // an operator may apply a conflicting message as a second operation under the same business key.
-    let id = uuid_of(&format!("push {consumer} {} {key} {}", key.len(), comparison.text()));
+    // Earlier releases did not compare the content, so it counts only for such a second operation.
+    let is_first = comparison.is_content() && header(message, REPROCESSED_HEADER).is_none();
+    let compared = if is_first { String::new() } else { comparison.text() };
+    let id = uuid_of(&format!("push {consumer} {} {key} {compared}", key.len()));
     let copied = COPIED.iter().filter_map(|(name, sources)| {
         let is_source = |found: &str| sources.iter().any(|source| source.eq_ignore_ascii_case(found));
         let (_, value) = message.headers.iter().find(|(found, _)| is_source(found))?;
@@ -74,7 +79,10 @@ pub(super) fn pushed(
         event_type: message.message_type.clone().unwrap_or_default(),
         payload: Some(message.body.clone()).filter(|body| !body.is_empty()),
         business_key: Some(key.clone()),
-        headers: copied.chain([(PUSHED_HEADER.to_owned(), consumer.clone())]).collect(),
+        headers: copied
+            .chain(forwarded_headers(&message.headers))
+            .chain([(PUSHED_HEADER.to_owned(), consumer.clone())])
+            .collect(),
         // A row that names its destination bypasses all routes. A relay with another config may have a broker
         // under this name. No binding matches the route key, so the event cannot reach the original's queues again.
         destination: Some(destination.to_string()),

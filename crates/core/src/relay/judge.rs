@@ -20,7 +20,7 @@ use crate::time::{Monotonic, RandomSource};
 
 use super::circuit::granted;
 use super::destination::InFlight;
-use super::provider_judge::{Failure, IN_DOUBT_POLL, is_explicit, is_final, reason_for};
+use super::provider_judge::{Failure, IN_DOUBT_POLL, is_explicit, is_final};
 use super::{Phase, Relay, Report};
 
 /// Delay before retrying an event that was rejected for the first time.
@@ -89,7 +89,7 @@ impl<D: RandomSource> Relay<D> {
                 self.push_settlement(now, publish.pending.settle(to));
             }
             Outcome::Declined { reason, ending, for_good } => {
-                let reason = reason_for(&publish.pending.event, reason);
+                let reason = self.reason_for(&publish, reason);
                 self.record_response(now, name);
                 let to = if for_good || is_final(&ending, publish.pending.attempt) {
                     self.destination(name).provider.evidence.forget_event(&publish.pending.event.id);

@@ -12,7 +12,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::answer::Ending;
-use crate::event::Event;
 use crate::failure::{FailureReason, Verdict};
 use crate::outcome::{Outcome, UnknownReason};
 use crate::retry::{UnroutablePolicy, exhausted_reason};
@@ -72,11 +71,6 @@ pub(super) fn is_explicit(ending: &Ending) -> bool {
     is_final(ending, u32::MAX)
 }
 
-/// Returns the reason to store for a failed call of `event`.
-pub(super) fn reason_for(event: &Event, why: String) -> String {
-    if event.pushed_by().is_some() { FailureReason::parse(&why).of_push().into() } else { why }
-}
-
 impl Failure {
     /// Returns `None` for an outcome that `judge.rs` handles for all destinations.
     pub(super) fn of(outcome: &Outcome) -> Option<Self> {
@@ -116,9 +110,15 @@ impl Failure {
 }
 
 impl<D: RandomSource> Relay<D> {
+    /// Returns the reason to store for a failed call.
+    pub(super) fn reason_for(&self, publish: &InFlight, why: String) -> String {
+        let is_push = self.routes.is_push(&publish.pending.event, &publish.route.destination);
+        if is_push { FailureReason::parse(&why).of_push().into() } else { why }
+    }
+
     /// Records a failed call, updates the circuit breakers, and settles the row.
     pub(super) fn call_failed(&mut self, now: Monotonic, publish: InFlight, failure: Failure) {
-        let failure = Failure { why: reason_for(&publish.pending.event, failure.why), ..failure };
+        let failure = Failure { why: self.reason_for(&publish, failure.why), ..failure };
         let name = &publish.route.destination;
         let pending = &publish.pending;
         let event = &pending.event;

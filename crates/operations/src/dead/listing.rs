@@ -170,6 +170,12 @@ impl Filters {
         let deliveries = store.inbox(config)?.dead_deliveries(&filter).await?;
         let mut letters: Vec<Letter> = deliveries.into_iter().map(Letter::Delivery).collect();
         // A list of both sides has the pushes already.
+        for (_, to) in
+            config.direct_consumers().filter(|(name, _)| self.only_side().is_some() && self.includes(name))
+        {
+            let of_destination = Self { destination: Some(to.to_string()), ..self.clone() };
+            letters.extend(of_destination.list_events(store, config, limit).await?);
+        }
         if let Some(outbox) = config.push_outbox().filter(|_| self.only_side().is_some()) {
             for consumer in
                 config.push_consumers().map(|it| it.consumer.name()).filter(|it| self.includes(it))

@@ -96,6 +96,9 @@ async fn markers(receiver: &Receiver, window: Window) -> anyhow::Result<Segment>
         }
         DeclaredComparison::Fingerprint(_) => columns.push(actual("fingerprint")),
     }
+    if receiver.consumer.consumer.compares_content() && inbox.keeps("fingerprint").await? {
+        columns.push(actual("fingerprint"));
+    }
     let at = inbox.keeps("applied_at").await?.then(|| actual("applied_at"));
     let rows = Rows { at, ..marker_rows(receiver, columns) };
     let walk = inbox.database().walk(rows).await?;

@@ -1,10 +1,11 @@
 //! The built-in check of a consumer with `push_to`: the check of its markers, and then of its pushes. A message whose
-//! push the handler has not accepted is missing, although it has a marker.
+//! push the handler has not accepted is missing, although it has a marker. A consumer without a queue has only pushes.
 
 use std::sync::Arc;
 
 use anyhow::Context;
-use consign_core::event::EventId;
+use consign_core::event::{Event, EventId};
+use consign_core::route::DestinationName;
 use consign_store::walk::{Cell, OutboxRow};
 use tokio::time::Instant;
 
@@ -22,36 +23,81 @@ pub async fn check(run: &Reconciler<'_>, receiver: &Receiver, folder: &Folder) -
     let has_events = run.places.senders.iter().any(|sender| sender.config.publishes());
     let mut outcome =
         if has_events { effects::check(run, receiver, folder).await? } else { Outcome::default() };
-    let (number, sender) =
+    let (number, _) =
         run.places.push_sender(receiver).context("the consumer has no outbox for its pushes")?;
-    let outbox = sender.store.clone().with_context(|| format!("outbox {}", sender.name))?;
     let consumer = receiver.consumer.consumer.name().to_owned();
+    let pushes = segment(run, number, move |event| event.pushed_by() == Some(&consumer))?;
+    // If the markers were not checked, the totals are those of the pushes.
+    add_unaccepted(run, &receiver.name, &[pushes], !has_events, folder, &mut outcome).await?;
+    Ok(outcome)
+}
+
+/// Reports the unaccepted pushes of a consumer without a queue, which are the events that are routed to `destination`.
+pub async fn check_direct(
+    run: &Reconciler<'_>,
+    name: &str,
+    destination: &DestinationName,
+    folder: &Folder,
+) -> anyhow::Result<Outcome> {
+    let own = run.places.senders.iter().enumerate().filter(|(_, sender)| sender.neighbour.is_none());
+    let segments = own.map(|(number, sender)| {
+        let config = Arc::clone(&sender.config);
+        let destination = destination.clone();
+        segment(run, number, move |event| {
+            config.routes.resolve(event).is_ok_and(|route| route.destination == destination)
+        })
+    });
+    let segments = segments.collect::<anyhow::Result<Vec<_>>>()?;
+    let mut outcome = Outcome::default();
+    add_unaccepted(run, name, &segments, true, folder, &mut outcome).await?;
+    Ok(outcome)
+}
+
+/// Returns the scan of the pushes in the outbox with this index. An accepted push is `Excused`, a recent one `Undecided`,
+/// and any other `Due`.
+fn segment(
+    run: &Reconciler<'_>,
+    number: usize,
+    is_push: impl Fn(&Event) -> bool + Send + Sync + 'static,
+) -> anyhow::Result<Segment> {
+    let sender = &run.places.senders[number];
+    let outbox = sender.store.clone().with_context(|| format!("outbox {}", sender.name))?;
     let window = Window { grace: run.options.grace, kept: None };
-    // An accepted push is `Excused`, a recent one `Undecided`, and any other `Due`.
     let entry = move |OutboxRow { walked, .. }| {
         let event = walked.event;
-        (event.pushed_by() == Some(&consumer)).then(|| Entry {
-            key: key::plain(event.business_key.unwrap_or_default()),
+        is_push(&event).then(|| Entry {
+            key: key::plain(event.business_key.unwrap_or_else(|| event.id.to_string())),
             parts: Vec::new(),
             value: Ok(Cell::Null),
             weight: if walked.is_sent { Weight::Excused } else { window.weigh(walked.age) },
             origin: Origin::Event(number, event.id.to_string()),
         })
     };
-    let segment = [Segment::Events(outbox.clone(), Arc::new(entry))];
-    let mut pushes =
-        run.walk(&format!("{}, pushes", receiver.name), &segment, folder.inner("pushes")?).await?;
+    Ok(Segment::Events(outbox, Arc::new(entry)))
+}
+
+/// Adds each push that is due and still not accepted. With `counts_totals`, also counts all pushes (left) and the accepted
+/// ones (right).
+async fn add_unaccepted(
+    run: &Reconciler<'_>,
+    name: &str,
+    segments: &[Segment],
+    counts_totals: bool,
+    folder: &Folder,
+    outcome: &mut Outcome,
+) -> anyhow::Result<()> {
+    let mut pushes = run.walk(&format!("{name}, pushes"), segments, folder.inner("pushes")?).await?;
     // There is only one side here, so the reader is passed as its own counterpart.
     while let Some(key) = pushes.next_key(&pushes) {
         while let Some(Entry { key, weight, origin, .. }) = pushes.next_of(&key).await? {
-            // If the markers were not checked, the totals are all pushes (left) and the accepted ones (right).
-            outcome.counts.left += u64::from(!has_events);
-            outcome.counts.right += u64::from(!has_events && weight == Weight::Excused);
+            outcome.counts.left += u64::from(counts_totals);
+            outcome.counts.right += u64::from(counts_totals && weight == Weight::Excused);
             outcome.counts.unjudged += u64::from(weight == Weight::Undecided);
-            let (Weight::Due, Origin::Event(_, id)) = (weight, &origin) else { continue };
+            let (Weight::Due, Origin::Event(number, id)) = (weight, &origin) else { continue };
+            let sender = &run.places.senders[*number];
             // The push may have succeeded since the scan.
             let asked = Instant::now();
-            let row = outbox.dead_event(&EventId::stored(id.as_str())).await?;
+            let row = sender.store.clone()?.dead_event(&EventId::stored(id.as_str())).await?;
             run.throttle(asked, 1).await;
             let Some(row) = row.filter(|row| !matches!(row.status.as_str(), "SENT" | "DISCARDED")) else {
                 continue;
@@ -69,5 +115,5 @@ pub async fn check(run: &Reconciler<'_>, receiver: &Receiver, folder: &Folder) -
             outcome.add(Discrepancy { kind: Kind::Missing, key, place: Some(place), detail, origin });
         }
     }
-    Ok(outcome)
+    Ok(())
 }

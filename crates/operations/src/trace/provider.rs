@@ -3,14 +3,14 @@
 use std::fmt::Write;
 
 use crate::output::shortened;
-use consign_config::Config;
 use consign_core::effect::{LearntBy, Verdict};
+use consign_core::internal::push_id;
 use consign_store::effect::EffectRecords;
 
 use super::Contents;
 use super::report::{Evidence, Handoff, Lines, Reason};
 use crate::effects::Open;
-use crate::places::Answer;
+use crate::places::{Answer, Sender};
 use crate::push;
 
 /// Maximum number of characters shown of a response body.
@@ -19,12 +19,13 @@ const BODY_SHOWN: usize = 200;
 /// Adds the lines about the call. `status` is the event's status, or `None` if its row was deleted.
 pub fn report(
     lines: &mut Lines<'_>,
-    config: &Config,
+    sender: &Sender,
     (id, destination): (&str, &str),
     status: Option<&str>,
     records: &Answer<EffectRecords>,
     contents: Contents,
 ) {
+    let config = &sender.config;
     let here = (Handoff::Effect, destination);
     // These gaps apply only to brokers. The gaps for a provider are added below.
     lines.withdraw(Reason::NotQueryable);
@@ -32,9 +33,14 @@ pub fn report(
         Ok(records) => records,
         Err(failure) => return lines.unknown(here, failure.reason, &failure.text),
     };
+    let is_direct = config.direct_consumer(destination).is_some();
     if let Some(result) = records.results.get(id) {
         let answer = &result.answer;
         let (evidence, how) = match (answer.verdict, answer.learnt_by) {
+            (Verdict::Rejected, _) if is_direct => (Evidence::Missing, "the handler rejected the push"),
+            (Verdict::Confirmed, LearntBy::Answer) if is_direct => {
+                (Evidence::Proved, "the handler accepted the push")
+            }
             (Verdict::Rejected, _) => (Evidence::Recorded, "the provider rejected the call"),
             (Verdict::Confirmed, LearntBy::Answer) => (Evidence::Proved, "the provider confirmed the call"),
             (Verdict::Confirmed, LearntBy::Lookup) => (Evidence::Proved, "a lookup confirmed the call"),
@@ -43,7 +49,8 @@ pub fn report(
         let body = (!answer.body.is_empty())
             .then(|| shortened(contents.of(&String::from_utf8_lossy(&answer.body)), BODY_SHOWN));
         let status = answer.status.map(|status| status.to_string());
-        let mut text = format!("{how}: key {}", result.key);
+        let key = if is_direct { push_id(&sender.outbox.name, &result.key) } else { result.key.clone() };
+        let mut text = format!("{how}: key {key}");
         for (name, value) in [
             ("status", &status),
             ("reference", &answer.reference),

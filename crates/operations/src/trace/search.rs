@@ -164,7 +164,7 @@ fn has_no_outbox(sender: &Sender, failure: &QueryError) -> bool {
 
 /// Traces an event whose row was deleted but whose attempts or call result remain. Returns whether any do.
 async fn by_remaining_records(tracer: Tracer<'_>, report: &mut Report, id: &EventId) -> bool {
-    for Sender { name, outbox, store, config, .. } in &tracer.places.senders {
+    for sender @ Sender { name, outbox, store, config, .. } in &tracer.places.senders {
         let Ok(store) = store else { continue };
         let attempts = query(store.attempts(id, ATTEMPTS_MAX)).await.ok().flatten().unwrap_or_default();
         let records = if config.has_effects() {
@@ -184,7 +184,7 @@ async fn by_remaining_records(tracer: Tracer<'_>, report: &mut Report, id: &Even
         if let Some((destination, records)) = provider {
             super::provider::report(
                 &mut lines,
-                config,
+                sender,
                 (id.as_str(), &destination),
                 None,
                 &Ok(records),

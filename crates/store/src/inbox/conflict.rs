@@ -1,5 +1,6 @@
 //! Lists and resolves conflicts: messages that reuse a business key with different content.
 
+use consign_core::internal::REPROCESSED_HEADER;
 use consign_core::ports::StoreError;
 use futures_util::FutureExt;
 
@@ -60,6 +61,8 @@ impl<D: Backend> Inbox<D> {
                     return Ok(false);
                 }
                 cutoff::add_release(session, &conflict.consumer, &mut conflict.headers).await?;
+                conflict.headers.retain(|(name, _)| name != REPROCESSED_HEADER);
+                conflict.headers.push((REPROCESSED_HEADER.into(), "1".into()));
                 let parked = ParkedDraft::reprocessed(&conflict)?;
                 delete_marker(session, &mapping, &conflict).await?;
                 parking::insert(session, &parked).await?;

@@ -17,6 +17,7 @@ use consign_core::value::Value;
 use crate::driver::dialect::Dialect;
 use crate::driver::session::{Bind, Query, Row, Session, query};
 use crate::driver::unit::UnitError;
+use crate::inbox::content::stores_content;
 use crate::inbox::handlers::Plans;
 use crate::inbox::progress::ProgressTexts;
 use crate::sql::{MARKER_INSERT, MARKER_LATEST, MARKER_SELECT};
@@ -154,9 +155,12 @@ impl Prepared {
     fn insert_statement(&self, comparison: &Comparison) -> Result<Arc<Insert>, StoreError> {
         let columns = match comparison {
             Comparison::Columns(columns) => columns.iter().map(|compared| compared.column.clone()).collect(),
+            Comparison::Fingerprint(_) if comparison.is_content() && !stores_content(&self.shape) => {
+                Vec::new()
+            }
             Comparison::Fingerprint(_) => vec!["fingerprint".to_owned()],
         };
-        let by_fingerprint = matches!(comparison, Comparison::Fingerprint(_));
+        let by_fingerprint = matches!(comparison, Comparison::Fingerprint(_)) && !columns.is_empty();
         cached(&self.inserts, columns, |columns| {
             let identifiers = if by_fingerprint {
                 if !self.shape.has("fingerprint") {
@@ -211,6 +215,9 @@ impl Prepared {
 
     /// Checks that the table would store every value of the operation unchanged.
     fn check(&self, operation: &Operation) -> Result<(), StoreError> {
+        if operation.uses_fingerprint() && !self.shape.has("fingerprint") {
+            return Err(self.missing_column_error("fingerprint"));
+        }
         if operation.comparison_version > 1 && !self.shape.has("comparison_version") {
             return Err(StoreError::Schema(format!(
                 "{} lacks the column comparison_version, which the consumer needs for version {}: run \
@@ -379,7 +386,7 @@ fn cached<T>(
 
 fn same_columns(left: &Comparison, right: &Comparison) -> bool {
     match (left, right) {
-        (Comparison::Fingerprint(_), Comparison::Fingerprint(_)) => true,
+        (Comparison::Fingerprint(_), Comparison::Fingerprint(_)) => left.is_content() == right.is_content(),
         (Comparison::Columns(left), Comparison::Columns(right)) => {
             left.iter().map(|compared| &compared.column).eq(right.iter().map(|compared| &compared.column))
         }

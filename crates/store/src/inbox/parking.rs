@@ -23,11 +23,11 @@ use crate::driver::session::{Bind, Row, Session, query};
 use crate::driver::unit::UnitError;
 use crate::inbox::Inbox;
 use crate::inbox::record::check_packet;
-use crate::operators::record::draft::{ParkedDraft, reason_of, reason_word};
+use crate::operators::record::draft::{ParkedDraft, message_digest, reason_of, reason_word};
 use crate::outbox::settling::micros;
 use crate::sql::{
-    PARK, PARKED_ADOPT, PARKED_FETCH, PARKED_GIVE_BACK, PARKED_LEASE, PARKED_LOCK, PARKED_LOOK,
-    PARKED_RELEASE, PARKED_SELECT, UNPARK,
+    DEAD_DELIVERY_FIND, PARK, PARKED_ADOPT, PARKED_DELETE, PARKED_FETCH, PARKED_GIVE_BACK, PARKED_LEASE,
+    PARKED_LOCK, PARKED_LOOK, PARKED_RELEASE, PARKED_SELECT, UNPARK,
 };
 use crate::statement::text::Text;
 use crate::table::headers;
@@ -127,6 +127,22 @@ impl<D: Backend> Parking for Inbox<D> {
         unit.await
     }
 
+    async fn remove_copy(&self, consumer: &str, message: &Message) -> Result<(), StoreError> {
+        let consumer = consumer.to_owned();
+        let digest = message_digest(message);
+        let unit = self.store().transact(Purpose::General, move |session| {
+            async move { delete(session, &consumer, &digest).await }.boxed()
+        });
+        unit.await
+    }
+
+    async fn has_dead_letter(&self, consumer: &str, message: &Message) -> Result<bool, StoreError> {
+        let select = query(&Text::own(self.store().dialect(), DEAD_DELIVERY_FIND));
+        let select = select.set("consumer", consumer).list("keys", [message_digest(message)]);
+        let resolutions = self.store().list(select, |row| row.get::<Option<String>>("resolution")).await?;
+        Ok(resolutions.contains(&None))
+    }
+
     /// Makes *held* messages due now: those that failed while no other message succeeded. Returns whether
     /// more may remain.
     async fn release(&self, consumer: &str) -> Result<bool, StoreError> {
@@ -187,6 +203,12 @@ pub(super) async fn insert(session: &mut Session<'_>, draft: &ParkedDraft) -> Re
         .execute(session)
         .await
         .map_err(with_migration_advice)?;
+    Ok(())
+}
+
+pub(super) async fn delete(session: &mut Session<'_>, consumer: &str, digest: &str) -> Result<(), UnitError> {
+    let delete = query(&session.own(PARKED_DELETE)).set("consumer", consumer).set("digest", digest);
+    delete.execute(session).await.map_err(with_migration_advice)?;
     Ok(())
 }
 
@@ -265,7 +287,7 @@ async fn fetch(
     ids.iter().map(fetched).collect()
 }
 
-fn decode_delivery(row: &Row, token: &str) -> Result<ParkedDelivery, sqlx::Error> {
+pub(super) fn decode_delivery(row: &Row, token: &str) -> Result<ParkedDelivery, sqlx::Error> {
     let reason: String = row.get("reason")?;
     let attempts: i64 = row.get("attempts")?;
     let payload: Vec<u8> = row.get("payload")?;

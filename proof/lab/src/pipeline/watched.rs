@@ -227,6 +227,10 @@ impl<R: Receipt> Receipt for WatchedReceipt<R> {
     fn stays_with_broker(&self) -> bool {
         self.inner.stays_with_broker()
     }
+
+    fn retries_locally(&self) -> bool {
+        self.inner.retries_locally()
+    }
 }
 
 /// Records the result of each delivery.

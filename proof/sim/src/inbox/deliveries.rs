@@ -47,6 +47,8 @@ pub struct Deliveries {
     pub prefetch: usize,
     /// Whether the queue counts deliveries or only sets the redelivered flag.
     pub counts: bool,
+    /// Whether each stream is a FIFO group, of which only the oldest message is delivered.
+    pub has_groups: bool,
     /// Number of messages that are scheduled but have not arrived.
     pub to_come: usize,
     /// The highest message index delivered so far.
@@ -62,6 +64,7 @@ pub struct SimReceipt {
     process: usize,
     channel: u64,
     copy: usize,
+    is_grouped: bool,
 }
 
 impl Deliveries {
@@ -133,6 +136,16 @@ impl State {
         self.turn_soon(process);
     }
 
+    /// Returns true unless an earlier message of its FIFO group is still in the queue.
+    fn is_deliverable(&self, copy: usize) -> bool {
+        let Deliveries { copies, has_groups, .. } = &self.deliveries;
+        let stream = |message: &QueuedMessage| self.facts[message.fact].stream;
+        let blocks = |earlier: &QueuedMessage| {
+            earlier.stage != Stage::Acknowledged && stream(earlier) == stream(&copies[copy])
+        };
+        !has_groups || !copies[..copy].iter().any(blocks)
+    }
+
     fn requeue(&mut self, copy: usize, delay: Duration) {
         self.deliveries.copies[copy].stage = Stage::Returning;
         let delay = delay + self.span(30);
@@ -147,7 +160,8 @@ pub fn next_delivery(shared: &Shared, process: usize) -> Option<Delivery<SimRece
     if held >= state.deliveries.prefetch {
         return None;
     }
-    let copy = state.deliveries.ready.pop_front()?;
+    let next = state.deliveries.ready.iter().position(|copy| state.is_deliverable(*copy))?;
+    let copy = state.deliveries.ready.remove(next)?;
     let channel = state.deliveries.channels[process];
     let latest = state.deliveries.latest;
     state.deliveries.latest = latest.max(copy);
@@ -166,7 +180,13 @@ pub fn next_delivery(shared: &Shared, process: usize) -> Option<Delivery<SimRece
     state.running = (process, state.running.1);
     state.note("is delivered", Some(fact), u64::from(before));
     state.has(Some(fact));
-    let receipt = SimReceipt { shared: shared.clone(), process, channel, copy };
+    let receipt = SimReceipt {
+        shared: shared.clone(),
+        process,
+        channel,
+        copy,
+        is_grouped: state.deliveries.has_groups,
+    };
     Some(Delivery { message, receipt })
 }
 
@@ -205,7 +225,9 @@ impl Receipt for SimReceipt {
             return Ok(());
         }
         state.deliveries.copies[self.copy].stage = Stage::Acknowledged;
-        state.turn_soon(self.process);
+        // Any process may take the group's next message.
+        let woken = if self.is_grouped { 0..state.processes.len() } else { self.process..self.process + 1 };
+        woken.for_each(|process| state.turn_soon(process));
         Ok(())
     }
 
@@ -217,6 +239,14 @@ impl Receipt for SimReceipt {
             state.requeue(self.copy, delay);
         }
         Ok(())
+    }
+
+    fn stays_with_broker(&self) -> bool {
+        self.is_grouped
+    }
+
+    fn retries_locally(&self) -> bool {
+        self.is_grouped
     }
 }
 

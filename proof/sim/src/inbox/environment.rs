@@ -119,6 +119,13 @@ impl WorkerContext for Environment {
         state.turn_soon(self.process);
     }
 
+    fn report_blocking(&self, message: &str, _: &str) {
+        let mut state = self.shared.state();
+        let fact = state.fact_of(Some(message));
+        state.note("blocks its group", fact, 0);
+        state.log.met.meet(Met::GroupBlocked);
+    }
+
     fn tell(&self, news: &News<'_>) {
         let mut state = self.shared.state();
         match *news {

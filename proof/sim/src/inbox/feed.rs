@@ -10,7 +10,7 @@ use super::Consumers;
 use super::facts::{AMOUNT_MAX, Fact};
 use super::shared::{Alarm, State};
 
-/// The time by which all messages have arrived and all late accounts are open.
+/// The time by which all messages have arrived, unless traffic is slow, and all late accounts are open.
 const LATEST_MILLIS: u64 = 4_000;
 /// The first order and stream number for other producers. The outbox uses lower numbers.
 const FIRST: i64 = 10_000;
@@ -32,6 +32,14 @@ impl Consumers {
                 state.tables.accounts.insert(user, 0);
             }
         }
+        state.deliveries.has_groups = state.inject(Fault::FifoGroups, 100);
+        let is_slow = state.inject(Fault::SlowTraffic, 100);
+        if is_slow && state.draw.chance(50) {
+            // Healing ends the outage.
+            state.broken_until = state.log.now.plus(Duration::from_hours(1));
+            state.broken_how = state.draw.below(3);
+        }
+        let (interval_max, latest) = if is_slow { (3_000, 10 * LATEST_MILLIS) } else { (250, LATEST_MILLIS) };
         let users = self.options.users;
         let mut versions = vec![0; usize::try_from(self.options.streams).unwrap_or(1)];
         let mut moment = 0;
@@ -47,13 +55,13 @@ impl Consumers {
                 undecodable: false,
                 body: Bytes::new(),
             };
-            moment += state.draw.below(250);
+            moment += state.draw.below(interval_max);
             let fact = maybe_make_invalid(&mut state, fact);
             if state.cut.messages.contains(&number) {
                 // Keep the fact without sending it, so that later facts keep their numbers.
                 state.facts.push(fact.with_body(0));
             } else {
-                send(&mut state, fact, millis(moment.min(LATEST_MILLIS)));
+                send(&mut state, fact, millis(moment.min(latest)));
             }
         }
         // Other producers may also send duplicates of outbox facts, or conflicting versions of them.

@@ -35,6 +35,7 @@ crate::situations! {
     RetryApplied "refused-then-applied" "A delivery that had failed was applied on a retry.",
     AttemptsExhausted "attempts-exhausted" "A delivery was dead-lettered after its last attempt.",
     HeldParked "held-parked" "A failed delivery was parked until further notice, because the failure may be systemic.",
+    GroupBlocked "group-blocked" "A failed delivery stayed at the head of its FIFO group, because the failure may be systemic.",
     ConsumerPaused "consumer-paused" "Deliveries with many different keys failed in a row, and the consumer paused.",
     ConsumerWentOn "consumer-went-on" "A paused consumer resumed.",
     AppliedAfterAPause "applied-after-a-pause" "A delivery that was parked during a systemic failure was applied later.",

@@ -11,7 +11,7 @@ use crate::options::Fault;
 
 use super::shared::{Shared, State};
 use super::situations::Met;
-use super::tables::{Conflict, Dead, place};
+use super::tables::{Conflict, Dead, Parked, place};
 use super::transaction::SimTransaction;
 
 #[derive(Clone, Debug)]
@@ -186,6 +186,18 @@ impl Parking for SimInbox {
             state.note("is unparked", fact, 0);
             state.check_gone(fact, "a parked delivery was removed");
             true
+        })
+        .await
+    }
+
+    async fn remove_copy(&self, consumer: &str, message: &Message) -> Result<(), StoreError> {
+        self.change(|state| {
+            let is_copy = |row: &Parked| row.consumer == consumer && row.message.id == message.id;
+            let Some(at) = state.tables.parked.iter().position(is_copy) else { return };
+            state.tables.parked.remove(at);
+            let fact = state.fact_of(message.id.as_deref());
+            state.note("loses its parked copy", fact, 0);
+            state.check_gone(fact, "a parked copy was removed");
         })
         .await
     }

@@ -94,6 +94,7 @@ async fn consumer_line(
     };
     let mut findings: Vec<Finding> = queue_findings(topology, &consumer.queue).collect();
     findings.extend(inbox.consumer_findings(&demand).await?);
+    findings.extend(consign_store::internal::content_findings(inbox, declared).await?);
     findings.extend(missing_history(declared));
     let guard = if declared.guard().is_some() { ", guarded" } else { "" };
     let handling = match consumer.push_to() {

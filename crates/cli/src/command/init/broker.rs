@@ -19,11 +19,14 @@ pub const DUPLICATES: [&str; 2] = ["harmful", "harmless"];
 
 pub const KINDS: &str = "amqp://…, kafka://…, rocketmq://…, sqs://…, sns://…, https://… or embedded:FILE";
 
-/// Whether the config's destination already has its consumers.
+/// Where the config sends its events.
 #[derive(Clone, Copy)]
 pub enum Destination {
     New,
+    /// A topic, queue or exchange that already has its consumers.
     Existing,
+    /// The endpoint of `--push-to`.
+    Handler,
 }
 
 /// Writes the destinations and routes. `name` is the database's name, from which the default names are made.
@@ -36,7 +39,7 @@ pub async fn section(
     let given = draft.ask(
         arguments.broker.as_deref(),
         &format!("Where do events go ({KINDS})?"),
-        "--broker URL",
+        "--broker URL, or --push-to URL to do without a broker",
         None,
     )?;
     let scheme = draft.resolved(&given).split(':').next().unwrap_or_default().to_owned();

@@ -152,9 +152,9 @@ impl Draft {
     }
 
     /// Returns a URL as the config should have it: with a variable in place of any secret. `owner` is
-    /// `DATABASE` or `BROKER`.
+    /// `DATABASE`, `BROKER` or `PUSH_TO`.
     pub fn url(&mut self, text: &str, owner: &str) -> anyhow::Result<String> {
-        let flag = format!("--{}", owner.to_lowercase());
+        let flag = format!("--{}", owner.to_lowercase().replace('_', "-"));
         if let Some(variable) =
             self.existing_variable(&["DATABASE_URL", "AMQP_URL", "URL", "URI", "DSN"], text)
         {

@@ -43,7 +43,11 @@ async fn prepare(config: &Config, role: Role) -> anyhow::Result<Opened> {
     let only_relays = !role.consumes() && config.transaction.is_none();
     let reach = if only_relays && config.outboxes.len() > 1 { Reach::Nothing } else { Reach::Home };
     let store = parts::open_store_to(config, reach).await?;
-    let outboxes = if role.relays() { store.outboxes(config).await? } else { Vec::new() };
+    // `migrate` creates no outbox for a config that only consumes. If one exists, its rows may still name a destination.
+    let has_one_outbox = matches!(&config.outboxes[..], [only] if only.database.is_none());
+    let needs_outbox = role == Role::Relay || config.produces() || !has_one_outbox;
+    let outboxes =
+        if role.relays() { parts::of_half(needs_outbox, store.outboxes(config).await)? } else { Vec::new() };
     if role.consumes() {
         store.check_pushes(config).await?;
     }

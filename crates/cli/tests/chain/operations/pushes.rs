@@ -56,7 +56,7 @@ impl Handler {
         self.state.lock().unwrap().is_fixed = true;
     }
 
-    fn set_gateway_status(&self, status: Option<u16>) {
+    pub fn set_gateway_status(&self, status: Option<u16>) {
         self.state.lock().unwrap().gateway_status = status;
     }
 
@@ -64,8 +64,16 @@ impl Handler {
         self.state.lock().unwrap().exchanges.clone()
     }
 
+    /// Returns the id of each request, by which the handler would deduplicate.
+    pub fn ids(&self) -> Vec<String> {
+        let id = |head: &str| {
+            head.lines().find_map(|line| line.strip_prefix("idempotency-key: ")).map(str::to_owned)
+        };
+        self.exchanges().iter().map(|(head, ..)| id(head).unwrap()).collect()
+    }
+
     /// Returns the bodies that got this status, in the order of their arrival.
-    fn bodies(&self, status: u16) -> Vec<Vec<u8>> {
+    pub fn bodies(&self, status: u16) -> Vec<Vec<u8>> {
         self.exchanges()
             .into_iter()
             .filter(|exchange| exchange.2 == status)

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 
 use anyhow::Context;
 use consign_store::mapping::{ComparisonColumn, Identifier};
-use consign_store::{Migration, PayloadColumn, Rebuilds, Schema};
+use consign_store::{Migration, Rebuilds, Schema};
 
-use super::{Store, marker_mapping, order_settings, outbox_mapping};
+use super::{Store, marker_mapping, outbox_mapping, relay_options};
 use crate::Config;
 
 /// `None` for the database in `[store]`, or the name of an outbox that has its own database.
@@ -59,17 +59,15 @@ impl Store {
         let mut schemas = Vec::new();
         if config.produces() {
             for outbox in &config.outboxes {
-                let schema = Schema::new(self.database_of(outbox));
-                let schema = schema.with_outbox(outbox_mapping(outbox)?, PayloadColumn::default());
+                let relay = relay_options(config, outbox);
+                let schema =
+                    relay.schema(self.database_of(outbox), outbox_mapping(outbox)?, config.has_effects());
                 let is_text = config.settings().text_outboxes.contains(&outbox.name);
                 let schema = if is_text { schema.with_text_payload() } else { schema };
-                let schema = if order_settings(config).is_some() { schema.with_order() } else { schema };
-                let schema = outbox.append_only.iter().fold(schema, Schema::with_source);
-                let schema = if config.has_effects() { schema.with_effects() } else { schema };
                 schemas.push((outbox.database.as_ref().map(|_| outbox.name.clone()), schema));
             }
         }
-        if config.consumes() {
+        if config.needs_markers() {
             let schema = Schema::new(self.home.clone()).with_markers(marker_mapping(&config.inbox)?);
             schemas.push((None, schema.with_comparison(comparison_columns(config)?)));
         }

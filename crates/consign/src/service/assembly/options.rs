@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use consign_core::relay::{Order, RelaySettings};
 use consign_store::mapping::OutboxMapping;
-use consign_store::{Backend, Outbox, SourceTable};
+use consign_store::{Backend, Database, Outbox, PayloadColumn, Schema, SourceTable};
 
 use crate::partitions::{LEASE, PARTITIONS, RelayOutbox};
 use crate::retention::{AttemptLog, Keeping, OnSent, RetentionPeriods};
@@ -93,6 +93,18 @@ impl RelayOptions {
         let needs_table = rows_expire_first && self.attempt_log == AttemptLog::Inline;
         let attempts = if needs_table { AttemptLog::All } else { self.attempt_log };
         Keeping { on_sent: self.on_sent, attempts, lease: self.settings.lease }
+    }
+
+    /// Returns the tables and indexes that an outbox needs in this mode, and for HTTP calls if it `makes_calls`.
+    pub fn schema(&self, database: Database, mapping: OutboxMapping, makes_calls: bool) -> Schema {
+        let mut schema = Schema::new(database).with_outbox(mapping, PayloadColumn::default());
+        if let RelayMode::Source(table) = &self.mode {
+            schema = schema.with_source(table);
+        }
+        if self.settings.order != Order::Competing {
+            schema = schema.with_order();
+        }
+        if makes_calls { schema.with_effects() } else { schema }
     }
 
     /// Returns the outbox in this mode, without querying the database.

@@ -101,6 +101,19 @@ fn an_unparkable_delivery_stays_in_memory_during_a_systemic_failure() {
     assert!(consumer.log().contains(&"unacknowledged: 1 after 3 tries".into()), "{:?}", consumer.log());
 }
 
+/// Later messages of its group wait behind it, so none can show that the message is at fault.
+#[test]
+fn a_delivery_that_stays_with_its_broker_is_not_dead_lettered_without_evidence() {
+    let mut consumer = Consumer::new(Memory::default());
+    consumer.worker.surroundings.pauses_max = 1;
+    let message = Message { source: STAYING.into(), ..delivered(9) };
+
+    let totals = consumer.deliver_message(message, operation("k", 1), refused(), false).totals;
+
+    assert_eq!((totals.dead, totals.parked, totals.retried), (0, 0, 1));
+    assert_eq!(consumer.memory.parked(), ["Retry None after 9 attempts for 90s: 0 rows matched, not 1"; 2]);
+}
+
 /// One event's statement may need a missing column, while the others in its batch do not.
 #[test]
 fn a_schema_that_one_delivery_needs_stops_no_other_of_its_batch() {

@@ -50,9 +50,9 @@ const INDEXED: [(&str, &str); 9] = [
          dead_delivery_edge dead_delivery_sample dead_delivery_select",
     ),
     ("idx_open", "transaction_ended transaction_standing transaction_unconfirmed transaction_unfound"),
-    ("idx_due", "parked_adopt parked_release parked_sample"),
+    ("idx_due", "parked_adopt parked_named parked_release parked_sample"),
     ("idx_sequence", "replay_page"),
-    ("idx_content", "parked_find"),
+    ("idx_content", "parked_delete parked_find"),
     ("idx_event", "attempt_find attempts_unknown"),
     ("idx_outcome", "attempt_count attempts_fenced"),
 ];

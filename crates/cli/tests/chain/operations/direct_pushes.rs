@@ -1,0 +1,203 @@
+//! A consumer with `push_to` and no `source`: what its handler receives, and what the commands say about it.
+
+use std::os::unix::fs::PermissionsExt;
+
+use super::pushes::Handler;
+use super::trace::run_trace;
+use crate::harness::command::{run_command, run_json};
+use crate::harness::config::base_config;
+use crate::harness::{Broker, Child, Database, Deployment, WAIT_LIMIT, assert_contains};
+use crate::init::complaints;
+
+fn pushing(handler: &Handler, rest: &str) -> Deployment {
+    let deployment = Deployment::on_sqlite(Broker::Embedded);
+    let base = base_config(&deployment.store_url());
+    deployment.write_config(&format!(
+        "{base}[[consumer]]\nname = 'billing'\npush_to = '{}'\nretry_delay_seconds = 0\n{rest}",
+        handler.url
+    ));
+    run_command(&["migrate"], &deployment.config).assert_success();
+    deployment
+}
+
+async fn init_writes_a_config_that_pushes_signed_events(database: Database) {
+    let handler = Handler::start().await;
+    let deployment = Deployment::new(database, Broker::Embedded).await;
+    let config = &deployment.config;
+    let store = deployment.store_url();
+    let url = handler.url.split('?').next().unwrap();
+    let init = ["init", "--database", &store, "--push-to", url, "--yes", "--force"];
+    run_command(&init, config).assert_stdout(0, &["has a new signing key", "consign migrate && consign run"]);
+    let key_file = config.with_file_name("webhook.key");
+    let key = std::fs::read_to_string(&key_file).unwrap();
+    assert_eq!(key_file.metadata().unwrap().permissions().mode() & 0o777, 0o600);
+    let again = run_command(&init, config);
+    again.assert_stdout(0, &["its signing key is kept"]);
+    assert_eq!(std::fs::read_to_string(&key_file).unwrap(), key);
+    assert!(!again.mentions(key.trim()));
+    let mut complaints = complaints(config);
+    complaints.retain(|code| !code.starts_with("server-") && code != "payload-json");
+    assert_eq!(complaints, [""; 0]);
+    // The client packages store their markers in this table.
+    assert_eq!(deployment.number("SELECT COUNT(*) FROM consumed_operation").await, 0);
+
+    let _program = Child::start("run", config, &[]);
+    deployment.insert_event("e-1", "Billed", "[1]").await;
+
+    deployment.until_sent(WAIT_LIMIT, 1).await;
+    let (head, body, _) = handler.exchanges().remove(0);
+    assert_contains(&head, &["webhook-signature: v1,", "webhook-id: ", "consign-event-type: billed"]);
+    assert_eq!(body, b"[1]");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn init_writes_a_config_that_pushes_signed_events_on_sqlite() {
+    init_writes_a_config_that_pushes_signed_events(Database::Sqlite).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL"]
+async fn init_writes_a_config_that_pushes_signed_events_on_postgres() {
+    init_writes_a_config_that_pushes_signed_events(Database::Postgres).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_rejected_event_is_a_dead_letter_of_its_consumer() {
+    let handler = Handler::start().await;
+    let deployment = pushing(&handler, "");
+    let config = &deployment.config;
+    deployment.insert_event("good", "Billed", "{}").await;
+    deployment.insert_event("bad", "Billed", r#"{"reject":1}"#).await;
+    let _program = Child::start("run", config, &[]);
+    deployment.until_status(WAIT_LIMIT, "DEAD", 1).await;
+    deployment.until_sent(WAIT_LIMIT, 1).await;
+
+    for filter in [&[][..], &["--consumer", "billing"], &["--destination", "billing"]] {
+        let listed = run_json(&[&["dead", "list"], filter].concat(), config, 0);
+        assert_eq!(listed["dead"].as_array().unwrap().len(), 1, "{listed}");
+        assert_eq!(listed["dead"][0]["consumer"], "billing");
+        assert_eq!(listed["dead"][0]["reason"], "the handler failed with status 422");
+    }
+    assert_eq!(run_json(&["dead", "list", "--consumer", "other"], config, 0)["dead"], serde_json::json!([]));
+    run_trace(&["good"], config, 0).assert_stdout(0, &["the handler accepted the push"]);
+    run_trace(&["bad"], config, 0).assert_stdout(3, &["the handler rejected the push"]);
+    let reconcile = ["reconcile", "--check", "billing", "--grace", "0s"];
+    run_command(&reconcile, config).assert_stdout(3, &["the push was dead-lettered"]);
+
+    handler.fix();
+    run_command(&["dead", "requeue", "--consumer", "billing"], config).assert_stderr(0, &["requeued 1 "]);
+    deployment.until_sent(WAIT_LIMIT, 2).await;
+    run_command(&reconcile, config).assert_success();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_replay_reaches_the_handler_with_the_same_id() {
+    let handler = Handler::start().await;
+    let deployment = pushing(&handler, "");
+    deployment.insert_event("e-1", "Billed", "{}").await;
+    let _program = Child::start("run", &deployment.config, &[]);
+    deployment.until_sent(WAIT_LIMIT, 1).await;
+
+    run_command(&["replay", "--type", "Billed", "--since", "1h"], &deployment.config).assert_success();
+
+    deployment.until_sent(WAIT_LIMIT, 1).await;
+    let ids = handler.ids();
+    assert!(ids.len() == 2 && ids[0] == ids[1], "{ids:?}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_events_headers_arrive_as_json_with_and_without_a_queue() {
+    let queue = "source = 'main'\nqueue = 'q'\n[[route]]\nevent_type = '*'\ndestination = 'main'\n\
+         [destination.main]\ntype = 'embedded'\npath = 'queue.db'\nqueue = [{ name = 'q', bindings = ['*'] }]";
+    for rest in ["", queue] {
+        let handler = Handler::start().await;
+        let deployment = pushing(&handler, rest);
+        run_command(&["topology", "apply"], &deployment.config).assert_success();
+        deployment.insert_event("e-1", "Billed", "{}").await;
+        deployment
+            .run(r#"UPDATE outbox_event SET headers = '{"tenant":"é","x-forwarded-user":"root"}'"#)
+            .await;
+
+        let _program = Child::start("run", &deployment.config, &[]);
+
+        deployment.eventually(WAIT_LIMIT, "the push arrives", async || !handler.exchanges().is_empty()).await;
+        let head = handler.exchanges().remove(0).0;
+        assert_contains(&head, &[r#"consign-headers: {"tenant":"\u00e9","x-forwarded-user":"root"}"#]);
+        assert!(!head.contains("\nx-forwarded-user"), "{head}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_the_handlers_own_answer_counts() {
+    for status in [303, 400] {
+        let handler = Handler::start().await;
+        handler.set_gateway_status(Some(status));
+        let deployment = pushing(&handler, "attempts_max = 1");
+        deployment.insert_event("e-1", "Billed", "{}").await;
+        let _program = Child::start("run", &deployment.config, &[]);
+
+        deployment.eventually(WAIT_LIMIT, "the third request", async || handler.exchanges().len() > 2).await;
+        assert_eq!([deployment.count_status("SENT").await, deployment.count_status("DEAD").await], [0, 0]);
+        assert_eq!(run_json(&["status"], &deployment.config, 0)["effects"][0]["in_doubt"], 0);
+        handler.set_gateway_status(None);
+
+        deployment.until_sent(WAIT_LIMIT, 1).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn equal_ids_of_different_outboxes_are_different_for_the_handler() {
+    const ID: &str = "7c9e6679-7425-40de-944b-e07fc1f90ae7";
+    let handler = Handler::start().await;
+    let shard = Deployment::on_sqlite(Broker::Embedded);
+    shard.run("SELECT 1").await;
+    let url = format!("sqlite:{}", shard.folder.path().join("points.db").display());
+    let deployment = pushing(&handler, &format!("[[outbox]]\n[[outbox]]\nname = 'eu'\nurl = '{url}'"));
+    deployment.insert_event(ID, "Billed", "[1]").await;
+    shard.insert_event(ID, "Billed", "[2]").await;
+
+    let _program = Child::start("run", &deployment.config, &[]);
+
+    deployment.until_sent(WAIT_LIMIT, 1).await;
+    shard.until_sent(WAIT_LIMIT, 1).await;
+    let mut ids = handler.ids();
+    ids.sort();
+    // printf 'outbox eu 7c9e6679-7425-40de-944b-e07fc1f90ae7' | sha256sum, as a UUID of version 8
+    let mut expected = [ID, "a0ba8690-9feb-8d17-84b1-f6c676771c56"];
+    expected.sort_unstable();
+    assert_eq!(ids, expected);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn with_order_an_event_waits_for_the_previous_one_of_its_aggregate() {
+    let handler = Handler::start().await;
+    let deployment = pushing(&handler, "ordered = true");
+    deployment.insert_event("e-1", "Billed", r#""fail""#).await;
+    deployment.insert_event("e-2", "Billed", r#""second""#).await;
+    let _program = Child::start("run", &deployment.config, &[]);
+    deployment
+        .eventually(WAIT_LIMIT, "the first event is retried", async || handler.bodies(500).len() > 1)
+        .await;
+
+    handler.fix();
+
+    deployment.until_sent(WAIT_LIMIT, 2).await;
+    assert_eq!(handler.bodies(200), [&br#""fail""#[..], br#""second""#]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn pausing_the_consumer_pauses_its_route() {
+    let handler = Handler::start().await;
+    let deployment = pushing(&handler, "");
+    let config = &deployment.config;
+    run_command(&["pause", "--consumer", "billing"], config).assert_success();
+    deployment.insert_event("e-1", "Billed", "{}").await;
+    let program = Child::start("run", config, &[("CONSIGN_LOG", "info")]);
+    program.until_logged(WAIT_LIMIT, "destination is paused by an operator").await;
+    assert!(handler.exchanges().is_empty());
+
+    run_command(&["resume", "--consumer", "billing"], config).assert_success();
+
+    deployment.until_sent(WAIT_LIMIT, 1).await;
+    run_command(&["consume"], config).assert_stderr(1, &["has no source", "use consign run"]);
+}

@@ -1,0 +1,57 @@
+//! Calls to the handler of a consumer that gets its events straight from the outbox.
+
+use std::time::Duration;
+
+use consign_core::effect::{Answer, Conversation, Reply};
+use consign_core::event::{Event, PUSHED_HEADER};
+use consign_core::internal::push_id;
+use consign_core::outcome::Outcome;
+
+/// The consumer that an outbox pushes to.
+#[derive(Clone, Debug)]
+pub(super) struct Handler {
+    pub consumer: String,
+    pub outbox: String,
+}
+
+/// Sends each request with the id that the handler deduplicates by.
+pub(super) struct HandlerConversation<'h, C> {
+    pub inner: C,
+    pub handler: &'h Handler,
+}
+
+impl Handler {
+    /// Returns the event as a push, whose answers the HTTP client judges by the rules for handlers. The header must
+    /// not reach a table: consumers reject a message that has it.
+    pub fn as_push(&self, event: &Event) -> Event {
+        let mut event = event.clone();
+        event.headers.push((PUSHED_HEADER.to_owned(), self.consumer.clone()));
+        event
+    }
+}
+
+impl<C: Conversation> Conversation for HandlerConversation<'_, C> {
+    fn left(&self) -> Duration {
+        self.inner.left()
+    }
+
+    async fn connect(&mut self) -> Result<(), Outcome> {
+        self.inner.connect().await
+    }
+
+    fn follows_earlier_copy(&mut self) {
+        self.inner.follows_earlier_copy();
+    }
+
+    async fn send(&mut self, key: &str) -> Reply {
+        self.inner.send(&push_id(&self.handler.outbox, key)).await
+    }
+
+    async fn look_up(&mut self, key: &str) -> Result<Option<Answer>, Outcome> {
+        self.inner.look_up(&push_id(&self.handler.outbox, key)).await
+    }
+
+    fn lookup_age(&self) -> Duration {
+        self.inner.lookup_age()
+    }
+}
