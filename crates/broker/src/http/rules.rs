@@ -251,7 +251,7 @@ pub(super) fn interpret(options: &Options, receiver: Receiver, response: &Respon
     let meaning = match (rule, status) {
         (Some(rule), _) => rule.meaning,
         (None, _) if receiver.is_success(status) => Meaning::Decided(Verdict::Confirmed),
-        (None, 302 | SEE_OTHER) if receiver != Receiver::Provider => {
+        (None, 302 | SEE_OTHER) if receiver != Receiver::Provider && retry_after.is_none() => {
             let reason = reason(" (redirects are not followed; check the URL, and exempt it from any login)");
             return Reply::Open(Outcome::Unknown(UnknownReason::Inconclusive(reason)));
         }
