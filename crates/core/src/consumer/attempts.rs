@@ -2,7 +2,14 @@
 
 use std::collections::{HashMap, VecDeque};
 
-/// Failed attempts per business key. When full, it evicts the oldest key, which then gets extra attempts.
+use crate::delivery::Message;
+
+/// Returns the key under which a message's attempts are counted. Another message with its business key has its own count.
+pub(super) fn key_of(message: &Message, business_key: &str) -> String {
+    format!("{business_key}\0{}", message.id.as_deref().unwrap_or_default())
+}
+
+/// Failed attempts per [message](key_of). When full, it evicts the oldest key, which then gets extra attempts.
 #[derive(Debug, Default)]
 pub(super) struct Attempts {
     counts: HashMap<String, u32>,
@@ -11,6 +18,10 @@ pub(super) struct Attempts {
 
 impl Attempts {
     const KEYS_MAX: usize = 10_000;
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.counts.is_empty()
+    }
 
     pub(super) fn of(&self, key: &str) -> u32 {
         self.counts.get(key).copied().unwrap_or(0)

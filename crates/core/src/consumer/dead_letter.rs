@@ -198,7 +198,7 @@ where
         }
         self.attribution().forget_delivery(DeliveryId::new(&message, key).name);
         if let Some(key) = key {
-            self.attempts().forget(key);
+            self.forget_attempts(&message, key);
         }
         report.totals.dead += u64::from(is_acknowledged);
         report.totals.receipts_lost += u64::from(!is_acknowledged);

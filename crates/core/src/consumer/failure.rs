@@ -16,7 +16,7 @@ use std::time::Duration;
 
 use super::attribution::{Admission, CircuitReport, DeliveryId, Round, type_of};
 use super::worker::{Report, RetryPlan, Worker};
-use super::{AnyReceipt, News, WorkerContext};
+use super::{AnyReceipt, News, WorkerContext, attempts};
 use crate::delivery::{Message, Receipt};
 use crate::failure::Verdict;
 use crate::filter::DuplicateFilter;
@@ -216,7 +216,7 @@ where
                 return self.hold_with_broker(failed, Some(key), plan.attempts, report).await;
             }
             ParkReason::Retry if failed.stays_with_broker() => {
-                self.attempts().count(key);
+                self.attempts().count(&attempts::key_of(&failed.message, key));
                 self.hand_back(failed, plan.delay, report).await;
                 return None;
             }
@@ -230,7 +230,7 @@ where
             Err((failed, StoreError::Schema(_) | StoreError::Data(_))) if plan.in_memory => Some(failed),
             Err((failed, StoreError::Schema(_) | StoreError::Data(_))) => {
                 // The parking table is missing or the message is too large, so count in memory.
-                let counted = self.attempts().count(key);
+                let counted = self.attempts().count(&attempts::key_of(&failed.message, key));
                 let is_exhausted = counted >= self.settings.attempts_max && plan.reason != ParkReason::Retry;
                 let failed = if is_exhausted {
                     self.dead_letter(failed, Some(key), report).await.err()?
@@ -271,9 +271,10 @@ where
             step: operation.and_then(sequential_version),
             delay: plan.delay,
         };
+        let counted_as = key.map(|key| attempts::key_of(&failed.message, key));
         let acknowledged = failed.park(self.inbox.store(), delivery).await?;
-        if let Some(key) = key {
-            self.attempts().forget(key);
+        if let Some(key) = counted_as {
+            self.attempts().forget(&key);
         }
         report.totals.parked += 1;
         report.totals.receipts_lost += u64::from(acknowledged.is_err());

@@ -7,7 +7,7 @@
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use super::attempts::Attempts;
+use super::attempts::{self, Attempts};
 use super::attribution::{Attribution, CircuitReport, Round};
 use super::blocking::may_have_copy;
 #[cfg(feature = "mutants")]
@@ -16,7 +16,7 @@ use super::{
     AnyReceipt, Batch, ConflictPolicy, ConsumerSettings, ConsumerTotals, Course, DeadLetters, News,
     WorkerContext,
 };
-use crate::delivery::{Delivery, Receipt};
+use crate::delivery::{Delivery, Message, Receipt};
 use crate::filter::{DuplicateFilter, Hint};
 use crate::inbox::{Cause, Committed, Concluded, Failed, Handler, Inbox, ProcessError, Processed, Unit};
 use crate::operation::Operation;
@@ -322,7 +322,7 @@ where
     ) -> Option<Failed<R>> {
         let key = &operation.key;
         let processed = committed.processed;
-        self.attempts().forget(key);
+        self.forget_attempts(&committed.message, key);
         self.record_result(&committed, key, round);
         self.report_news(&News::Processed { operation, processed, message: &committed.message });
         if may_have_copy(&committed.message, committed.stays_with_broker()) {
@@ -365,12 +365,19 @@ where
 
     /// Returns the number of earlier failed attempts, from the receipt or else from memory.
     pub(super) fn failed_attempts<R: Receipt>(&self, failed: &Failed<R>, key: Option<&str>) -> u32 {
-        let here = || key.map_or(0, |key| self.attempts().of(key));
+        let here = || key.map_or(0, |key| self.attempts().of(&attempts::key_of(&failed.message, key)));
         let refused = failed.refusals().unwrap_or_else(here);
         if is_enabled(Safeguard::OnlyRefusalsCount) {
             refused
         } else {
             failed.message.delivery_count.max(1) - 1
+        }
+    }
+
+    pub(super) fn forget_attempts(&self, message: &Message, key: &str) {
+        let mut attempts = self.attempts();
+        if !attempts.is_empty() {
+            attempts.forget(&attempts::key_of(message, key));
         }
     }
 
