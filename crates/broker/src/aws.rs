@@ -9,7 +9,7 @@
 //! - [`login`]: IAM tokens for RDS and MSK.
 //!
 //! A Rust service passes an [`AwsBroker`] to `Consign::custom_broker`. The format of the messages is in
-//! `docs/reference/aws.md`.
+//! `docs/guides/aws.md`.
 
 mod administration;
 mod connection;
