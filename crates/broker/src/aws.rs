@@ -22,6 +22,7 @@ mod source;
 use std::num::NonZeroU16;
 use std::time::Duration;
 
+use aws_sdk_sns::types::Subscription;
 use tokio::time::Instant;
 
 pub use administration::Administration;
@@ -108,13 +109,21 @@ impl AwsBroker {
             Service::Sns => self.topics.iter().map(String::as_str).collect(),
         }
     }
+
+    /// Returns the queues that must subscribe to a topic, and that are not among its `subscriptions`.
+    fn unsubscribed_queues(&self, topic: &str, subscriptions: &[Subscription]) -> Vec<&Queue> {
+        let is_missing = |queue: &&Queue| {
+            let arn = self.connect.arn(Service::Sqs, &queue.name);
+            queue.topics.iter().any(|name| name == topic)
+                && subscriptions.iter().all(|subscription| subscription.endpoint() != Some(&arn))
+        };
+        self.queues.iter().filter(is_missing).collect()
+    }
 }
 
 impl Connector for AwsBroker {
     fn open_destination<'a>(&'a self, sender: &'a str, origin: Instant) -> Opening<'a, CustomDestination> {
-        Box::pin(async move {
-            Ok(CustomDestination::new(AwsDestination::start(self.clone(), sender, origin).await))
-        })
+        Box::pin(async move { Ok(AwsDestination::start(self.clone(), sender, origin).await.into_custom()) })
     }
 
     fn open_source<'a>(

@@ -106,12 +106,31 @@ impl<D: Destination> Destination for WithDeadline<D> {
 }
 
 /// Any [`Destination`].
-pub struct CustomDestination(AssertUnwindSafe<Box<dyn DynDestination>>);
+pub struct CustomDestination {
+    destination: AssertUnwindSafe<Box<dyn DynDestination>>,
+    binding_failure: AssertUnwindSafe<Box<dyn Fn() -> Option<String> + Send + Sync>>,
+}
 
 impl CustomDestination {
     /// Wraps a destination, which must return from each publish by its deadline.
     pub fn new(destination: impl Destination + 'static) -> Self {
-        Self(AssertUnwindSafe(Box::new(Adapter(destination))))
+        Self {
+            destination: AssertUnwindSafe(Box::new(Adapter(destination))),
+            binding_failure: AssertUnwindSafe(Box::new(|| None)),
+        }
+    }
+
+    /// Sets the function behind `internal::custom_binding_failure`.
+    #[cfg(feature = "aws")]
+    pub(crate) fn with_binding_failure(
+        self,
+        read: impl Fn() -> Option<String> + Send + Sync + 'static,
+    ) -> Self {
+        Self { binding_failure: AssertUnwindSafe(Box::new(read)), ..self }
+    }
+
+    pub(crate) fn binding_failure(&self) -> Option<String> {
+        (self.binding_failure.0)()
     }
 }
 
@@ -158,19 +177,19 @@ impl<D: Destination> DynDestination for Adapter<D> {
 
 impl Destination for CustomDestination {
     async fn publish(&self, mode: PublishMode, publish: Publish) -> Outcome {
-        self.0.publish(mode, publish).await
+        self.destination.publish(mode, publish).await
     }
 
     async fn readiness_after(&self, known: &Readiness) -> Readiness {
-        self.0.readiness_after(known).await
+        self.destination.readiness_after(known).await
     }
 
     fn circuit_changed(&self, open: bool) {
-        self.0.circuit_changed(open);
+        self.destination.circuit_changed(open);
     }
 
     fn deduplicates(&self) -> bool {
-        self.0.deduplicates()
+        self.destination.deduplicates()
     }
 }
 

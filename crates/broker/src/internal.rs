@@ -21,6 +21,11 @@ pub use crate::rabbitmq::{
 #[cfg(feature = "rocketmq")]
 pub use crate::rocketmq::destination::preview as preview_rocketmq;
 
+/// Returns why a configured queue may be missing messages that the destination confirms.
+pub fn custom_binding_failure(destination: &crate::custom::CustomDestination) -> Option<String> {
+    destination.binding_failure()
+}
+
 /// A message as a broker receives it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct WireMessage {

@@ -78,7 +78,15 @@ impl AnyDestination {
         match self {
             #[cfg(feature = "rabbitmq")]
             Self::RabbitMq(destination) => consign_broker::internal::binding_failure(destination),
-            _ => None,
+            Self::Custom(destination) => consign_broker::internal::custom_binding_failure(destination),
+            #[cfg(feature = "rocketmq")]
+            Self::RocketMq(_) => None,
+            #[cfg(feature = "kafka")]
+            Self::Kafka(_) => None,
+            #[cfg(feature = "embedded")]
+            Self::Embedded(_) => None,
+            #[cfg(feature = "http")]
+            Self::Http(_) => None,
         }
     }
 }

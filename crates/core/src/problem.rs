@@ -15,7 +15,7 @@ pub enum ProblemKind {
     RejectedRows,
     /// Row security may hide rows from a relay.
     HiddenRows,
-    /// A relay cannot bind a queue of its config to the exchange.
+    /// A relay cannot bind a queue of its config to the exchange, or finds that it is not subscribed to its topic.
     UnboundQueue,
     /// A message keeps failing, and the later messages of its FIFO group wait behind it.
     BlockedGroup,
@@ -101,7 +101,7 @@ impl Problem {
                 kind.code(),
                 subject,
                 format!(
-                    "a relay cannot bind a configured queue, which may miss events that count as sent: {detail}"
+                    "a configured queue is not bound or subscribed, and may miss events that count as sent: {detail}"
                 ),
                 "run consign topology apply and replay the missed events, or remove the queue from the config",
             ),

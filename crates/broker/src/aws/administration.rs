@@ -142,9 +142,10 @@ impl Administration {
         let Some(subscriptions) = if_exists(client.subscriptions(topic, |_| false).await)? else {
             return Ok(vec![Finding::error("topic-missing", subject, "the topic does not exist", APPLY)]);
         };
-        let unsubscribed = self.subscribers(topic).filter(|queue| !self.is_subscribed(queue, &subscriptions));
+        let unsubscribed = self.broker.unsubscribed_queues(topic, &subscriptions);
         let missing = |text: String, fix: &str| Finding::error("subscription-missing", subject, text, fix);
         let mut findings: Vec<_> = unsubscribed
+            .into_iter()
             .map(|queue| missing(format!("queue {:?} is not subscribed", queue.name), APPLY))
             .collect();
         if !findings.is_empty() {
@@ -157,7 +158,11 @@ impl Administration {
         findings.push(Finding::fine(
             "topic-subscribed",
             subject,
-            format!("has {}", counted(subscriptions.len(), "subscription")),
+            format!(
+                "has {}; SNS also confirms a message that a filter, a denying policy or a KMS key keeps from a queue, \
+                 and only `consign reconcile` finds such a loss",
+                counted(subscriptions.len(), "subscription")
+            ),
         ));
         for arn in subscriptions.iter().filter_map(Subscription::subscription_arn) {
             let read = client.sns.get_subscription_attributes().subscription_arn(arn);
@@ -173,15 +178,6 @@ impl Administration {
             format!("add a queue with topics = [{topic:?}] and {APPLY}, unless the filters cover all events"),
         ));
         Ok(findings)
-    }
-
-    fn subscribers<'a>(&'a self, topic: &'a str) -> impl Iterator<Item = &'a Queue> {
-        self.broker.queues.iter().filter(move |queue| queue.topics.iter().any(|name| name == topic))
-    }
-
-    fn is_subscribed(&self, queue: &Queue, subscriptions: &[Subscription]) -> bool {
-        let arn = self.arn(Service::Sqs, &queue.name);
-        subscriptions.iter().any(|subscription| subscription.endpoint() == Some(&arn))
     }
 
     /// Returns the number of changes.
@@ -242,7 +238,7 @@ impl Administration {
             );
         }
         let subscriptions = existing.unwrap_or_default();
-        for queue in self.subscribers(topic).filter(|queue| !self.is_subscribed(queue, &subscriptions)) {
+        for queue in self.broker.unsubscribed_queues(topic, &subscriptions) {
             let subscribe = (client.sns.subscribe().topic_arn(&arn).protocol("sqs"))
                 .endpoint(self.arn(Service::Sqs, &queue.name))
                 .attributes("RawMessageDelivery", "true");

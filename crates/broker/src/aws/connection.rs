@@ -236,11 +236,11 @@ impl Client {
         found.queue_url.ok_or_else(|| Failure::new(Kind::Server, "the response has no queue URL"))
     }
 
-    /// Returns a topic's confirmed subscriptions. Stops at the first page on which one of them `is_enough`.
+    /// Returns a topic's confirmed subscriptions. Reads no further page once those found so far are enough.
     pub async fn subscriptions(
         &self,
         topic: &str,
-        is_enough: impl Fn(&Subscription) -> bool,
+        is_enough: impl Fn(&[Subscription]) -> bool,
     ) -> Result<Vec<Subscription>, Failure> {
         let mut confirmed = Vec::new();
         let mut token = None;
@@ -253,7 +253,7 @@ impl Client {
                 |it: &Subscription| it.subscription_arn().is_some_and(|arn| arn.starts_with("arn:"));
             confirmed.extend(page.subscriptions.into_iter().flatten().filter(is_confirmed));
             token = page.next_token.filter(|token| !token.is_empty());
-            if token.is_none() || confirmed.iter().any(&is_enough) {
+            if token.is_none() || is_enough(&confirmed) {
                 break;
             }
         }

@@ -25,6 +25,7 @@ use super::connection::Client;
 use super::failure::{Failure, Kind};
 use super::message::{self, Outgoing};
 use super::{AwsBroker, check_name, is_fifo};
+use crate::custom::CustomDestination;
 use crate::internal::WireMessage;
 
 /// The interval between probes while the service is unavailable.
@@ -57,7 +58,7 @@ impl AwsDestination {
     /// is the zero point of the deadlines.
     pub async fn start(broker: AwsBroker, sender: &str, origin: Instant) -> Self {
         let client = Client::new(&broker.connect).await;
-        let addresses = Arc::new(Addresses::new(client.clone()));
+        let addresses = Arc::new(Addresses::new(client.clone(), broker.clone()));
         let health = Arc::new(Health {
             readiness: watch::Sender::new(None),
             has_confirmed: AtomicBool::new(false),
@@ -65,13 +66,12 @@ impl AwsDestination {
         });
         // Any response proves that the service is reachable, even one that says that the name is unknown.
         let name = broker.route_keys().first().copied().unwrap_or("consign").to_owned();
+        let probing = probe(Arc::clone(&health), Arc::clone(&addresses), name, broker.probe_interval);
+        let rechecked = Arc::clone(&addresses);
         Self {
-            prober: tokio::spawn(probe(
-                Arc::clone(&health),
-                Arc::clone(&addresses),
-                name,
-                broker.probe_interval,
-            )),
+            prober: tokio::spawn(async move {
+                tokio::join!(probing, rechecked.recheck_unsubscribed());
+            }),
             batches: Arc::new(Batches::new(client, broker.linger, broker.message_bytes_max)),
             sender: sender.to_owned(),
             broker,
@@ -79,6 +79,12 @@ impl AwsDestination {
             addresses,
             health,
         }
+    }
+
+    /// Wraps the destination for a service, which reports the queues that are not subscribed.
+    pub(super) fn into_custom(self) -> CustomDestination {
+        let addresses = Arc::clone(&self.addresses);
+        CustomDestination::new(self).with_binding_failure(move || addresses.subscription_failure())
     }
 
     /// Returns the URL or ARN for a route key, once the destination is known to be available.

@@ -6,7 +6,7 @@ use consign_testkit::waiting::{PATIENCE, wait_until};
 
 use crate::commands::statements_of;
 use crate::harness::command::{run_command, run_json};
-use crate::harness::{Broker, Child, Database, Deployment, environment};
+use crate::harness::{Broker, Child, Database, Deployment, assert_contains, environment};
 
 const EXAMPLE: &str = include_str!("../../../../examples/aws/consign.toml");
 const POINTS: &str = "SELECT points FROM points_account WHERE user_id = 7";
@@ -146,4 +146,38 @@ async fn optional_subscribers_excuse_a_missing_subscription_but_not_a_missing_to
     run_command(&["topology", "apply"], config).assert_success();
     deployment.until_sent(PATIENCE, 1).await;
     run_command(&["topology", "check"], config).assert_success();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs SNS"]
+async fn a_queue_that_is_not_subscribed_is_reported_until_it_is_and_stops_no_other() {
+    let deployment = Deployment::on_sqlite(Broker::Embedded);
+    let config = &deployment.config;
+    let name = &deployment.name;
+    // The relay probes only the first topic by itself.
+    let with_topics = |topics: &str| {
+        format!(
+            "store.url = '{}'\nroute = [{{ event_type = '*', destination = 'main', key = '{name}' }}]\n\
+             [destination.main]\ntype = 'sns'\nurl = 'sns://us-east-1/123456789012?endpoint={}'\n\
+             topic = [{{ name = '{name}-first' }}, {{ name = '{name}' }}]\n\
+             queue = [{{ name = '{name}-a', topics = ['{name}-first', '{name}'] }}, \
+             {{ name = '{name}-b', topics = [{topics}] }}]",
+            deployment.store_url(),
+            endpoint("CONSIGN_TEST_SNS_URL"),
+        )
+    };
+    deployment.write_config(&with_topics(""));
+    run_command(&["migrate"], config).assert_success();
+    run_command(&["topology", "apply"], config).assert_success();
+    deployment.write_config(&with_topics(&format!("'{name}'")));
+    deployment.insert_event("e-1", "OrderPaid", "{}").await;
+
+    let relay = Child::start("relay", config, &[]);
+
+    deployment.until_sent(PATIENCE, 1).await;
+    assert_contains(&relay.log(), &["a configured queue is not subscribed", &format!("{name}-b")]);
+    let problem = || run_json(&["status"], config, 0)["problems"][0]["code"].clone();
+    wait_until("status shows the queue", async || problem() == "queue-unbound").await;
+    run_command(&["topology", "apply"], config).assert_success();
+    wait_until("the report ends", async || problem().is_null()).await;
 }

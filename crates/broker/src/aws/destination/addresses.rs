@@ -1,17 +1,20 @@
-//! Looks up the URL of a queue, or checks that a topic has a subscription, and remembers the result.
+//! Looks up the URL of a queue, or checks the subscriptions of a topic, and remembers the result.
 
-use std::collections::HashMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::collections::{BTreeMap, HashMap};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use aws_sdk_sns::types::Subscription;
 use tokio::time::Instant;
 
-use crate::aws::Service;
 use crate::aws::connection::Client;
 use crate::aws::failure::{Failure, Kind};
+use crate::aws::{AwsBroker, Service};
 
 /// How long a topic is trusted to have a subscription. SNS confirms and drops a message that has none.
 const SUBSCRIPTIONS_VALID_FOR: Duration = Duration::from_secs(30);
+/// The interval between checks of a topic to which a configured queue is not subscribed.
+const RECHECK_INTERVAL: Duration = Duration::from_secs(5);
 /// Route keys can come from rows, so the cache is emptied at this size.
 const NAMES_MAX: usize = 10_000;
 
@@ -22,12 +25,32 @@ type Slot = Arc<tokio::sync::Mutex<Option<(Found, Instant)>>>;
 #[derive(Debug)]
 pub struct Addresses {
     client: Client,
+    broker: AwsBroker,
     slots: Mutex<HashMap<String, Slot>>,
+    /// By topic, the configured queues that its last lookup did not find, as a sentence.
+    unsubscribed: Mutex<BTreeMap<String, String>>,
 }
 
 impl Addresses {
-    pub fn new(client: Client) -> Self {
-        Self { client, slots: Mutex::default() }
+    pub fn new(client: Client, broker: AwsBroker) -> Self {
+        Self { client, broker, slots: Mutex::default(), unsubscribed: Mutex::default() }
+    }
+
+    /// Returns why a configured queue is missing messages that SNS confirms.
+    pub fn subscription_failure(&self) -> Option<String> {
+        self.unsubscribed().values().next().cloned()
+    }
+
+    /// Looks up the topics that lack a queue again and again, so that their report also ends without traffic.
+    pub async fn recheck_unsubscribed(&self) {
+        loop {
+            tokio::time::sleep(RECHECK_INTERVAL).await;
+            let topics: Vec<String> = self.unsubscribed().keys().cloned().collect();
+            for topic in topics {
+                // After an error, the report stays.
+                let _ = self.refresh(&topic).await;
+            }
+        }
     }
 
     /// Returns the queue's URL or the topic's ARN. A failure is shared only with the calls that waited for it.
@@ -66,14 +89,50 @@ impl Addresses {
         Arc::clone(slots.entry(name.to_owned()).or_default())
     }
 
+    fn unsubscribed(&self) -> MutexGuard<'_, BTreeMap<String, String>> {
+        self.unsubscribed.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     async fn look_up(&self, name: &str) -> Found {
         match self.client.options.service {
             Service::Sqs => Ok(self.client.queue_url(name).await?.into()),
-            Service::Sns if self.client.subscriptions(name, |_| true).await?.is_empty() => Err(Failure::new(
+            Service::Sns => self.look_up_topic(name).await,
+        }
+    }
+
+    /// A missing queue does not stop publishing, because all other subscribers would then wait for it.
+    async fn look_up_topic(&self, topic: &str) -> Found {
+        let is_complete = |found: &[Subscription]| {
+            !found.is_empty() && self.broker.unsubscribed_queues(topic, found).is_empty()
+        };
+        let subscriptions = self.client.subscriptions(topic, is_complete).await?;
+        self.record_unsubscribed(topic, &subscriptions);
+        if subscriptions.is_empty() {
+            return Err(Failure::new(
                 Kind::Unsubscribed,
                 "the topic has no confirmed subscription, so SNS would drop the message: subscribe a queue",
-            )),
-            Service::Sns => Ok(self.client.options.arn(Service::Sns, name).into()),
+            ));
+        }
+        Ok(self.client.options.arn(Service::Sns, topic).into())
+    }
+
+    /// Records which configured queues a topic lacks, and logs each change.
+    fn record_unsubscribed(&self, topic: &str, subscriptions: &[Subscription]) {
+        let queues = self.broker.unsubscribed_queues(topic, subscriptions);
+        let names: Vec<_> = queues.iter().map(|queue| format!("queue {:?}", queue.name)).collect();
+        if names.is_empty() {
+            if self.unsubscribed().remove(topic).is_some() {
+                tracing::info!(topic, "all configured queues are subscribed again");
+            }
+            return;
+        }
+        let reason = format!("topic {topic:?} has no subscription for {}", names.join(" and "));
+        if self.unsubscribed().insert(topic.to_owned(), reason.clone()).as_ref() != Some(&reason) {
+            tracing::error!(
+                reason,
+                "a configured queue is not subscribed, so it may miss events that other queues receive; run `consign \
+                 topology apply`, or remove the topic from the queue in the config"
+            );
         }
     }
 }
