@@ -25,6 +25,8 @@ const RECREATE_WAIT: Duration = Duration::from_secs(75);
 const RECREATE_INTERVAL: Duration = Duration::from_secs(5);
 /// The documentation of CreateQueue says that a new queue can be used after this time.
 const NEW_QUEUE_DELAY: Duration = Duration::from_secs(1);
+/// The policy of this KMS key cannot be changed, and does not admit SNS (aws/aws-cdk#11122).
+const AWS_MANAGED_KEY: &str = "alias/aws/sqs";
 const APPLY: &str = "run `consign topology apply`";
 
 /// The client for the operator's commands. Clones share its connections.
@@ -60,6 +62,11 @@ impl QueueState {
             delayed: count(Attribute::ApproximateNumberOfMessagesDelayed)?,
             hidden: count(Attribute::ApproximateNumberOfMessagesNotVisible)?,
         })
+    }
+
+    /// The attribute has the alias or its ARN. The key's own id looks like that of any other key.
+    fn has_aws_managed_key(&self) -> bool {
+        self.attributes.get(&Attribute::KmsMasterKeyId).is_some_and(|key| key.ends_with(AWS_MANAGED_KEY))
     }
 
     fn policy(&self) -> Option<&str> {
@@ -132,6 +139,16 @@ impl Administration {
                     "its access policy does not name topic {topic:?}, and SNS drops what it may not deliver"
                 ),
                 format!("{APPLY}, unless a wildcard in the policy covers the topic"),
+            ));
+        }
+        if !queue.topics.is_empty() && state.has_aws_managed_key() {
+            // Only a warning, because aws/aws-cdk#26719 reports such a setup that works.
+            findings.push(Finding::warning(
+                "queue-key-unusable",
+                subject,
+                format!("it is encrypted with {AWS_MANAGED_KEY}, which SNS may not use, so SNS drops its messages"),
+                "use SQS-managed encryption (SSE-SQS), or a KMS key whose policy allows kms:GenerateDataKey and \
+                 kms:Decrypt for sns.amazonaws.com",
             ));
         }
         Ok(findings)

@@ -1,6 +1,6 @@
 //! The findings of `doctor`, their fixes, and what `status` and `trace` read.
 
-use aws_sdk_sqs::types::QueueAttributeName::Policy;
+use aws_sdk_sqs::types::QueueAttributeName::{KmsMasterKeyId, Policy};
 use consign_broker::admin::{BrokerAdmin, CONSUMERS_UNKNOWN, DepthCounter, Inspector, Lookup};
 use consign_broker::aws::{Administration, AwsBroker, Queue};
 use consign_core::finding::Severity;
@@ -173,4 +173,20 @@ async fn a_queue_that_cannot_be_read_has_an_error_in_place_of_its_counts() {
     gateway.set_rule(|_, _| Reply::error(403, "ExpiredToken"));
     assert_eq!(describe().await, [(None, true); 2]);
     assert_eq!(lookups(), before, "an outage ends the requests");
+}
+
+#[tokio::test]
+#[ignore = "needs SNS"]
+async fn a_subscribed_queue_with_the_aws_managed_key_is_reported_until_it_has_another() {
+    let fixture = Fixture::new(Kind::Topic).await;
+    let read = fixture.sqs.get_queue_attributes().queue_url(&fixture.queue_url).attribute_names(Policy);
+    // moto removes the policy if a request does not repeat it.
+    let policy = read.send().await.unwrap().attributes;
+    let set = fixture.sqs.set_queue_attributes().queue_url(&fixture.queue_url).set_attributes(policy);
+
+    set.clone().attributes(KmsMasterKeyId, "alias/aws/sqs").send().await.unwrap();
+
+    assert_eq!(problems(&fixture.broker).await, ["queue-key-unusable"]);
+    set.attributes(KmsMasterKeyId, "alias/orders").send().await.unwrap();
+    assert_eq!(problems(&fixture.broker).await, [""; 0]);
 }
