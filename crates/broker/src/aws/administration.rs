@@ -1,5 +1,7 @@
 //! Checks and creates queues, topics and subscriptions, and reads the depth of queues.
 
+mod policy;
+
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -72,10 +74,6 @@ impl QueueState {
     fn policy(&self) -> Option<&str> {
         self.attributes.get(&Attribute::Policy).map(String::as_str).filter(|policy| !policy.is_empty())
     }
-
-    fn policy_names(&self, arn: &str) -> bool {
-        self.policy().is_some_and(|policy| policy.contains(&format!("\"{arn}\"")))
-    }
 }
 
 /// Turns the failure for a missing queue or topic into `None`.
@@ -120,6 +118,19 @@ impl Administration {
         Ok(QueueState { url, attributes })
     }
 
+    /// Returns the queue's topics that its access policy does not let send.
+    fn unadmitted_topics<'a>(&self, queue: &'a Queue, state: &QueueState) -> Vec<&'a String> {
+        let is_admitted = |topic: &str| {
+            let send = policy::Delivery {
+                account: &self.broker.connect.account,
+                topic_arn: &self.arn(Service::Sns, topic),
+                queue_arn: &self.arn(Service::Sqs, &queue.name),
+            };
+            state.policy().is_some_and(|policy| send.is_allowed_by(policy))
+        };
+        queue.topics.iter().filter(|topic| !is_admitted(topic)).collect()
+    }
+
     async fn check_queue(&self, queue: &Queue, subject: &str) -> Result<Vec<Finding>, Failure> {
         let Some(state) = if_exists(self.read_queue(&queue.name).await)? else {
             return Ok(vec![Finding::error("queue-missing", subject, "the queue does not exist", APPLY)]);
@@ -131,14 +142,14 @@ impl Administration {
             |seconds| format!("exists, and keeps unread messages for {}", counted(seconds / 3600, "hour")),
         );
         let mut findings = vec![Finding::fine("queue-as-configured", subject, text)];
-        for topic in queue.topics.iter().filter(|topic| !state.policy_names(&self.arn(Service::Sns, topic))) {
+        for topic in self.unadmitted_topics(queue, &state) {
             findings.push(Finding::warning(
                 "queue-policy-missing",
                 subject,
                 format!(
-                    "its access policy does not name topic {topic:?}, and SNS drops what it may not deliver"
+                    "its access policy does not let topic {topic:?} send to it, and SNS drops what it may not deliver"
                 ),
-                format!("{APPLY}, unless a wildcard in the policy covers the topic"),
+                APPLY,
             ));
         }
         if !queue.topics.is_empty() && state.has_aws_managed_key() {
@@ -205,12 +216,12 @@ impl Administration {
             Some(state) => state,
             None => self.create_queue(&queue.name).await?,
         };
-        let topics = queue.topics.iter().map(|topic| self.arn(Service::Sns, topic));
-        let topics: Vec<_> = topics.filter(|arn| !state.policy_names(arn)).collect();
+        let topics = self.unadmitted_topics(queue, &state);
+        let topics: Vec<_> = topics.into_iter().map(|topic| self.arn(Service::Sns, topic)).collect();
         if topics.is_empty() {
             return Ok(created);
         }
-        let policy = extend_policy(state.policy(), &self.arn(Service::Sqs, &queue.name), &topics)?;
+        let policy = policy::extend(state.policy(), &self.arn(Service::Sqs, &queue.name), &topics)?;
         let set = self.client().await.sqs.set_queue_attributes().queue_url(state.url);
         request(REQUEST_TIMEOUT, set.attributes(Attribute::Policy, policy).send()).await?;
         Ok(created + 1)
@@ -264,26 +275,6 @@ impl Administration {
         }
         Ok(changes)
     }
-}
-
-/// Returns a queue's access policy with a further statement that lets the topics send to it.
-fn extend_policy(policy: Option<&str>, queue_arn: &str, topic_arns: &[String]) -> anyhow::Result<String> {
-    let mut policy: serde_json::Map<String, Value> =
-        serde_json::from_str(policy.unwrap_or(r#"{"Version": "2012-10-17"}"#))
-            .context("its access policy is not a JSON object: correct or remove the policy")?;
-    let mut statements = match policy.remove("Statement") {
-        Some(Value::Array(statements)) => statements,
-        single => single.into_iter().collect(),
-    };
-    statements.push(json!({
-        "Effect": "Allow",
-        "Principal": { "Service": "sns.amazonaws.com" },
-        "Action": "sqs:SendMessage",
-        "Resource": queue_arn,
-        "Condition": { "ArnEquals": { "aws:SourceArn": topic_arns } },
-    }));
-    policy.insert("Statement".into(), statements.into());
-    Ok(Value::from(policy).to_string())
 }
 
 /// Adds the findings of one queue or topic. Returns false if the others cannot be checked either.

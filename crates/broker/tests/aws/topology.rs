@@ -190,3 +190,19 @@ async fn a_subscribed_queue_with_the_aws_managed_key_is_reported_until_it_has_an
     set.attributes(KmsMasterKeyId, "alias/orders").send().await.unwrap();
     assert_eq!(problems(&fixture.broker).await, [""; 0]);
 }
+
+#[tokio::test]
+#[ignore = "needs SNS"]
+async fn a_policy_that_was_copied_from_another_queue_is_reported_and_extended() {
+    let fixture = Fixture::new(Kind::Topic).await;
+    let read = fixture.sqs.get_queue_attributes().queue_url(&fixture.queue_url).attribute_names(Policy);
+    let policy = &read.send().await.unwrap().attributes.unwrap()[&Policy];
+    let copied = policy.replace(&arn("sqs", &fixture.name), &arn("sqs", "another"));
+    let set = fixture.sqs.set_queue_attributes().queue_url(&fixture.queue_url);
+
+    set.attributes(Policy, copied).send().await.unwrap();
+
+    assert_eq!(problems(&fixture.broker).await, ["queue-policy-missing"]);
+    assert_eq!(apply(&fixture.broker).await, "1 queue and 1 topic, 1 change");
+    assert_eq!(problems(&fixture.broker).await, [""; 0]);
+}
