@@ -29,6 +29,8 @@ const RECREATE_INTERVAL: Duration = Duration::from_secs(5);
 const NEW_QUEUE_DELAY: Duration = Duration::from_secs(1);
 /// The policy of this KMS key cannot be changed, and does not admit SNS (aws/aws-cdk#11122).
 const AWS_MANAGED_KEY: &str = "alias/aws/sqs";
+/// The default `maxReceiveCount` of SQS. With less, a few restarts use up the receives of a healthy message.
+const RECEIVES_ADVISED_MIN: u64 = 10;
 const APPLY: &str = "run `consign topology apply`";
 
 /// The client for the operator's commands. Clones share its connections.
@@ -53,7 +55,24 @@ struct Counts {
     hidden: u64,
 }
 
+/// A queue's redrive policy, by which SQS moves a message away that was received too often.
+struct Redrive {
+    receives_max: u64,
+    /// The dead-letter queue. SQS requires it to be in the same account and region.
+    target: String,
+}
+
 impl QueueState {
+    fn redrive(&self) -> Option<Redrive> {
+        let policy: Value = serde_json::from_str(self.attributes.get(&Attribute::RedrivePolicy)?).ok()?;
+        // The count is a number or a string, as the policy's author wrote it.
+        let count = &policy["maxReceiveCount"];
+        Some(Redrive {
+            receives_max: count.as_u64().or_else(|| count.as_str()?.parse().ok())?,
+            target: policy["deadLetterTargetArn"].as_str()?.rsplit(':').next()?.to_owned(),
+        })
+    }
+
     fn counts(&self) -> Result<Counts, Failure> {
         let count = |name: Attribute| {
             let count = self.attributes.get(&name).and_then(|count| count.parse().ok());
@@ -150,6 +169,20 @@ impl Administration {
                     "its access policy does not let topic {topic:?} send to it, and SNS drops what it may not deliver"
                 ),
                 APPLY,
+            ));
+        }
+        if let Some(Redrive { receives_max, target }) = state.redrive()
+            && receives_max < RECEIVES_ADVISED_MIN
+        {
+            findings.push(Finding::warning(
+                "queue-redrive-low",
+                subject,
+                format!(
+                    "its redrive policy moves a message to queue {target:?} after {}, and each stop or pause of a \
+                     consumer counts as a receive of the healthy messages that it holds",
+                    counted(receives_max, "receive")
+                ),
+                "raise maxReceiveCount to 100, or remove the redrive policy: consign keeps its own dead letters",
             ));
         }
         if !queue.topics.is_empty() && state.has_aws_managed_key() {
@@ -367,32 +400,40 @@ impl Inspector for Administration {
         Some(Box::new(self.clone()))
     }
 
-    /// A queue that cannot be read has an `error` and no counts, so that `status` still shows the rest.
+    /// A queue that cannot be read has an `error` and no counts, so that `status` still shows the rest. The dead-letter
+    /// queues of redrive policies follow the configured queues.
     fn describe_queues<'a>(&'a self, name: &'a DestinationName) -> Request<'a, Vec<Value>> {
         Box::pin(async move {
-            let destination = name.as_str();
+            let mut queues: Vec<String> = self.broker.queues.iter().map(|queue| queue.name.clone()).collect();
             let mut rows = Vec::new();
             let mut outage: Option<Failure> = None;
-            for Queue { name: queue, .. } in &self.broker.queues {
+            while let Some(queue) = queues.get(rows.len()).cloned() {
                 // In an outage, each further request would wait for its own timeout.
-                let counts = match &outage {
+                let state = match &outage {
                     Some(failure) => Err(failure.clone()),
-                    None => self.read_queue(queue).await.and_then(|state| state.counts()),
+                    None => self.read_queue(&queue).await,
                 };
-                rows.push(match counts {
-                    Ok(Counts { ready, delayed, hidden }) => json!({
-                        "destination": destination, "queue": queue,
-                        "ready": ready, "delayed": delayed, "leased": hidden,
-                    }),
-                    Err(failure) => {
-                        let error = failure.to_string();
-                        outage = Some(failure).filter(Failure::is_outage);
-                        json!({
-                            "destination": destination, "queue": queue,
-                            "ready": null, "delayed": null, "leased": null, "error": error,
-                        })
-                    }
+                let mut row = json!({
+                    "destination": name.as_str(), "queue": queue, "ready": null, "delayed": null, "leased": null,
                 });
+                if let Some(Redrive { target, .. }) = state.as_ref().ok().and_then(QueueState::redrive) {
+                    row["redrive_to"] = target.as_str().into();
+                    if !queues.contains(&target) {
+                        queues.push(target);
+                    }
+                }
+                match state.and_then(|state| state.counts()) {
+                    Ok(Counts { ready, delayed, hidden }) => {
+                        row["ready"] = ready.into();
+                        row["delayed"] = delayed.into();
+                        row["leased"] = hidden.into();
+                    }
+                    Err(failure) => {
+                        row["error"] = failure.to_string().into();
+                        outage = Some(failure).filter(Failure::is_outage);
+                    }
+                }
+                rows.push(row);
             }
             Ok(rows)
         })

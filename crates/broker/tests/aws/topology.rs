@@ -1,6 +1,6 @@
 //! The findings of `doctor`, their fixes, and what `status` and `trace` read.
 
-use aws_sdk_sqs::types::QueueAttributeName::{KmsMasterKeyId, Policy};
+use aws_sdk_sqs::types::QueueAttributeName::{KmsMasterKeyId, Policy, RedrivePolicy};
 use consign_broker::admin::{BrokerAdmin, CONSUMERS_UNKNOWN, DepthCounter, Inspector, Lookup};
 use consign_broker::aws::{Administration, AwsBroker, Queue};
 use consign_core::finding::Severity;
@@ -205,4 +205,42 @@ async fn a_policy_that_was_copied_from_another_queue_is_reported_and_extended() 
     assert_eq!(problems(&fixture.broker).await, ["queue-policy-missing"]);
     assert_eq!(apply(&fixture.broker).await, "1 queue and 1 topic, 1 change");
     assert_eq!(problems(&fixture.broker).await, [""; 0]);
+}
+
+/// Gives the fixture's queue a redrive policy.
+async fn redrive(fixture: &Fixture, target: &Fixture, receives_max: serde_json::Value) {
+    let policy = json!({ "deadLetterTargetArn": arn("sqs", &target.name), "maxReceiveCount": receives_max });
+    let set = fixture.sqs.set_queue_attributes().queue_url(&fixture.queue_url);
+    set.attributes(RedrivePolicy, policy.to_string()).send().await.unwrap();
+}
+
+#[tokio::test]
+#[ignore = "needs SQS"]
+async fn a_low_receive_count_is_reported_until_it_is_raised() {
+    let fixture = Fixture::new(Kind::Fifo).await;
+    let target = Fixture::new(Kind::Fifo).await;
+
+    redrive(&fixture, &target, json!("3")).await;
+
+    assert_eq!(problems(&fixture.broker).await, ["queue-redrive-low"]);
+    redrive(&fixture, &target, json!(100)).await;
+    assert_eq!(problems(&fixture.broker).await, [""; 0]);
+}
+
+#[tokio::test]
+#[ignore = "needs SQS"]
+async fn the_dead_letter_queue_of_a_redrive_policy_is_listed_with_its_depth() {
+    let fixture = Fixture::new(Kind::Standard).await;
+    let target = Fixture::new(Kind::Standard).await;
+    redrive(&fixture, &target, json!(100)).await;
+    target.deliver(event("a", "{}")).await;
+
+    let administration = Administration::new(fixture.broker.clone());
+    let rows = administration.describe_queues(&DestinationName::new("test")).await.unwrap();
+
+    assert_eq!(rows[0]["redrive_to"], target.name);
+    assert_eq!(
+        rows[1..],
+        [json!({ "destination": "test", "queue": target.name, "ready": 1, "delayed": 0, "leased": 0 })]
+    );
 }
