@@ -33,6 +33,7 @@ mod parked;
 mod process;
 mod progress;
 mod shared;
+pub(crate) mod unordered;
 
 use parked::{ParkedSource, Wake};
 use process::Process;
@@ -72,7 +73,8 @@ impl<Tx: InboxTransaction> Interpret<Tx> for DeclaredConsumer {
     }
 
     fn interpret(&self, message: &Message) -> Result<(Operation, DeclaredChange), String> {
-        self.operation(message).map_err(|refusal| refusal.to_string())
+        let interpreted = self.operation(message).map_err(|refusal| refusal.to_string());
+        interpreted.inspect(|(_, change)| unordered::warn_if_unordered(self, message, change))
     }
 
     fn keys_by_position(&self, message: &Message) -> bool {

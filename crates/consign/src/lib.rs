@@ -150,6 +150,8 @@ pub mod effects;
 pub mod faults;
 pub mod idempotency;
 pub mod inbox;
+#[doc(hidden)]
+pub mod internal;
 pub mod metrics;
 #[doc(hidden)]
 pub mod opening;

@@ -98,7 +98,7 @@ pub struct DeclaredConsumer {
     /// By binding name, the values for which a message is skipped.
     skipped: BTreeMap<String, Vec<String>>,
     handling: Handling,
-    orders_pushes: bool,
+    pub(crate) orders_pushes: bool,
     compares_content: bool,
     format: MessageFormat,
     on_tombstone: Option<OnTombstone>,

@@ -59,7 +59,8 @@ impl Position {
 }
 
 impl Message {
-    /// Returns the key of a Kafka record. A key that is not text is given as `0x` and hexadecimal digits.
+    /// Returns the key of a Kafka record, or the group of another producer's message in an SQS FIFO queue. A key that is
+    /// not text is given as `0x` and hexadecimal digits.
     pub fn key(&self) -> Option<&str> {
         self.header(KEY_HEADER)
     }

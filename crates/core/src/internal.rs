@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use crate::answer::uuid_of;
 use crate::delivery::Message;
+use crate::declared::{DeclaredChange, DeclaredConsumer};
 use crate::event::Event;
 pub use crate::forwarded::forwarded_json;
 use crate::lease::Claim;
@@ -39,4 +40,9 @@ pub fn content_fingerprint(payload: &Comparison, message: &Message) -> Compariso
 /// its own outbox keeps unique. Handlers store the result, so it must never change.
 pub fn push_id(outbox: &str, key: &str) -> String {
     if outbox == DEFAULT_OUTBOX { key.to_owned() } else { uuid_of(&format!("outbox {outbox} {key}")) }
+}
+
+/// Returns whether the consumer has asked for ordered pushes, and this push has no aggregate to be ordered by.
+pub fn lacks_aggregate(consumer: &DeclaredConsumer, change: &DeclaredChange) -> bool {
+    consumer.orders_pushes && change.pushed().is_some_and(|event| event.aggregate.id.is_none())
 }

@@ -10,12 +10,13 @@ use aws_sdk_sqs::types::MessageSystemAttributeName;
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use bytes::Bytes;
-use consign_core::delivery::Message;
+use consign_core::delivery::{KEY_HEADER, Message};
 use consign_core::event::{Event, Headers, PUBLICATION};
 use serde_json::Value;
 use sha2::{Digest, Sha256};
 
-use crate::envelope::{self, CLOUD_EVENTS_PREFIX};
+use super::is_fifo;
+use crate::envelope::{self, AGGREGATE_ID, CLOUD_EVENTS_PREFIX};
 
 const ID: &str = "ce_id";
 const TYPE: &str = "ce_type";
@@ -159,6 +160,9 @@ pub(super) fn decode(queue: &str, received: aws_sdk_sqs::types::Message) -> Mess
     let count =
         received.attributes().and_then(|all| all.get(&MessageSystemAttributeName::ApproximateReceiveCount));
     let delivery_count = count.and_then(|count| count.parse().ok()).unwrap_or(1_u32).max(1);
+    // On a standard queue, a group names a tenant of a fair queue, and implies no order.
+    let group = received.attributes().and_then(|all| all.get(&MessageSystemAttributeName::MessageGroupId));
+    let group = group.filter(|_| is_fifo(queue)).cloned();
     let attributes = received.message_attributes.into_iter().flatten().filter_map(|(name, value)| {
         Some((
             name,
@@ -191,6 +195,14 @@ pub(super) fn decode(queue: &str, received: aws_sdk_sqs::types::Message) -> Mess
     };
     message.id = find(&message, ID_HEADERS).or(raw.id);
     message.message_type = find(&message, TYPE_HEADERS);
+    // The group plays the part of a Kafka record's key. consign's own groups only repeat the aggregate or the id.
+    if let Some(group) = group
+        && message.last_header(AGGREGATE_ID).is_none()
+        && message.last_header(ID) != Some(&group)
+    {
+        message.headers.retain(|(name, _)| name != KEY_HEADER);
+        message.headers.push((KEY_HEADER.into(), group));
+    }
     message
 }
 

@@ -227,3 +227,19 @@ async fn only_a_notification_from_sns_is_unwrapped() {
     fixture.deliver(event("forwarded", envelope("Notification"))).await;
     assert_eq!(received().await, envelope("Notification"));
 }
+
+#[tokio::test]
+#[ignore = "needs SQS"]
+async fn the_group_of_another_producers_fifo_message_is_its_key() {
+    let fixture = Fixture::new(Kind::Fifo).await;
+    let send = fixture.sqs.send_message().queue_url(&fixture.queue_url).message_body("{}");
+    send.message_group_id("order-42").message_deduplication_id("1").send().await.unwrap();
+    let mut source = fixture.source().await;
+
+    let foreign = next(&mut source).await;
+    assert_eq!(foreign.message.key(), Some("order-42"));
+    ack(foreign).await.unwrap();
+
+    fixture.deliver(event_of("42", "a")).await;
+    assert_eq!(next(&mut source).await.message.key(), None);
+}

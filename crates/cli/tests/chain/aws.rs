@@ -181,3 +181,43 @@ async fn a_queue_that_is_not_subscribed_is_reported_until_it_is_and_stops_no_oth
     run_command(&["topology", "apply"], config).assert_success();
     wait_until("the report ends", async || problem().is_null()).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL, SQS and boto3"]
+async fn ordered_pushes_use_the_fifo_group_and_warn_of_a_message_without_an_aggregate() {
+    const SEND: &str = "import boto3, sys
+sqs = boto3.client('sqs', region_name='us-east-1', endpoint_url=sys.argv[1])
+url = lambda name: sqs.get_queue_url(QueueName=name)['QueueUrl']
+sqs.send_message(QueueUrl=url(sys.argv[2] + '.fifo'), MessageBody='{}', MessageGroupId='g-42', MessageDeduplicationId='1')
+sqs.send_message(QueueUrl=url(sys.argv[2]), MessageBody='{}')";
+    let deployment = Deployment::new(Database::Postgres, Broker::Embedded).await;
+    let name = &deployment.name;
+    let endpoint = endpoint("CONSIGN_TEST_SQS_URL");
+    // `consume` stores the pushes, and only a relay would send them.
+    let consumer = |consumer: &str, queue: &str| {
+        format!(
+            "[[consumer]]\nname = '{consumer}'\nsource = 'main'\nqueue = '{queue}'\nordered = true\n\
+             push_to = 'http://127.0.0.1:{}/'\n",
+            consign_testkit::servers::closed_port()
+        )
+    };
+    deployment.write_config(&format!(
+        "store.url = '{}'\n[destination.main]\ntype = 'sqs'\nurl = 'sqs://us-east-1/123456789012?endpoint={endpoint}'\n\
+         queue = [{{ name = '{name}.fifo' }}, {{ name = '{name}' }}]\n{}{}",
+        deployment.store_url(),
+        consumer("grouped", &format!("{name}.fifo")),
+        consumer("loose", name),
+    ));
+    run_command(&["migrate"], &deployment.config).assert_success();
+    run_command(&["topology", "apply"], &deployment.config).assert_success();
+    let mut python = std::process::Command::new(environment("CONSIGN_TEST_BOTO3_PYTHON"));
+    consign_testkit::process::output(python.args(["-c", SEND, &endpoint, name])).unwrap();
+
+    let program = Child::start("consume", &deployment.config, &[]);
+
+    deployment.until(PATIENCE, "SELECT COUNT(*) FROM outbox_event", 2).await;
+    assert_eq!(deployment.number("SELECT COUNT(*) FROM outbox_event WHERE aggregate_id = 'g-42'").await, 1);
+    let log = program.log();
+    let warnings: Vec<_> = log.lines().filter(|line| line.contains("names no aggregate")).collect();
+    assert!(matches!(warnings[..], [line] if line.contains("loose")), "{log}");
+}
