@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use consign_conformance::store::request::{request_with_bytes, sweeping};
+use consign_conformance::store::settlement::sent;
 use consign_core::event::NewEvent;
 use consign_core::ports::{OutboxStore, StoreError};
 use consign_core::settle::Settled;
@@ -17,6 +18,7 @@ on_both_servers!(
     a_claim_that_would_change_more_rows_than_it_read_changes_none,
     a_fenced_settle_is_recorded_and_counted,
     fenced_settles_are_not_counted_without_their_table,
+    the_slow_settle_does_not_wait_for_a_producers_open_transaction,
     without_an_outcome_column_only_swept_rows_are_claimed_alone,
     the_byte_limit_counts_payload_bytes_and_leaves_the_rest_new,
     every_name_can_be_mapped,
@@ -61,6 +63,25 @@ async fn a_fenced_settle_is_recorded_and_counted(server: Server) {
     let recorded = "SELECT CONCAT_WS('|', event_id, relay, outcome, CHAR_LENGTH(lease_token)) FROM consign_attempt WHERE outcome = 'fenced'";
     assert_eq!(bench.text(recorded).await.as_deref(), Some("a|relay-test|fenced|32"));
     assert_eq!(settle(&other, released(current)).await, [Settled::Applied]);
+}
+
+/// The deleted row makes the fast settle fail. The slow one then lists every row of the table, which invites a scan.
+async fn the_slow_settle_does_not_wait_for_a_producers_open_transaction(server: Server) {
+    let bench = Bench::migrated(server, PayloadColumn::Json).await;
+    bench.fill(200).await;
+    let outbox = bench.outbox();
+    let claims = claim(&outbox, 200).await.claims;
+    bench.run("DELETE FROM outbox_event WHERE event_id = 'event-0007'").await;
+    bench.run("ANALYZE TABLE outbox_event").await;
+    let mut producer = bench.begin().await;
+    let insert =
+        "INSERT INTO outbox_event (event_id, event_type, payload) VALUES ('event-0100a', 'OrderPaid', '{}')";
+    sqlx::query(insert).execute(&mut *producer).await.unwrap();
+
+    let answers = settle(&outbox, claims.into_iter().map(sent).collect()).await;
+
+    assert_eq!(answers.iter().filter(|answer| **answer == Settled::Applied).count(), 199);
+    producer.commit().await.unwrap();
 }
 
 async fn fenced_settles_are_not_counted_without_their_table(server: Server) {
