@@ -17,6 +17,7 @@ use crate::site::{Place, Site};
 
 on_every_database!(
     retries_keep_the_label_and_an_operator_changes_it,
+    a_row_that_was_reset_by_hand_never_returns_to_an_earlier_label,
     only_a_table_that_records_replays_has_labels,
 );
 on_every_server!(a_leader_gives_the_same_label_as_a_claim);
@@ -82,6 +83,24 @@ async fn retries_keep_the_label_and_an_operator_changes_it(place: Place) {
     site.run("DELETE FROM outbox_event").await;
     site.insert("e").await;
     assert!(labels.insert(take(&outbox).await.1.unwrap()), "a new event with the same id");
+}
+
+async fn a_row_that_was_reset_by_hand_never_returns_to_an_earlier_label(place: Place) {
+    let site = Site::migrated(place).await;
+    site.insert("e").await;
+    let outbox = labelling(&site).await;
+    let mut labels = BTreeSet::from([send_after_retries(&site).await]);
+
+    for cleared in ["sent_at = NULL", "sent_at = NULL, last_outcome = NULL"] {
+        site.update(&format!("status = 'NEW', {cleared}")).await;
+        let (claim, first) = take(&outbox).await;
+        settle(&outbox, vec![claim.release(Duration::ZERO, "throttled")]).await;
+        let retries = send_after_retries(&site).await;
+
+        for label in BTreeSet::from([first.unwrap(), retries]) {
+            assert!(labels.insert(label), "{cleared}: {labels:?}");
+        }
+    }
 }
 
 async fn only_a_table_that_records_replays_has_labels(place: Place) {

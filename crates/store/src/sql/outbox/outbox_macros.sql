@@ -22,14 +22,22 @@ COALESCE({row}consign_delay, CASE WHEN {row}"last_outcome" IS NULL
 -- @define save_delay
 -- ? delay: consign_delay = @delay,
 
--- A time that changes with each replay or requeue, for the header `consign-publication`. A replay keeps `sent_at` through its
--- retries. A requeue leaves no such trace, so its retries return to the label of the attempts before it. If the broker then
--- drops the message, it has stored one of those attempts. A pending row is 'confirmed' only if someone reset it by hand.
+-- Whether a pending row was sent before, and someone has reset it by hand and cleared `sent_at`. A relay never returns a row to
+-- NEW without a `last_outcome` of its own.
+
+-- @define lost_sent_at
+("sent_at" IS NULL AND ("last_outcome" = 'confirmed' OR ("last_outcome" IS NULL AND "attempts" > 0)
+-- ? inline: OR consign_sent_by IS NOT NULL
+    ))
+
+-- A time that changes with each replay, requeue or reset, for the header `consign-publication`. A replay keeps `sent_at` through
+-- its retries, and a claim gives a reset row a new one. A requeue leaves no such trace, so its retries return to the label of the
+-- attempts before it. If the broker then drops the message, it has stored one of those attempts.
 
 -- @define resent_micros
-CASE "last_outcome"
-        WHEN 'requeued' THEN @utc_epoch_micros("available_at")
-        WHEN 'confirmed' THEN @utc_epoch_micros(@now)
+CASE
+        WHEN "last_outcome" = 'requeued' THEN @utc_epoch_micros("available_at")
+        WHEN "last_outcome" = 'confirmed' OR @lost_sent_at THEN @utc_epoch_micros(@now)
         ELSE @utc_epoch_micros("sent_at")
     END
 
