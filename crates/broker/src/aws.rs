@@ -1,6 +1,7 @@
 //! Amazon SQS and SNS, through the AWS SDK with its retries turned off.
 //!
 //! - `connection`: the URL, and the SDK's clients.
+//! - `credentials`: the SDK's settings, and its search for credentials.
 //! - `failure`: classifies the errors of requests and of single batch entries.
 //! - `message`: converts between events and the bodies and attributes that the services accept.
 //! - `destination`: publishes to queues or topics, in batches.
@@ -13,6 +14,7 @@
 
 mod administration;
 mod connection;
+mod credentials;
 pub(crate) mod destination;
 mod failure;
 pub mod login;

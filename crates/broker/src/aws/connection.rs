@@ -5,19 +5,15 @@ use std::net::IpAddr;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use aws_config::retry::RetryConfig;
-use aws_config::timeout::TimeoutConfig;
-use aws_config::{BehaviorVersion, ConfigLoader, Region};
 use aws_credential_types::Credentials;
 use aws_sdk_sns::types::Subscription;
 use aws_sdk_sqs::error::{ProvideErrorMetadata, SdkError};
-use aws_smithy_http_client::tls::{self, rustls_provider::CryptoMode};
 use consign_socket::url;
 
 use super::AwsError;
+use super::credentials::{Provider, loader};
 use super::failure::{Failure, Kind};
 
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// The time limit for a request that is neither a publish nor a long poll.
 pub(super) const REQUEST_TIMEOUT: Duration = Duration::from_secs(15);
 /// A page has 100 subscriptions.
@@ -178,16 +174,6 @@ pub fn check_name(service: Service, name: &str) -> Result<(), AwsError> {
     )))
 }
 
-/// Returns the SDK settings that all clients share. A retry by the SDK would hide an unknown outcome.
-pub(super) fn loader(region: &str) -> ConfigLoader {
-    let tls = tls::Provider::Rustls(CryptoMode::Ring);
-    aws_config::defaults(BehaviorVersion::latest())
-        .region(Region::new(region.to_owned()))
-        .http_client(aws_smithy_http_client::Builder::new().tls_provider(tls).build_https())
-        .retry_config(RetryConfig::disabled())
-        .timeout_config(TimeoutConfig::builder().connect_timeout(CONNECT_TIMEOUT).build())
-}
-
 /// Sends one request, and waits up to `limit` for its response.
 pub(super) async fn request<T, E: ProvideErrorMetadata + Error + 'static>(
     limit: Duration,
@@ -212,7 +198,7 @@ pub(super) struct Client {
 impl Client {
     /// Reads the SDK's variables and profile files. Does not connect.
     pub async fn new(options: &ConnectOptions) -> Self {
-        let mut loader = loader(&options.region);
+        let mut loader = loader(&options.region).credentials_provider(Provider::new(&options.region));
         if let Some(endpoint) = &options.endpoint {
             loader = loader.endpoint_url(endpoint);
             // An emulator accepts any credentials, and the search for real ones would leave this machine.

@@ -16,7 +16,8 @@ use base64::Engine;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 use consign_socket::url::encode;
 
-use super::connection::{REQUEST_TIMEOUT, loader};
+use super::connection::REQUEST_TIMEOUT;
+use super::credentials::Provider;
 
 /// The longest lifetime that RDS and MSK accept.
 const TOKEN_LIFETIME: Duration = Duration::from_mins(15);
@@ -116,8 +117,7 @@ fn current_credentials(region: &str) -> io::Result<Credentials> {
 }
 
 async fn reload_forever(region: String, latest: Arc<Latest>) {
-    let config = Box::pin(loader(&region).load()).await;
-    let provider = config.credentials_provider().expect("the loader installs the default chain");
+    let provider = Provider::new(&region);
     let mut was_failing = false;
     loop {
         let loaded = match tokio::time::timeout(REQUEST_TIMEOUT, provider.provide_credentials()).await {

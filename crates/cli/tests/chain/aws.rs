@@ -1,5 +1,6 @@
 //! `examples/aws` and `consign init` from end to end, on the emulators of SQS and SNS.
 
+mod credentials;
 mod logins;
 
 use consign_testkit::waiting::{PATIENCE, wait_until};
