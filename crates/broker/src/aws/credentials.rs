@@ -1,15 +1,22 @@
 //! The SDK's settings, and its default search for credentials, adapted to a process that runs for months.
 
+use std::env;
 use std::time::Duration;
 
+use aws_config::environment::EnvironmentVariableCredentialsProvider;
+use aws_config::meta::credentials::CredentialsProviderChain;
+use aws_config::profile::ProfileFileCredentialsProvider;
+use aws_config::provider_config::ProviderConfig;
 use aws_config::retry::RetryConfig;
 use aws_config::timeout::TimeoutConfig;
-use aws_config::{BehaviorVersion, ConfigLoader, Region};
+use aws_config::web_identity_token::{StaticConfiguration, WebIdentityTokenCredentialsProvider};
+use aws_config::{BehaviorVersion, ConfigLoader, Region, SdkConfig};
 use aws_credential_types::provider::{self, ProvideCredentials, SharedCredentialsProvider, future};
 use aws_smithy_http_client::tls::{self, rustls_provider::CryptoMode};
 use tokio::sync::Mutex;
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+const SESSION_NAME: &str = "consign";
 
 /// Returns the SDK settings that all clients share. A retry by the SDK would hide an unknown outcome.
 pub(super) fn loader(region: &str) -> ConfigLoader {
@@ -48,8 +55,34 @@ impl Provider {
 
     async fn build_chain(&self) -> SharedCredentialsProvider {
         let config = Box::pin(loader(&self.region).load()).await;
-        config.credentials_provider().expect("the loader installs the default chain")
+        web_identity_chain(&config)
+            .unwrap_or_else(|| config.credentials_provider().expect("the loader installs the default chain"))
     }
+}
+
+/// Returns the default chain up to the web identity, with a fixed session name, if the variables name a web identity
+/// and no session. The SDK would name each session after the current time, and MSK rejects a re-authentication under
+/// another name (aws/aws-msk-iam-sasl-signer-js#27).
+fn web_identity_chain(config: &SdkConfig) -> Option<SharedCredentialsProvider> {
+    let identity = StaticConfiguration {
+        web_identity_token_file: env::var("AWS_WEB_IDENTITY_TOKEN_FILE").ok()?.into(),
+        role_arn: env::var("AWS_ROLE_ARN").ok()?,
+        session_name: env::var("AWS_ROLE_SESSION_NAME").is_err().then_some(SESSION_NAME)?.into(),
+    };
+    let settings = ProviderConfig::without_region()
+        .with_region(config.region().cloned())
+        .with_behavior_version(config.behavior_version())
+        .with_use_fips(config.use_fips())
+        .with_use_dual_stack(config.use_dual_stack())
+        .with_http_client(config.http_client()?)
+        .with_timeout_config(config.timeout_config()?.clone());
+    let profile = ProfileFileCredentialsProvider::builder().configure(&settings).build();
+    let web_identity = WebIdentityTokenCredentialsProvider::builder().configure(&settings);
+    let chain =
+        CredentialsProviderChain::first_try("Environment", EnvironmentVariableCredentialsProvider::new())
+            .or_else("Profile", profile)
+            .or_else("WebIdentityToken", web_identity.static_configuration(identity).build());
+    Some(SharedCredentialsProvider::new(chain))
 }
 
 impl ProvideCredentials for Provider {

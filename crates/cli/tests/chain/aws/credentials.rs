@@ -93,3 +93,23 @@ async fn a_rewritten_credentials_file_is_read_when_its_keys_have_expired() {
 
     mock.until_received("Credential=NEW/").await;
 }
+
+/// `aws/aws-msk-iam-sasl-signer-js#27`. IAM logins use the same provider as this relay.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_web_identity_has_a_fixed_session_name_unless_a_variable_names_one() {
+    for (named, expected) in [(None, "RoleSessionName=consign&"), (Some("pod-7"), "RoleSessionName=pod-7&")] {
+        let deployment = Deployment::on_sqlite(Broker::Embedded);
+        let mock = Mock::start().await;
+        let token = deployment.write_file("token", "dummy");
+        let mut variables = vec![
+            ("AWS_WEB_IDENTITY_TOKEN_FILE", path_text(&token)),
+            ("AWS_ROLE_ARN", "arn:aws:iam::123456789012:role/relay"),
+            ("AWS_ENDPOINT_URL_STS", &mock.url),
+        ];
+        variables.extend(named.map(|name| ("AWS_ROLE_SESSION_NAME", name)));
+
+        let _relay = start_relay(&deployment, &mock, &variables);
+
+        mock.until_received(expected).await;
+    }
+}
