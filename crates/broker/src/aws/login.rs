@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::io;
 use std::sync::{Arc, Condvar, Mutex, PoisonError};
-use std::time::{Duration, SystemTime};
+use std::time::{Duration, Instant, SystemTime};
 
 pub use aws_credential_types::Credentials;
 use aws_credential_types::provider::ProvideCredentials;
@@ -36,8 +36,8 @@ pub enum Login {
 }
 
 impl Login {
-    /// Returns a new token, signed with the credentials of the SDK's default chain. The first call for a region
-    /// blocks for up to 15 seconds while the credentials are loaded.
+    /// Returns a new token, signed with the credentials of the SDK's default chain. During the first load of a
+    /// region's credentials, this blocks for up to 15 seconds, so make the first call outside an async runtime.
     pub fn token(&self) -> io::Result<String> {
         let (Self::Rds { region, .. } | Self::Msk { region }) = self;
         self.sign(&current_credentials(region)?, now())
@@ -87,10 +87,11 @@ fn presign(
 }
 
 /// The credentials of one region, or why there are none. It is empty until the first load has ended.
-#[derive(Default)]
 struct Latest {
     credentials: Mutex<Option<Result<Credentials, String>>>,
     loaded: Condvar,
+    /// No call waits beyond the end of the first call's wait.
+    wait_until: Instant,
 }
 
 fn current_credentials(region: &str) -> io::Result<Credentials> {
@@ -98,7 +99,11 @@ fn current_credentials(region: &str) -> io::Result<Credentials> {
     let mut regions = REGIONS.lock().unwrap_or_else(PoisonError::into_inner);
     if !regions.contains_key(region) {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-        let latest = Arc::new(Latest::default());
+        let latest = Arc::new(Latest {
+            credentials: Mutex::new(None),
+            loaded: Condvar::new(),
+            wait_until: Instant::now() + REQUEST_TIMEOUT,
+        });
         let reloading = reload_forever(region.to_owned(), Arc::clone(&latest));
         std::thread::Builder::new()
             .name("aws-credentials".into())
@@ -108,7 +113,8 @@ fn current_credentials(region: &str) -> io::Result<Credentials> {
     let latest = Arc::clone(&regions[region]);
     drop(regions);
     let credentials = latest.credentials.lock().unwrap_or_else(PoisonError::into_inner);
-    let waited = latest.loaded.wait_timeout_while(credentials, REQUEST_TIMEOUT, |it| it.is_none());
+    let limit = latest.wait_until.saturating_duration_since(Instant::now());
+    let waited = latest.loaded.wait_timeout_while(credentials, limit, |it| it.is_none());
     let (credentials, _) = waited.unwrap_or_else(PoisonError::into_inner);
     credentials
         .clone()

@@ -3,10 +3,11 @@
 use std::collections::BTreeMap;
 
 use anyhow::Context;
+use consign_socket::password::Password;
 use consign_store::{mysql, postgres, sqlite};
 
 use super::Store;
-use crate::{Config, ConnectionUrl, Database, OutboxConfig, StoreConfig, Tls};
+use crate::{Config, ConnectionUrl, Database, OutboxConfig, Secret, StoreConfig, Tls};
 
 /// Which databases must be reachable when a store is opened.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -56,6 +57,9 @@ async fn open(
     store: &StoreConfig,
     reach: Reach,
 ) -> anyhow::Result<consign_store::Database> {
+    if let Database::MySql { url: ConnectionUrl { password: Some(password), .. }, .. } = database {
+        load_first_token(password).await?;
+    }
     match database {
         Database::MySql { url, time_zone } if url.is_postgres() => {
             let mut options = postgres::Options::new(url.expose());
@@ -92,8 +96,46 @@ async fn open(
     }
 }
 
+/// The first IAM token waits for the AWS credentials. A driver asks for its password synchronously, and would block a
+/// thread of the runtime for that long.
+async fn load_first_token(password: &Secret) -> anyhow::Result<()> {
+    if password.is_generated() {
+        let password = Password::new(&password.for_client());
+        tokio::task::spawn_blocking(move || password.current()).await?;
+    }
+    Ok(())
+}
+
 /// Returns the URL for the driver, including the password. `mariadb://` is an alias of `mysql://`.
 fn driver_url(url: &ConnectionUrl) -> String {
     let text = url.expose();
     text.strip_prefix("mariadb://").map_or(text.clone(), |rest| format!("mysql://{rest}"))
+}
+
+#[cfg(all(test, feature = "aws"))]
+mod tests {
+    use std::sync::{Arc, OnceLock};
+
+    use consign_socket::password::from_generator;
+
+    use super::*;
+    use crate::Environment;
+
+    #[tokio::test]
+    async fn the_first_token_is_generated_outside_the_runtime() {
+        let text = "store.url = 'mysql://app@127.0.0.1/shop'";
+        let mut config = Config::read("consign.toml", text, ".".as_ref(), &Environment::default()).unwrap();
+        let first_thread = Arc::new(OnceLock::new());
+        let recorded = Arc::clone(&first_thread);
+        let option = from_generator("first token", move || {
+            recorded.get_or_init(|| std::thread::current().id());
+            Ok("token".into())
+        });
+        let Database::MySql { url, .. } = &mut config.store.database else { panic!("not a server") };
+        url.password = Some(Secret::generated(option));
+
+        open_store_to(&config, Reach::Nothing).await.unwrap();
+
+        assert_ne!(*first_thread.get().unwrap(), std::thread::current().id());
+    }
 }
