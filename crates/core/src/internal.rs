@@ -46,3 +46,7 @@ pub fn push_id(outbox: &str, key: &str) -> String {
 pub fn lacks_aggregate(consumer: &DeclaredConsumer, change: &DeclaredChange) -> bool {
     consumer.orders_pushes && change.pushed().is_some_and(|event| event.aggregate.id.is_none())
 }
+
+/// Stands for a space in the route key of a circuit's scope, so that the scope's last space always ends the event type.
+/// It is a no-break space, which reads the same in a log.
+pub const SPACE_IN_ROUTE_KEY: &str = "\u{a0}";

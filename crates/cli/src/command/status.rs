@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use consign_config::parts::{self, Store};
 use consign_config::{At, Config, ConfigArguments, OutboxConfig};
+use consign_core::internal::SPACE_IN_ROUTE_KEY;
 use consign_core::ports::StoreError;
 use consign_core::problem::Problem;
 use consign_operations::effects::Open;
@@ -225,8 +226,9 @@ fn route_document(outbox: &str, stuck: &Stuck) -> Value {
     // `way` is the route's destination, event type and key, separated by spaces.
     let (destination, rest) = stuck.way.split_once(' ').unwrap_or_default();
     let (event_type, route_key) = rest.rsplit_once(' ').unwrap_or_default();
+    let [way, route_key] = [&stuck.way, route_key].map(|text| text.replace(SPACE_IN_ROUTE_KEY, " "));
     json!({
-        "outbox": outbox, "circuit": stuck.way, "way": stuck.way,
+        "outbox": outbox, "circuit": way, "way": way,
         "destination": destination, "event_type": event_type,
         "route_key": route_key, "since_seconds": stuck.since.as_secs_f64(), "paused": stuck.paused,
         "waiting": stuck.waiting, "reason": stuck.reason,

@@ -271,3 +271,28 @@ async fn a_row_without_a_route_is_logged_and_sent_once_a_route_exists() {
     deployment.until_sent(WAIT_LIMIT, 2).await;
     drop(relay);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn status_keeps_an_event_type_and_a_route_key_with_spaces_apart() {
+    let deployment = Deployment::on_sqlite(Broker::Embedded);
+    let config = &deployment.config;
+    deployment.write_config(&format!(
+        "store.url = '{}'\nroute = [{{ event_type = '*', destination = 'main', key = 'eu west {{event_type}}' }}]\n\
+         destination.main = {{ type = 'embedded', path = 'queue.db' }}",
+        deployment.store_url()
+    ));
+    run_command(&["migrate"], config).assert_success();
+    // The route's circuit opens only for events of several aggregates.
+    for number in 0..12 {
+        deployment.insert_event(&format!("e-{number}"), "Order Paid", "{}").await;
+    }
+    deployment.run("UPDATE outbox_event SET aggregate_id = event_id").await;
+
+    let _relay = Child::start("relay", config, &[]);
+
+    let is_shown = async || {
+        let stuck = &run_command(&["status", "--json"], config).json()["stuck"][0];
+        stuck["event_type"] == "Order Paid" && stuck["route_key"] == "eu west Order Paid"
+    };
+    deployment.eventually(WAIT_LIMIT, "status shows the type and the key", is_shown).await;
+}

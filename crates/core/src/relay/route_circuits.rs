@@ -92,7 +92,7 @@ impl RouteCircuits {
             let mut circuit = RouteCircuit::new(scope(&format!(
                 "{destination} {} {}",
                 event.event_type,
-                routes.address(event)
+                routes.address(event).replace(' ', crate::internal::SPACE_IN_ROUTE_KEY)
             )));
             let (asked_at, shared) = &self.shared;
             if let Some(failure) = shared.get(&circuit.scope) {

@@ -6,6 +6,7 @@
 use std::time::Duration;
 
 use consign_core::finding::Finding;
+use consign_core::internal::SPACE_IN_ROUTE_KEY;
 use consign_core::ports::ParkReason;
 
 /// The row counts and problems of an outbox.
@@ -111,7 +112,8 @@ pub struct ParkedMessage {
 /// A route on which events are failing, according to the state that relays share.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Stuck {
-    /// The route's destination, event type and key, separated by spaces. `*` marks variable parts of the key.
+    /// The route's destination, event type and key, separated by spaces. `*` marks variable parts of the key,
+    /// whose own spaces are no-break spaces.
     pub way: String,
     /// Time since the failures began.
     pub since: Duration,
@@ -186,9 +188,12 @@ pub const UNTAKEN_MAX: u32 = 1_000;
 /// `scope` is the destination, the event type and the key template, separated by spaces. For example,
 /// `bus Paid {event_type}.{aggregate_id}` becomes `bus Paid Paid.*`.
 pub fn route_name(scope: &str) -> String {
-    let event_type = scope.split_once(' ').and_then(|(_, rest)| rest.rsplit_once(' ')).unwrap_or_default().0;
+    let Some((start, key)) = scope.rsplit_once(' ') else { return scope.to_owned() };
+    let event_type = start.split_once(' ').unwrap_or_default().1.replace(' ', SPACE_IN_ROUTE_KEY);
     let varying = ["{aggregate_type}", "{aggregate_id}", "{business_key}"];
-    varying.iter().fold(scope.replace("{event_type}", event_type), |name, part| name.replace(part, "*"))
+    let key =
+        varying.iter().fold(key.replace("{event_type}", &event_type), |key, part| key.replace(part, "*"));
+    format!("{start} {key}")
 }
 
 #[cfg(test)]
@@ -199,7 +204,7 @@ mod tests {
     fn the_name_of_a_route_has_no_placeholders() {
         for (scope, name) in [
             ("bus order.cancelled {event_type}", "bus order.cancelled order.cancelled"),
-            ("bus Order Paid v2.{event_type}.{aggregate_id}", "bus Order Paid v2.Order Paid.*"),
+            ("bus Order Paid v2.{event_type}.{aggregate_id}", "bus Order Paid v2.Order\u{a0}Paid.*"),
             ("bus OrderPaid {aggregate_type}/{business_key}", "bus OrderPaid */*"),
             ("bus OrderPaid orders", "bus OrderPaid orders"),
         ] {
