@@ -45,6 +45,10 @@ impl Known<'_> {
                 DeValue::Table(table),
             ) => {
                 let typed = self.narrow_to_type(table);
+                // An unknown type is reported later. Until it is corrected, no key can be judged.
+                if typed.is_none() && matches!(self.shape, Shape::Typed(_)) && table.get("type").is_some() {
+                    return;
+                }
                 let known = typed.as_ref().unwrap_or(self);
                 let kept = std::mem::take(table).into_iter().filter_map(|(key, mut value)| {
                     let name = key.get_ref();
@@ -75,8 +79,7 @@ impl Known<'_> {
         }
     }
 
-    /// Narrows the valid keys to those of the table's `type`. If the type is missing or unknown, which is
-    /// reported later, the keys of all types are accepted.
+    /// Narrows the valid keys to those of the table's `type`. Returns `None` if the type is missing or unknown.
     fn narrow_to_type(&self, table: &DeTable<'_>) -> Option<Self> {
         let Shape::Typed(types) = self.shape else { return None };
         let written = table.get("type")?.get_ref().as_str()?;

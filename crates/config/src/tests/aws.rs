@@ -144,3 +144,16 @@ fn a_login_to_msk_needs_tls_and_excludes_other_logins() {
     assert_one_error(MSK, ("kafkas", "kafka", "needs TLS"));
     assert_one_error(MSK, ("b-1", "app:s3cr3t@b-1", "has another login"));
 }
+
+#[test]
+fn an_unknown_type_is_named_instead_of_the_keys_that_depend_on_it() {
+    let found = error_messages(
+        "store.url = 'sqlite:points.db'\n[destination.bus]\ntype = 'SQS'\nurl = 'sqs://eu-west-1/123456789012'\n\
+         queue = [{ name = 'orders', visibility_seconds = 60 }]",
+    );
+
+    assert!(
+        matches!(&found[..], [only] if only.contains("bus.type: unknown value \"SQS\"") && only.contains("sqs")),
+        "{found:?}"
+    );
+}
