@@ -320,6 +320,15 @@ impl<'a> Checker<'a> {
             if url.password.is_some() {
                 self.reject(password_key, "the URL also contains a password: remove one of the two");
             }
+            if secret.expose().trim() != secret.expose() {
+                self.add_finding(Finding::warning(
+                    "password-white-space",
+                    password_key,
+                    "the password begins or ends with white space, such as a blank line, which is sent as part of it",
+                    "remove the white space from the file, unless it belongs to the password; one final line break is \
+                     ignored",
+                ));
+            }
             url.password = Some(secret);
         }
         Some(url)

@@ -232,3 +232,16 @@ fn password_files_are_read_from_the_config_s_folder_without_mark_and_line_break(
         );
     }
 }
+
+#[test]
+fn white_space_around_a_password_is_reported_until_it_is_removed() {
+    let folder = tempfile::tempdir().unwrap();
+    let is_reported = |content: &str| {
+        std::fs::write(folder.path().join("password"), content).unwrap();
+        let text = "store = { url = 'mysql://app@db/points', password_file = 'password' }";
+        let config = Config::read("consign.toml", text, folder.path(), &Environment::default()).unwrap();
+        config.findings.iter().any(|finding| finding.code == "password-white-space")
+    };
+
+    assert_eq!(["word\n\n", "word  \n", " word", "a word\r\n"].map(is_reported), [true, true, true, false]);
+}

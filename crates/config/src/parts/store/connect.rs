@@ -71,7 +71,7 @@ async fn open(
             options.connections_max = store.connections;
             let server = postgres::Database::open(&options)?;
             if reach == Reach::Home {
-                server.reach().await.context("cannot connect to the store")?;
+                server.reach().await.context(connect_failure(url))?;
             }
             Ok(server.into())
         }
@@ -85,7 +85,7 @@ async fn open(
             options.connections_max = store.connections;
             let server = mysql::Database::open(&options)?;
             if reach == Reach::Home {
-                server.reach().await.context("cannot connect to the store")?;
+                server.reach().await.context(connect_failure(url))?;
             }
             Ok(server.into())
         }
@@ -93,6 +93,16 @@ async fn open(
             let file = sqlite::Database::open(path, sqlite::Creation::IfMissing).await;
             Ok(file.with_context(|| format!("cannot open {}", path.display()))?.into())
         }
+    }
+}
+
+/// Most commands do not show the config's findings, so this repeats one that explains a denied login.
+fn connect_failure(url: &ConnectionUrl) -> &'static str {
+    match url.password.as_ref().map(Secret::expose) {
+        Some(password) if password.trim() != password => {
+            "cannot connect to the store, whose password begins or ends with white space"
+        }
+        _ => "cannot connect to the store",
     }
 }
 
