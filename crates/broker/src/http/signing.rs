@@ -22,6 +22,8 @@ impl FromStr for SigningKey {
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         let (kind, encoded) = text.trim().split_once('_').unwrap_or_default();
+        // `openssl rand -base64` and `base64` wrap long lines.
+        let encoded = encoded.replace(['\r', '\n'], "");
         let bytes = STANDARD_NO_PAD.decode(encoded.trim_end_matches('=')).unwrap_or_default();
         let key = match (kind, bytes.len()) {
             ("whsec", 24..) => Some(Key::Shared(hmac::Key::new(hmac::HMAC_SHA256, &bytes))),
@@ -46,4 +48,21 @@ pub(super) fn sign(keys: &[SigningKey], id: &str, seconds: u64, body: &[u8]) -> 
         Key::Private(key) => format!("v1a,{}", STANDARD.encode(key.sign(&content))),
     });
     signatures.collect::<Vec<_>>().join(" ")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn line_breaks_in_a_key_are_ignored_but_two_keys_are_not_joined() {
+        let key = format!("whsec_{}", STANDARD.encode([7; 64]));
+        let signature = |text: &str| text.parse().map(|key| sign(&[key], "id", 1, b"{}"));
+
+        assert_eq!(
+            signature(&format!("{}\r\n{}\n", &key[..70], &key[70..])).unwrap(),
+            signature(&key).unwrap()
+        );
+        assert!(signature(&format!("{0}\n{0}", &key[..70])).is_err());
+    }
 }
