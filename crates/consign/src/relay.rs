@@ -10,6 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use consign_core::failure::FailureReason;
+use consign_core::internal::{SPACE_IN_ROUTE_KEY, is_denial};
 use consign_core::outcome::without_body;
 use consign_core::ports::Readiness;
 use consign_core::relay::{Command, Input, Relay, Report};
@@ -270,9 +271,8 @@ where
                     event_id = %id,
                     %destination,
                     why = without_body(why),
-                    "message was unroutable and is retried. For a broker, the config needs a binding or topic for \
-                     this route key: add the binding or correct the route, then run `consign topology apply`. For an \
-                     HTTP destination, check `url`. Other events of this type are not logged for a minute"
+                    "message was unroutable and is retried. {} Other events of this type are not logged for a minute",
+                    unroutable_advice(why)
                 );
             }
             Report::Dead(id, why) => {
@@ -291,7 +291,7 @@ where
             ),
             Report::Paused(route, why) => tracing::error!(
                 outbox,
-                way = route_name(route),
+                way = route_name(route).replace(SPACE_IN_ROUTE_KEY, " "),
                 why = without_body(why),
                 "route paused because events of many aggregates are failing; one event at a time is retried, \
                  and publishing resumes automatically once you fix the destination or the route; see \
@@ -306,7 +306,7 @@ where
             ),
             Report::Resumed(route) => tracing::info!(
                 outbox,
-                way = route_name(route),
+                way = route_name(route).replace(SPACE_IN_ROUTE_KEY, " "),
                 "route resumed: its events are being published again"
             ),
             Report::CircuitOpened(destination, why) => {
@@ -391,4 +391,12 @@ fn watch_readiness<D: Destination + 'static>(
     known: Readiness,
 ) -> Work {
     Box::pin(async move { Input::Readiness(name, destination.readiness_after(&known).await) })
+}
+
+fn unroutable_advice(reason: &str) -> &'static str {
+    if is_denial(reason) {
+        return "Access was denied: correct the permission or the key's policy that `why` names.";
+    }
+    "For a broker, the config needs a binding or topic for this route key: add the binding or correct the route, then \
+     run `consign topology apply`. For an HTTP destination, check `url`."
 }

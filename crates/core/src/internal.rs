@@ -50,3 +50,11 @@ pub fn lacks_aggregate(consumer: &DeclaredConsumer, change: &DeclaredChange) -> 
 /// Stands for a space in the route key of a circuit's scope, so that the scope's last space always ends the event type.
 /// It is a no-break space, which reads the same in a log.
 pub const SPACE_IN_ROUTE_KEY: &str = "\u{a0}";
+
+/// The code of an unroutable outcome if a policy or an encryption key denies the publish. It is AMQP's `ACCESS_REFUSED`.
+pub const DENIED: u16 = 403;
+
+/// Returns whether a stored reason says that the broker denied access.
+pub fn is_denial(reason: &str) -> bool {
+    crate::failure::FailureReason::parse(reason).is_denial()
+}

@@ -108,7 +108,8 @@ fn stuck_events_finding(config: &Config, outbox: &str, group: &Group, truncated:
     let text = describe_group(group, "event", truncated);
     let graded = if group.age >= GRACE { Finding::error } else { Finding::warning };
     let is_unroutable =
-        matches!(FailureReason::parse(&group.error).root_cause(), FailureReason::Unroutable(_));
+        matches!(FailureReason::parse(&group.error).root_cause(), FailureReason::Unroutable(_))
+            && !consign_core::internal::is_denial(&group.error);
     let has_topics = config
         .destinations
         .iter()

@@ -11,7 +11,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use consign_core::event::Event;
-use consign_core::internal::NO_SUBSCRIBER;
+use consign_core::internal::{DENIED, NO_SUBSCRIBER};
 use consign_core::lease::Publish;
 use consign_core::outcome::{Outcome, Proof, UnknownReason};
 use consign_core::ports::{Destination, PublishMode, Readiness};
@@ -111,7 +111,7 @@ impl AwsDestination {
             // These open the circuit of one route, so other queues and topics continue.
             Kind::Missing => Outcome::Unroutable { code: 404, text },
             Kind::Unsubscribed => Outcome::Unroutable { code: NO_SUBSCRIBER, text },
-            Kind::Denied => Outcome::Unroutable { code: 403, text },
+            Kind::Denied => Outcome::Unroutable { code: DENIED, text },
             Kind::Throttled | Kind::Credentials | Kind::NotSent => refused(text),
             Kind::Invalid => Outcome::Rejected { reason: text },
             Kind::Server => Outcome::Unknown(UnknownReason::Inconclusive(text)),

@@ -8,6 +8,8 @@ use hyper_util::client::legacy::Error as HttpError;
 
 const TEXT_CHARS_MAX: usize = 400;
 const CREDENTIALS_ADVICE: &str = "check the role of this process, its AWS_* variables and its clock";
+const KMS_ADVICE: &str =
+    "enable the KMS key, and allow kms:GenerateDataKey and kms:Decrypt in the key's policy";
 
 /// The codes for invalid credentials, from the "Common errors" pages of both services.
 const CREDENTIALS_CODES: [&str; 12] = [
@@ -97,7 +99,13 @@ impl Failure {
             "NonExistentQueue" | "QueueDoesNotExist" | "NotFound" => Kind::Missing,
             _ if name.contains("Throttl") || name == "OverLimit" => Kind::Throttled,
             "AccessDenied" | "AuthorizationError" | "NotAuthorized" => Kind::Denied,
-            _ if name.to_ascii_lowercase().starts_with("kms") => Kind::Denied,
+            _ if name.to_ascii_lowercase().starts_with("kms") => {
+                // The advice comes first, because the service's message is long and may be cut.
+                return Self::new(
+                    Kind::Denied,
+                    format!("{code}: {KMS_ADVICE}: {}", message.unwrap_or_default()),
+                );
+            }
             "RequestTimeout" => Kind::Server,
             _ if is_sender_fault => Kind::Invalid,
             _ => Kind::Server,

@@ -107,6 +107,12 @@ impl<'a> FailureReason<'a> {
         self
     }
 
+    /// Returns whether the event was unroutable because the broker denied access. That cause begins with its code.
+    pub(crate) fn is_denial(self) -> bool {
+        let Self::Unroutable(cause) = self.root_cause() else { return false };
+        cause.split(' ').next().and_then(|code| code.parse().ok()) == Some(crate::internal::DENIED)
+    }
+
     /// Returns the reason as it applies to a push, where an error status means that the handler has failed.
     #[must_use]
     pub fn of_push(self) -> Self {

@@ -1,8 +1,9 @@
-//! Where a relay finds its AWS credentials. A local mock stands in for every service, and rejects every request.
+//! Where a relay finds its AWS credentials, and what it advises when they do not suffice.
+//! A local mock stands in for every service, and rejects every request.
 
 use std::sync::{Arc, Mutex};
 
-use consign_testkit::waiting::wait_until;
+use consign_testkit::waiting::{PATIENCE, wait_until};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 
@@ -16,14 +17,15 @@ struct Mock {
 }
 
 impl Mock {
-    async fn start() -> Self {
+    /// Answers with this error code.
+    async fn start(code: &'static str) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let url = format!("http://{}", listener.local_addr().unwrap());
         let received = Arc::<Mutex<String>>::default();
         let shared = Arc::clone(&received);
         tokio::spawn(async move {
             while let Ok((stream, _)) = listener.accept().await {
-                tokio::spawn(reject(stream, Arc::clone(&shared)));
+                tokio::spawn(reject(stream, code, Arc::clone(&shared)));
             }
         });
         Self { url, received }
@@ -34,8 +36,7 @@ impl Mock {
     }
 }
 
-async fn reject(mut stream: TcpStream, received: Arc<Mutex<String>>) -> std::io::Result<()> {
-    const BODY: &str = r#"{"__type": "ExpiredToken"}"#;
+async fn reject(mut stream: TcpStream, code: &str, received: Arc<Mutex<String>>) -> std::io::Result<()> {
     let mut request = Vec::new();
     let is_complete = |text: &str| {
         let (head, body) = text.split_once("\r\n\r\n")?;
@@ -48,8 +49,9 @@ async fn reject(mut stream: TcpStream, received: Arc<Mutex<String>>) -> std::io:
         }
     }
     received.lock().unwrap().push_str(&String::from_utf8_lossy(&request));
-    let head = format!("HTTP/1.1 403 Forbidden\r\nConnection: close\r\nContent-Length: {}", BODY.len());
-    stream.write_all(format!("{head}\r\n\r\n{BODY}").as_bytes()).await
+    let body = format!(r#"{{"__type": "{code}"}}"#);
+    let head = format!("HTTP/1.1 403 Forbidden\r\nConnection: close\r\nContent-Length: {}", body.len());
+    stream.write_all(format!("{head}\r\n\r\n{body}").as_bytes()).await
 }
 
 /// Starts a relay that has no keys in its variables, and whose only profile file is the deployment's `credentials`.
@@ -78,7 +80,7 @@ fn start_relay(deployment: &Deployment, mock: &Mock, variables: &[(&str, &str)])
 #[tokio::test(flavor = "multi_thread")]
 async fn a_rewritten_credentials_file_is_read_when_its_keys_have_expired() {
     let deployment = Deployment::on_sqlite(Broker::Embedded);
-    let mock = Mock::start().await;
+    let mock = Mock::start("ExpiredToken").await;
     let write_key = |id: &str| {
         deployment.write_file(
             "credentials",
@@ -99,7 +101,7 @@ async fn a_rewritten_credentials_file_is_read_when_its_keys_have_expired() {
 async fn a_web_identity_has_a_fixed_session_name_unless_a_variable_names_one() {
     for (named, expected) in [(None, "RoleSessionName=consign&"), (Some("pod-7"), "RoleSessionName=pod-7&")] {
         let deployment = Deployment::on_sqlite(Broker::Embedded);
-        let mock = Mock::start().await;
+        let mock = Mock::start("ExpiredToken").await;
         let token = deployment.write_file("token", "dummy");
         let mut variables = vec![
             ("AWS_WEB_IDENTITY_TOKEN_FILE", path_text(&token)),
@@ -112,4 +114,18 @@ async fn a_web_identity_has_a_fixed_session_name_unless_a_variable_names_one() {
 
         mock.until_received(expected).await;
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_kms_denial_advises_the_keys_policy_and_no_binding() {
+    let deployment = Deployment::on_sqlite(Broker::Embedded);
+    let mock = Mock::start("KmsAccessDenied").await;
+    deployment.write_file("credentials", "[default]\naws_access_key_id = x\naws_secret_access_key = x\n");
+    let relay = start_relay(&deployment, &mock, &[]);
+
+    deployment.insert_event("e-1", "OrderPaid", "{}").await;
+
+    relay.until_logged(PATIENCE, "message was unroutable").await;
+    let log = relay.log();
+    assert!(log.contains("kms:Decrypt in the key's policy") && !log.contains("add the binding"), "{log}");
 }
