@@ -28,6 +28,8 @@ mod statement;
 
 const SESSION_FACTS: &str = include_str!("sql/session_facts.sql");
 const SESSION_CIPHER: &str = include_str!("sql/session_cipher.sql");
+/// The size of the claim whose plan is checked.
+const CLAIMED_ROWS: u32 = 100;
 
 impl Checks for Link<'_> {
     fn outbox<'a>(
@@ -266,22 +268,19 @@ async fn claim_plan(
     shape: &TableShape,
     indexed: bool,
 ) -> Result<Finding, UnitError> {
-    const LIMIT: u32 = 100;
     let claim = Text::new(DIALECT, CLAIM_SELECT, mapping.names(), shape);
     let explain = AssertSqlSafe(format!("EXPLAIN FORMAT=TRADITIONAL {}", claim.sql().replace(":limit", "?")));
-    let row = query(explain).bind(LIMIT).persistent(false).fetch_one(connection).await?;
+    let row = query(explain).bind(CLAIMED_ROWS).persistent(false).fetch_one(connection).await?;
     let cell = |name: &str| row.try_get_unchecked::<Option<String>, _>(name).map(Option::unwrap_or_default);
     let access = cell("type")?;
     let key = cell("key")?;
     let extra = cell("Extra")?;
     let table = mapping.table().as_str();
-    // MariaDB prefers a scan when one claim would take most of the table, and uses the index once the table has grown.
-    if indexed && access == "ALL" && is_at_most(&row, "rows", LIMIT) {
-        return Ok(Finding::fine(
-            "outbox-claim-plan",
-            table,
-            "the table is too small for the claim to need its index",
-        ));
+    if indexed
+        && access == "ALL"
+        && let Some(finding) = estimated_rows(&row).and_then(|rows| small_scan_finding(mapping.table(), rows))
+    {
+        return Ok(finding);
     }
     if access == "ALL" || extra.contains("filesort") {
         return Ok(Finding::error(
@@ -297,10 +296,34 @@ async fn claim_plan(
     Ok(Finding::fine("outbox-claim-plan", table, format!("the claim query reads index {key} in order")))
 }
 
-/// Compares a number in an EXPLAIN row, which MySQL returns as an integer and MariaDB as text.
-fn is_at_most(plan: &MySqlRow, name: &str, limit: u32) -> bool {
-    let text = || plan.try_get_unchecked::<String, _>(name).ok()?.parse().ok();
-    plan.try_get::<u64, _>(name).ok().or_else(text).is_some_and(|number| number <= limit.into())
+/// Judges the scan of a table that has its index. MariaDB prefers a scan when a claim would take much of the table, and
+/// uses the index once the table has grown. Returns `None` if the table is too large for that explanation.
+fn small_scan_finding(table: &Identifier, rows: u64) -> Option<Finding> {
+    const SMALL_TABLE_ROWS_MAX: u64 = 1_000;
+    if rows <= CLAIMED_ROWS.into() {
+        let text = "the table is too small for the claim to need its index";
+        return Some(Finding::fine("outbox-claim-plan", table.as_str(), text));
+    }
+    (rows <= SMALL_TABLE_ROWS_MAX).then(|| {
+        Finding::warning(
+            "outbox-claim-plan",
+            table.as_str(),
+            format!(
+                "the table has its index, but the server prefers to scan its {rows} rows, so a claim briefly locks \
+                 more rows than it takes"
+            ),
+            format!(
+                "no change is needed while the table is this small; run `consign doctor` again when it has over \
+                 {SMALL_TABLE_ROWS_MAX} rows"
+            ),
+        )
+    })
+}
+
+/// Reads the column `rows` of an EXPLAIN row, which MySQL returns as an integer and MariaDB as text.
+fn estimated_rows(plan: &MySqlRow) -> Option<u64> {
+    let text = || plan.try_get_unchecked::<String, _>("rows").ok()?.parse().ok();
+    plan.try_get::<u64, _>("rows").ok().or_else(text)
 }
 
 /// Reports key and comparison columns of the marker table that can treat different values as equal.
@@ -367,4 +390,20 @@ pub(crate) fn key_column(
 /// Reads a column as text, with NULL as the empty string.
 fn cell(row: &MySqlRow, name: &str) -> Result<String, sqlx::Error> {
     Ok(row.try_get_unchecked::<Option<String>, _>(name)?.unwrap_or_default())
+}
+
+#[cfg(test)]
+mod tests {
+    use consign_core::finding::Severity;
+
+    use super::*;
+
+    #[test]
+    fn the_scan_of_a_small_table_with_its_index_is_no_error() {
+        let table = Identifier::table("outbox_event").unwrap();
+
+        let severities = [100, 200, 1_001].map(|rows| small_scan_finding(&table, rows).map(|it| it.severity));
+
+        assert_eq!(severities, [Some(Severity::Fine), Some(Severity::Warning), None]);
+    }
 }
