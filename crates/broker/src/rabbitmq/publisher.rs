@@ -132,6 +132,7 @@ impl RabbitMqDestination {
             message_bytes_max.unwrap_or_else(|| Server::rabbitmq(3, 10).message_bytes_max()),
         ));
         let connections = supervisor.connection();
+        let bindings = Arc::new(OwnBindings::of(&Topology::default(), &mapping.exchange, connect.clone()));
         let mut destination = Self {
             mapping,
             origin,
@@ -141,7 +142,7 @@ impl RabbitMqDestination {
             window: Vec::new(),
             next: AtomicUsize::new(0),
             quarantine: Quarantine::new(connect),
-            bindings: Arc::default(),
+            bindings,
             denied_keys: DeniedKeys::default(),
             channel_tasks: JoinSet::new(),
         };
@@ -217,7 +218,8 @@ impl RabbitMqDestination {
 
 /// Makes the destination declare the topology's bindings to its exchange before it publishes on a new connection.
 pub fn keep_bindings(destination: &mut RabbitMqDestination, topology: &Topology) {
-    let bindings = Arc::new(OwnBindings::of(topology, &destination.mapping.exchange));
+    let connect = destination.quarantine.options.clone();
+    let bindings = Arc::new(OwnBindings::of(topology, &destination.mapping.exchange, connect));
     let (bound, connections) = watch::channel(None);
     destination.open_channels(destination.window.len(), &ConnectionWatch(connections));
     destination.channel_tasks.spawn(Arc::clone(&bindings).keep(destination.supervisor.connection(), bound));

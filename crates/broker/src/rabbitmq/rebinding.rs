@@ -4,15 +4,17 @@
 //! binding, the broker confirms every message, and that queue gets none. AMQP cannot list bindings, but `queue.bind` is
 //! idempotent, so declaring them is the only way to make sure of them.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use consign_amqp::{Channel, ChannelError, Connection, FieldTable};
+use consign_amqp::{Channel, ChannelError, ConnectOptions, Connection, FieldTable};
 use tokio::sync::watch;
 use tokio::time::timeout;
 
 use super::Topology;
-use super::connection::ConnectionWatch;
+use super::connection::{ConnectionWatch, with_causes};
+use super::outcome::caused_by_request;
 
 /// The timeout of one binding. Publishing starts without the remaining ones if the broker does not answer.
 const CALL_TIMEOUT: Duration = Duration::from_secs(5);
@@ -22,12 +24,13 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(5);
 const ACCESS_REFUSED: u16 = 403;
 
 /// The bindings of the queues that consign declares to the exchange that it publishes to.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(super) struct OwnBindings {
+    connect: ConnectOptions,
     exchange: String,
     bindings: Vec<QueueBinding>,
     /// Why a queue may be missing messages, as of the last attempt.
-    failure: Mutex<Option<String>>,
+    failure: watch::Sender<Option<String>>,
 }
 
 #[derive(Debug)]
@@ -35,10 +38,13 @@ struct QueueBinding {
     queue: String,
     key: String,
     arguments: FieldTable,
+    /// Whether the broker has closed a connection because of this binding. Until it succeeds, it gets a connection of
+    /// its own, or no connection would live long enough to publish.
+    closes_connection: AtomicBool,
 }
 
 impl OwnBindings {
-    pub fn of(topology: &Topology, exchange: &str) -> Self {
+    pub fn of(topology: &Topology, exchange: &str, connect: ConnectOptions) -> Self {
         let mut bindings = Vec::new();
         for queue in topology.queues.iter().filter(|queue| !queue.external) {
             let by_key = queue.bindings.iter().map(|it| (&it.exchange, it.key.clone(), FieldTable::new()));
@@ -49,13 +55,15 @@ impl OwnBindings {
                 queue: queue.name.clone(),
                 key,
                 arguments,
+                closes_connection: AtomicBool::new(false),
             }));
         }
-        Self { exchange: exchange.to_owned(), bindings, failure: Mutex::default() }
+        let connect = ConnectOptions { connection_name: Some("consign bindings".into()), ..connect };
+        Self { connect, exchange: exchange.to_owned(), bindings, failure: watch::Sender::new(None) }
     }
 
     pub fn failure(&self) -> Option<String> {
-        self.failure.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.failure.borrow().clone()
     }
 
     /// Passes each new connection on to `bound` once its bindings are declared or have failed. A failure does not stop
@@ -84,8 +92,19 @@ impl OwnBindings {
         let mut failure = None;
         for binding in &self.bindings {
             let queue = &binding.queue;
+            if binding.closes_connection.load(Ordering::Relaxed) {
+                let error = self.bind_apart(binding).await.err();
+                binding.closes_connection.store(error.is_some(), Ordering::Relaxed);
+                failure = failure.or(error.map(|error| format!("queue {queue:?}: {error}")));
+                continue;
+            }
             match timeout(CALL_TIMEOUT, self.bind(binding, connection, &mut channel)).await {
                 Ok(Ok(())) => {}
+                Ok(Err(ChannelError::ConnectionLost(end))) if caused_by_request(&end) => {
+                    binding.closes_connection.store(true, Ordering::Relaxed);
+                    failure = Some(format!("queue {queue:?}: {}", ChannelError::ConnectionLost(end)));
+                    break;
+                }
                 // The next connection starts again.
                 Ok(Err(ChannelError::ConnectionLost(_))) => return,
                 Ok(Err(error)) if error.code() == Some(ACCESS_REFUSED) => denial = Some(error),
@@ -104,10 +123,7 @@ impl OwnBindings {
                  grant it write on the queues and read on the exchange, or set declared_elsewhere on the queues"
             );
         }
-        let previous = std::mem::replace(
-            &mut *self.failure.lock().unwrap_or_else(PoisonError::into_inner),
-            failure.clone(),
-        );
+        let previous = self.failure.send_replace(failure.clone());
         match failure {
             _ if failure == previous => {}
             Some(reason) => tracing::error!(
@@ -120,10 +136,23 @@ impl OwnBindings {
         }
     }
 
+    /// Declares one binding on a connection that nothing else uses.
+    async fn bind_apart(&self, binding: &QueueBinding) -> Result<(), String> {
+        let attempt = async {
+            let connection = Connection::open(&self.connect).await.map_err(|error| with_causes(&error))?;
+            let result = self.bind(binding, &connection, &mut None).await;
+            connection.close(CALL_TIMEOUT).await;
+            result.map_err(|error| error.to_string())
+        };
+        timeout(CALL_TIMEOUT, attempt)
+            .await
+            .unwrap_or_else(|_| Err(format!("no response within {CALL_TIMEOUT:?}")))
+    }
+
     /// Declares one binding. `channel` is reused until an error closes it.
     async fn bind(
         &self,
-        QueueBinding { queue, key, arguments }: &QueueBinding,
+        QueueBinding { queue, key, arguments, .. }: &QueueBinding,
         connection: &Connection,
         channel: &mut Option<Channel>,
     ) -> Result<(), ChannelError> {

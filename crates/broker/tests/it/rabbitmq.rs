@@ -1,5 +1,6 @@
 //! RabbitMQ 3.x and 4.x.
 
+mod bindings;
 mod consumer;
 mod fixture;
 mod foreign_topologies;
