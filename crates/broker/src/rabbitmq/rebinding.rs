@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use consign_amqp::{Channel, ChannelError, ConnectOptions, Connection, FieldTable};
 use tokio::sync::watch;
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 
 use super::Topology;
 use super::connection::{ConnectionWatch, with_causes};
@@ -76,11 +76,24 @@ impl OwnBindings {
         while let Some(connection) = connections.next().await {
             self.declare(&connection).await;
             bound.send_replace(Some(connection.clone()));
-            while self.failure().is_some() && timeout(RETRY_INTERVAL, connection.closed()).await.is_err() {
+            while self.is_retry_due(&connection).await {
                 self.declare(&connection).await;
             }
-            connection.closed().await;
             bound.send_replace(None);
+        }
+    }
+
+    /// Waits until a binding has failed, here or on the quarantine's connection, and then for the retry interval. Returns
+    /// false if the connection ends first.
+    async fn is_retry_due(&self, connection: &Connection) -> bool {
+        let due = async {
+            let has_failed = self.failure.subscribe().wait_for(Option::is_some).await.is_ok();
+            sleep(RETRY_INTERVAL).await;
+            has_failed
+        };
+        tokio::select! {
+            _ = connection.closed() => false,
+            has_failed = due => has_failed,
         }
     }
 

@@ -6,6 +6,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use consign_amqp::{FieldTable, QueueDeclaration};
 use consign_broker::internal::{binding_failure, keep_bindings};
 use consign_broker::rabbitmq::{DestinationOptions, Queue, QueueKind, RabbitMqDestination};
 use consign_core::outcome::Outcome;
@@ -13,7 +14,7 @@ use consign_core::ports::PublishMode;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 
-use super::fixture::{Fixture, Server, accepting, topology_of};
+use super::fixture::{Fixture, Server, accepting, topology_of, unique};
 use crate::events::{event, eventually};
 
 /// Returns a destination that binds `queue` to the fixture's exchange, with the key `own`.
@@ -85,5 +86,27 @@ async fn a_binding_that_closes_the_connection_is_reported_and_does_not_stop_publ
         eventually("the end of the report", || ready(binding_failure(&destination).is_none())).await;
         let outcome = fixture.publish_in(&destination, PublishMode::Window, event("b", "{}"), "own").await;
         assert!(matches!(outcome, Outcome::Confirmed(_)), "{outcome:?}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs RabbitMQ"]
+async fn a_failure_on_the_quarantine_connection_is_reported_only_until_the_queue_is_back() {
+    for server in Server::before_4_3() {
+        let fixture = Fixture::new(server, "classic").await;
+        let queue = unique("queue");
+        let declaration = QueueDeclaration::durable(FieldTable::new().with("x-expires", 600_000));
+        fixture.side.queue_declare(&queue, &declaration).await.unwrap();
+        let destination = binding(&fixture, fixture.destination_options(), &queue);
+        accepting(&destination).await;
+        fixture.side.queue_delete(&queue, false, false).await.unwrap();
+        let outcome =
+            fixture.publish_in(&destination, PublishMode::Quarantine, event("a", "{}"), "bound").await;
+        assert!(matches!(outcome, Outcome::Confirmed(_)), "{outcome:?}");
+        assert!(binding_failure(&destination).is_some());
+
+        fixture.side.queue_declare(&queue, &declaration).await.unwrap();
+
+        eventually("the end of the report", || ready(binding_failure(&destination).is_none())).await;
     }
 }
