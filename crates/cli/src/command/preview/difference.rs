@@ -45,11 +45,17 @@ fn find<'p>(pairs: &'p [(impl AsRef<str>, String)], name: &str) -> Option<&'p St
     pairs.iter().rfind(|(own, _)| own.as_ref() == name).map(|(_, value)| value)
 }
 
-/// Returns whether a header's value is not text. A header of a Kafka record is then read as `0x` and hex digits.
-fn is_binary(value: &Json) -> bool {
+/// Returns whether a header's value is not text. Only consign's Kafka client writes bytes as `0x` and pairs of
+/// lower-case hex digits, and only if they are not UTF-8 or contain NUL.
+fn is_binary(value: &Json, is_from_topic: bool) -> bool {
     let Json::Text(text) = value else { return false };
-    let is_hex = |digits: &str| !digits.is_empty() && digits.bytes().all(|digit| digit.is_ascii_hexdigit());
-    text.contains('\0') || text.strip_prefix("0x").is_some_and(is_hex)
+    let byte = |pair: &[u8]| {
+        let byte = u8::from_str_radix(str::from_utf8(pair).ok()?, 16).ok()?;
+        (format!("{byte:02x}").as_bytes() == pair).then_some(byte)
+    };
+    let digits = text.strip_prefix("0x").filter(|_| is_from_topic);
+    let bytes: Option<Vec<u8>> = digits.and_then(|digits| digits.as_bytes().chunks(2).map(byte).collect());
+    text.contains('\0') || bytes.is_some_and(|bytes| bytes.contains(&0) || str::from_utf8(&bytes).is_err())
 }
 
 fn setting_fix(table: &str, name: &str) -> String {
@@ -120,7 +126,7 @@ impl Rules<'_> {
                 continue;
             }
             let is_typed = has_typed_headers && !matches!(value, Json::Text(_));
-            if is_typed || is_binary(value) && !self.is_same_value(name, value, own) {
+            if is_typed || is_binary(value, old.is_from_topic) && !self.is_same_value(name, value, own) {
                 let fix =
                     "none: consign sends only text, so make consumers and subscription filters accept that"
                         .into();
@@ -295,16 +301,21 @@ mod tests {
 
     #[test]
     fn no_setting_is_suggested_for_a_binary_header() {
-        let fix = |value: &str| {
+        let fix = |value: &str, is_from_topic| {
             let old = Recorded {
                 headers: vec![("sequence".into(), Json::Text(value.into()))],
+                is_from_topic,
                 ..Recorded::default()
             };
             Rules::default().differences(&old, &WireMessage::default()).remove(0).fix
         };
 
-        assert!(fix("0x00c7").starts_with("none: consign sends only text"));
-        assert!(fix("199").starts_with("set header_columns.sequence"));
+        assert!(fix("0x00c7", true).starts_with("none: consign sends only text"));
+        for (text, is_from_topic) in
+            [("199", true), ("0xabc", true), ("0x4142", true), ("0xFF", true), ("0x00c7", false)]
+        {
+            assert!(fix(text, is_from_topic).starts_with("set header_columns.sequence"), "{text}");
+        }
     }
 
     #[test]

@@ -31,6 +31,8 @@ pub struct Recorded {
     pub partition: Option<String>,
     pub body: Option<Vec<u8>>,
     pub warning: Option<&'static str>,
+    /// Whether consign has read the message from Kafka, and not from a file.
+    pub is_from_topic: bool,
 }
 
 pub fn read_file(path: &Path) -> anyhow::Result<Vec<Recorded>> {
@@ -112,6 +114,7 @@ impl Recorded {
             partition,
             headers,
             body,
+            is_from_topic: true,
             ..Self::default()
         })
     }
@@ -147,7 +150,7 @@ impl Recorded {
             properties,
             body,
             partition: text_at(json, "/partition"),
-            warning: None,
+            ..Self::default()
         }))
     }
 
@@ -175,6 +178,7 @@ impl Recorded {
             partition: None,
             body: Some(text_at(message, "/Message").unwrap_or(body).into()),
             warning: json.pointer("/Attributes/MessageDeduplicationId").map(|_| OTHER_DEDUPLICATION_ID),
+            is_from_topic: false,
         })
     }
 }
