@@ -4,7 +4,7 @@
 //!
 //! - `<name>/keys.rs`: `Keys`, the unvalidated keys of its section.
 //! - `<name>.rs`: its validated config, and `read`, which builds that config from the keys.
-//! - `<name>/open.rs`: its implementation of [`BrokerConfig`], which converts the config to the adapter's
+//! - `<name>/open.rs`: its implementations of [`BrokerConfig`] and `Preview`, which convert the config to the adapter's
 //!   options. Every request to a broker is made by the adapter, in `consign_broker`.
 
 use std::collections::BTreeMap;
@@ -84,6 +84,10 @@ macro_rules! brokers {
             /// Returns what the destination's consumers read.
             pub const fn reads(&self) -> Reads {
                 match self { $($(#[cfg(feature = $feature)])? Self::$variant(_) => Reads::$reads,)* }
+            }
+
+            pub(crate) fn previewer(&self) -> &dyn Preview {
+                match self { $($(#[cfg(feature = $feature)])? Self::$variant(config) => config.as_preview(),)* }
             }
         }
 
@@ -281,19 +285,6 @@ pub trait BrokerConfig: Send + Sync + 'static {
     /// Returns the settings for publishing and consuming, or `None` if this is not a broker. Does not connect.
     fn open<'a>(&'a self, at: At<'a>) -> Work<'a, Option<AnyBroker>>;
 
-    /// Builds the message that the relay would publish with this route key, or says why it could not. Does not
-    /// connect.
-    #[doc(hidden)]
-    fn preview(&self, _at: At<'_>, _event: &Event, _key: &str) -> Result<WireMessage, String> {
-        Err("this type of destination has no preview".into())
-    }
-
-    /// Returns the newest records of a topic, or `None` if reading them would take them from their consumers.
-    #[doc(hidden)]
-    fn last_records<'a>(&'a self, _topic: &'a str, _count: u16) -> Work<'a, Option<Vec<Message>>> {
-        Box::pin(async { Ok(None) })
-    }
-
     /// Returns the adapter's client for the configured topology. Does not connect.
     fn create_admin(&self, _at: At<'_>) -> anyhow::Result<Option<Box<dyn BrokerAdmin>>> {
         Ok(None)
@@ -407,14 +398,30 @@ pub trait BrokerConfig: Send + Sync + 'static {
     }
 }
 
+/// What `consign preview` needs from each type. It is not part of [`BrokerConfig`], because that trait is API.
+pub(crate) trait Preview: Sync {
+    /// Builds the message that the relay would publish with this route key, or says why it could not. Does not
+    /// connect.
+    fn preview(&self, at: At<'_>, event: &Event, key: &str) -> Result<WireMessage, String>;
+
+    /// Returns the newest records of a topic, or `None` if reading them would take them from their consumers.
+    fn last_records<'a>(&'a self, _topic: &'a str, _count: u16) -> Work<'a, Option<Vec<Message>>> {
+        Box::pin(async { Ok(None) })
+    }
+}
+
 /// Lets the list treat boxed and unboxed configs alike.
-trait Erased: BrokerConfig + Sized {
+trait Erased: BrokerConfig + Preview + Sized {
     fn erased(&self) -> &dyn BrokerConfig {
+        self
+    }
+
+    fn as_preview(&self) -> &dyn Preview {
         self
     }
 }
 
-impl<T: BrokerConfig> Erased for T {}
+impl<T: BrokerConfig + Preview> Erased for T {}
 
 /// The future of a [`BrokerConfig`] method, boxed so that the trait can be used as `dyn`.
 pub type Work<'a, T> = Pin<Box<dyn Future<Output = anyhow::Result<T>> + Send + 'a>>;

@@ -6,7 +6,7 @@ use std::fmt::Write;
 use anyhow::Context;
 use consign_broker::envelope::NULL_PAYLOAD;
 use consign_broker::internal::WireMessage;
-use consign_config::{At, Config, Database, OutboxConfig, parts};
+use consign_config::{Config, Database, OutboxConfig, parts};
 use consign_core::route::Route;
 use consign_operations::output::{Payload, printable};
 use consign_store::internal::{LatestEvents, LatestRow, latest_events};
@@ -147,8 +147,7 @@ impl Previewed {
         let mut found_route = None;
         let message = event.as_ref().map_err(String::clone).and_then(|event| {
             let route = found_route.insert(config.routes.resolve(event).map_err(|error| error.to_string())?);
-            let name = &route.destination;
-            config.destinations[name].preview(At { config, name }, event, &route.key)
+            consign_config::internal::preview(config, event, route)
         });
         let (event_type, own_key) =
             event.map_or((None, None), |event| (Some(event.event_type), event.route_key));

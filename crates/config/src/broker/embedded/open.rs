@@ -9,12 +9,18 @@ use consign_core::finding::Finding;
 use consign_store::sqlite::place;
 
 use super::EmbeddedConfig;
-use crate::broker::{At, BrokerConfig, Counter, Reach, Work};
+use crate::broker::{At, BrokerConfig, Counter, Preview, Reach, Work};
 
 impl EmbeddedConfig {
     fn to_administration(&self) -> embedded::Administration {
         let queues = self.queues.iter().map(|queue| (queue.name.clone(), queue.bindings.clone()));
         embedded::Administration::new(self.path.clone(), queues.collect())
+    }
+}
+
+impl Preview for EmbeddedConfig {
+    fn preview(&self, at: At<'_>, event: &Event, key: &str) -> Result<WireMessage, String> {
+        Ok(preview_embedded(&at.sender(), event, key))
     }
 }
 
@@ -38,10 +44,6 @@ impl BrokerConfig for EmbeddedConfig {
 
     fn open<'a>(&'a self, _: At<'a>) -> Work<'a, Option<AnyBroker>> {
         Box::pin(async { Ok(Some(AnyBroker::Embedded(open_file(self).await?))) })
-    }
-
-    fn preview(&self, at: At<'_>, event: &Event, key: &str) -> Result<WireMessage, String> {
-        Ok(preview_embedded(&at.sender(), event, key))
     }
 
     fn create_admin(&self, _: At<'_>) -> anyhow::Result<Option<Box<dyn BrokerAdmin>>> {

@@ -11,13 +11,19 @@ use consign_core::finding::Finding;
 use consign_core::relay::Order;
 use consign_core::route::DestinationName;
 
-use crate::broker::{At, BrokerConfig, DestinationConfig, Destinations, Target, Work};
+use crate::broker::{At, BrokerConfig, DestinationConfig, Destinations, Preview, Target, Work};
 use crate::checker::Checker;
 
 impl DestinationConfig {
     /// Returns the provider options if this is an HTTP destination.
     pub fn provider(&self) -> Option<&Options> {
         if let Self::Http(options) = self { Some(options) } else { None }
+    }
+}
+
+impl Preview for Options {
+    fn preview(&self, at: At<'_>, event: &Event, _: &str) -> Result<WireMessage, String> {
+        preview_http(self, at.name, event)
     }
 }
 
@@ -42,10 +48,6 @@ impl BrokerConfig for Options {
 
     fn open<'a>(&'a self, _: At<'a>) -> Work<'a, Option<AnyBroker>> {
         Box::pin(async { Ok(None) })
-    }
-
-    fn preview(&self, at: At<'_>, event: &Event, _: &str) -> Result<WireMessage, String> {
-        preview_http(self, at.name, event)
     }
 
     fn create_admin(&self, _: At<'_>) -> anyhow::Result<Option<Box<dyn BrokerAdmin>>> {

@@ -13,7 +13,7 @@ use consign_store::AppendOnlyTable;
 use consign_store::introspection::Column;
 
 use super::{KafkaConfig, debezium, routes};
-use crate::broker::{At, BrokerConfig, Destinations, NeededSetting, Target, Work};
+use crate::broker::{At, BrokerConfig, Destinations, NeededSetting, Preview, Target, Work};
 use crate::checker::Checker;
 
 impl KafkaConfig {
@@ -42,6 +42,21 @@ impl KafkaConfig {
             group
         });
         Topology { topics: self.topics.clone(), groups: groups.collect() }
+    }
+}
+
+impl Preview for KafkaConfig {
+    fn preview(&self, at: At<'_>, event: &Event, key: &str) -> Result<WireMessage, String> {
+        preview_kafka(
+            &self.destination_options(at),
+            event,
+            key,
+            self.topic(key).map(|topic| topic.partitions),
+        )
+    }
+
+    fn last_records<'a>(&'a self, topic: &'a str, count: u16) -> Work<'a, Option<Vec<Message>>> {
+        Box::pin(async move { Ok(Some(last_records(&self.admin()?, topic, count).await?)) })
     }
 }
 
@@ -93,19 +108,6 @@ impl BrokerConfig for KafkaConfig {
             group.event_types = reader.map(|reader| reader.events.clone()).unwrap_or_default();
         }
         Box::pin(async { Ok(Some(AnyBroker::Kafka(Box::new(options), groups))) })
-    }
-
-    fn preview(&self, at: At<'_>, event: &Event, key: &str) -> Result<WireMessage, String> {
-        preview_kafka(
-            &self.destination_options(at),
-            event,
-            key,
-            self.topic(key).map(|topic| topic.partitions),
-        )
-    }
-
-    fn last_records<'a>(&'a self, topic: &'a str, count: u16) -> Work<'a, Option<Vec<Message>>> {
-        Box::pin(async move { Ok(Some(last_records(&self.admin()?, topic, count).await?)) })
     }
 
     fn create_admin(&self, at: At<'_>) -> anyhow::Result<Option<Box<dyn BrokerAdmin>>> {

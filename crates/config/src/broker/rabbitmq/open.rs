@@ -10,7 +10,7 @@ use consign_core::finding::Finding;
 use super::{
     RabbitMqConfig, connect_options, dead_letters, errors, order, reach, timeout_in_milliseconds, topology,
 };
-use crate::broker::{At, BrokerConfig, Reach, Reader, Work};
+use crate::broker::{At, BrokerConfig, Preview, Reach, Reader, Work};
 use crate::checker::Checker;
 use crate::scratch::description::Scratch;
 
@@ -27,6 +27,13 @@ impl RabbitMqConfig {
         options.message_bytes_max = self.message_bytes_max;
         options.source = at.sender().into();
         Ok(options)
+    }
+}
+
+impl Preview for RabbitMqConfig {
+    fn preview(&self, at: At<'_>, event: &Event, key: &str) -> Result<WireMessage, String> {
+        let options = self.destination_options(at).map_err(|error| error.to_string())?;
+        preview_rabbitmq(&options, self.lean_properties, event, key)
     }
 }
 
@@ -116,11 +123,6 @@ impl BrokerConfig for RabbitMqConfig {
             let broker = if self.lean_properties { AnyBroker::LeanRabbitMq } else { AnyBroker::RabbitMq };
             Ok(Some(broker(Box::new(options))))
         })
-    }
-
-    fn preview(&self, at: At<'_>, event: &Event, key: &str) -> Result<WireMessage, String> {
-        let options = self.destination_options(at).map_err(|error| error.to_string())?;
-        preview_rabbitmq(&options, self.lean_properties, event, key)
     }
 
     fn create_admin(&self, at: At<'_>) -> anyhow::Result<Option<Box<dyn BrokerAdmin>>> {

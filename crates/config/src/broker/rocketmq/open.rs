@@ -11,7 +11,7 @@ use consign_core::route::{DestinationName, Route};
 
 use super::connect::{admin, destination_options, order_lost, source_options, topology};
 use super::{GroupConfig, RocketMqConfig, cluster, consumer};
-use crate::broker::{At, BrokerConfig, Destinations, Reach, Reader, Target, Work};
+use crate::broker::{At, BrokerConfig, Destinations, Preview, Reach, Reader, Target, Work};
 use crate::checker::Checker;
 
 impl RocketMqConfig {
@@ -20,6 +20,12 @@ impl RocketMqConfig {
         options.content_type = at.config.settings().content_type(at.name);
         options.source = at.sender().into();
         Ok(options)
+    }
+}
+
+impl Preview for RocketMqConfig {
+    fn preview(&self, at: At<'_>, event: &Event, key: &str) -> Result<WireMessage, String> {
+        preview_rocketmq(&self.destination_options(at).map_err(|error| error.to_string())?, event, key)
     }
 }
 
@@ -74,10 +80,6 @@ impl BrokerConfig for RocketMqConfig {
             let groups = self.groups.iter().map(|group| source_options(&options.connect, group)).collect();
             Ok(Some(AnyBroker::RocketMq(Box::new(options), groups, admin(self)?.map(Box::new))))
         })
-    }
-
-    fn preview(&self, at: At<'_>, event: &Event, key: &str) -> Result<WireMessage, String> {
-        preview_rocketmq(&self.destination_options(at).map_err(|error| error.to_string())?, event, key)
     }
 
     fn create_admin(&self, At { config, name }: At<'_>) -> anyhow::Result<Option<Box<dyn BrokerAdmin>>> {

@@ -12,7 +12,7 @@ use consign_core::route::{DestinationName, Route, RouteTable, Rule, Template};
 
 use super::AwsConfig;
 use crate::TlsFiles;
-use crate::broker::{At, BrokerConfig, Destinations, Reach, Target, Work};
+use crate::broker::{At, BrokerConfig, Destinations, Preview, Reach, Target, Work};
 use crate::checker::Checker;
 use crate::scratch::description::Scratch;
 
@@ -59,6 +59,12 @@ fn needs_subscriber(routes: &RouteTable, destination: &DestinationName, topic: &
     };
     let rules: Vec<&Rule> = routes.rules().iter().filter(leads_here).collect();
     rules.is_empty() || rules.iter().any(|rule| !routes.has_optional_subscribers(rule))
+}
+
+impl Preview for AwsConfig {
+    fn preview(&self, at: At<'_>, event: &Event, key: &str) -> Result<WireMessage, String> {
+        preview_aws(&self.broker, &at.sender(), event, key)
+    }
 }
 
 impl BrokerConfig for AwsConfig {
@@ -143,10 +149,6 @@ impl BrokerConfig for AwsConfig {
 
     fn open<'a>(&'a self, _: At<'a>) -> Work<'a, Option<AnyBroker>> {
         Box::pin(async { Ok(Some(AnyBroker::Custom(CustomBroker::new(self.broker.clone())))) })
-    }
-
-    fn preview(&self, at: At<'_>, event: &Event, key: &str) -> Result<WireMessage, String> {
-        preview_aws(&self.broker, &at.sender(), event, key)
     }
 
     fn create_admin(&self, _: At<'_>) -> anyhow::Result<Option<Box<dyn BrokerAdmin>>> {
