@@ -1,7 +1,7 @@
 //! Consumes one topic as a member of a consumer group.
 //!
 //! [`Offsets`] decides what is handed out and committed. `member` runs the client on a thread of its own, `group`
-//! handles its callbacks, and `record` converts records to messages.
+//! handles its callbacks, `fetch_size` adapts the size of its fetches, and `record` converts records to messages.
 
 use std::num::NonZeroU16;
 use std::sync::atomic::AtomicU64;
@@ -15,8 +15,10 @@ use consign_core::time::Monotonic;
 use tokio::sync::{Notify, watch};
 use tokio::time::{sleep, timeout};
 
+use self::fetch_size::FetchSize;
 use super::{ConnectOptions, KafkaError, check_topic_name};
 
+mod fetch_size;
 mod group;
 mod member;
 pub(super) mod record;
@@ -56,6 +58,9 @@ pub struct SourceOptions {
     /// whole batch of any size. The client decompresses a response at once, so its memory is this size times the
     /// compression ratio. Default: 16 KiB.
     pub fetch_bytes: usize,
+    /// Whether the default `fetch_bytes` grows, up to 1 MiB, if it limits the rate and the records compress little. The
+    /// consumer joins its group again for that. Any other `fetch_bytes` is fixed. Default: true.
+    pub adapts_fetch_bytes: bool,
     /// The header with the type that `event_types` is compared with, if a record has it.
     pub type_header: Option<String>,
     /// What to do when records were deleted before they were read.
@@ -74,7 +79,8 @@ impl SourceOptions {
             event_types: Vec::new(),
             prefetch: const { NonZeroU16::new(200).unwrap() },
             held_bytes: 64 << 20,
-            fetch_bytes: 16 << 10,
+            fetch_bytes: fetch_size::INITIAL_BYTES,
+            adapts_fetch_bytes: true,
             type_header: None,
             on_lost_records: OnLostRecords::default(),
             session_timeout: Duration::from_secs(45),
@@ -106,6 +112,7 @@ enum Stage {
 struct State {
     offsets: Offsets<Arc<Message>>,
     stage: Stage,
+    fetch_size: FetchSize,
 }
 
 /// What the source, its receipts and its thread share.
@@ -161,10 +168,11 @@ impl KafkaSource {
             return Err(KafkaError::new("the name of the consumer group is empty; name a group"));
         }
         let offsets = Offsets::new(options.prefetch.get().into(), options.held_bytes);
+        let fetch_size = FetchSize::new(options.fetch_bytes, options.adapts_fetch_bytes);
         let shared = Arc::new(Shared {
             options,
             origin: Instant::now(),
-            state: Mutex::new(State { offsets, stage: Stage::Open }),
+            state: Mutex::new(State { offsets, stage: Stage::Open, fetch_size }),
             changed: Condvar::new(),
             arrived: Notify::new(),
             lost_ranges: Arc::default(),

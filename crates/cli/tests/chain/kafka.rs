@@ -1,6 +1,7 @@
 //! `examples/kafka` from end to end. The topics are read and written with `kcat`, not with consign's client.
 
 mod debezium;
+mod fetching;
 mod logins;
 mod other_producers;
 mod permissions;

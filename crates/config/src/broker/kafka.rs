@@ -203,7 +203,8 @@ fn read_group(
     let on_lost_records = checker.choice(&format!("{key}.on_lost_records"), &raw.on_lost_records, &choices);
     let session_timeout =
         checker.seconds(&format!("{key}.session_timeout_seconds"), raw.session_timeout_seconds, 1..=1800);
-    let fetch_bytes = checker.within(&format!("{key}.fetch_bytes"), raw.fetch_bytes, 4 << 10..=64 << 20);
+    let fetch_bytes =
+        raw.fetch_bytes.map(|bytes| checker.within(&format!("{key}.fetch_bytes"), bytes, 4 << 10..=64 << 20));
     let name_key = format!("{key}.name");
     let topic_key = format!("{key}.topic");
     let topic = checker.required(&topic_key, raw.topic, "topic = \"orders\"");
@@ -222,6 +223,7 @@ fn read_group(
     let mut group = SourceOptions::new(config.options.connect.clone(), topic.unwrap_or_default(), name);
     group.on_lost_records = on_lost_records.unwrap_or_default();
     group.session_timeout = session_timeout;
-    group.fetch_bytes = fetch_bytes;
+    group.fetch_bytes = fetch_bytes.unwrap_or(group.fetch_bytes);
+    group.adapts_fetch_bytes = fetch_bytes.is_none();
     Some(group)
 }

@@ -21,6 +21,7 @@ use rdkafka::error::{KafkaError, KafkaResult, RDKafkaErrorCode as Code};
 use rdkafka::types::RDKafkaRespErr;
 use rdkafka::{ClientContext, Offset, Statistics, TopicPartitionList};
 
+use super::fetch_size::Sample;
 use super::{Shared, SourceOptions};
 use crate::kafka::connection::{ClientLog, read_token};
 
@@ -61,6 +62,8 @@ pub(super) struct Session {
     pub unexplained_errors: i32,
     /// The partitions whose position is outside the log, each with the log's first offset.
     pub lost: BTreeMap<i32, i64>,
+    /// The last statistics.
+    sample: Sample,
 }
 
 /// The context of one client, which receives librdkafka's callbacks.
@@ -173,6 +176,31 @@ impl Group {
         }
     }
 
+    /// Has the client replaced if its fetches should have another size.
+    fn adapt_fetch_size(&self, sample: Sample) {
+        let mut session = self.session();
+        let before = std::mem::replace(&mut session.sample, sample);
+        // A pause discards fetched records, which distorts the counters.
+        if session.rejoin || session.paused != Some(false) {
+            return;
+        }
+        drop(session);
+        let mut state = self.shared.state();
+        let changed = state.fetch_size.adapt(&before, &sample);
+        let fetch_bytes = state.fetch_size.bytes();
+        drop(state);
+        if changed {
+            let SourceOptions { topic, group, .. } = &self.shared.options;
+            tracing::info!(
+                topic,
+                group,
+                fetch_bytes,
+                "the consumer joins its group again with another fetch size"
+            );
+            self.session().rejoin = true;
+        }
+    }
+
     /// Notices that the topic was deleted and created again. librdkafka would go on at its old positions, and would skip
     /// the new topic's first records if the new log is already longer.
     fn observe_topic_id(&self, id: &str) {
@@ -274,8 +302,9 @@ impl ClientContext for Group {
         read_token(file)
     }
 
-    /// Reports the source as failing once the client has been unable to read for too long.
+    /// Adapts the fetch size, and reports the source as failing once the client has been unable to read for too long.
     fn stats(&self, statistics: Statistics) {
+        self.adapt_fetch_size(Sample::of(&statistics));
         let mut session = self.session();
         let Some(obstacle) = blocking_reason(&statistics, &self.shared.options.topic, &session) else {
             session.blocked_since = None;

@@ -41,7 +41,10 @@ pub(super) struct Member {
 impl Member {
     /// Creates a client. `topic_id` is the topic's id as the previous client knew it.
     pub(super) fn new(shared: &Arc<Shared>, topic_id: Option<String>) -> Result<Self, KafkaError> {
-        let SourceOptions { connect, group, session_timeout, fetch_bytes, .. } = &shared.options;
+        let SourceOptions { connect, group, session_timeout, .. } = &shared.options;
+        let fetch_bytes = shared.state().fetch_size.bytes();
+        // The fetch size adapts after two statistics.
+        let statistics_interval = if shared.state().fetch_size.adapts() { "500" } else { "2000" };
         let millis = |span: Duration| span.as_millis().to_string();
         let client = connect
             .client_config("consign-consumer")
@@ -70,7 +73,7 @@ impl Member {
             // Finds a new topic and new partitions. The age would otherwise shrink with the interval.
             .set("topic.metadata.refresh.interval.ms", "5000")
             .set("metadata.max.age.ms", "900000")
-            .set("statistics.interval.ms", "2000")
+            .set("statistics.interval.ms", statistics_interval)
             // For the topic's id: see `Group::log`.
             .set("debug", "metadata")
             .set_log_level(RDKafkaLogLevel::Debug)
@@ -86,6 +89,7 @@ impl Member {
         let mut next = Ok(self);
         let mut delay = REJOIN_DELAY;
         loop {
+            let fetch_bytes = shared.state().fetch_size.bytes();
             let result = next.and_then(|member| {
                 let result = member.consume().map_err(|error| KafkaError::failed("consume", &error));
                 if member.is_established() {
@@ -94,12 +98,15 @@ impl Member {
                 topic_id = member.leave();
                 result
             });
+            let is_resized = result.is_ok() && shared.state().fetch_size.bytes() != fetch_bytes;
             if let Err(error) = result {
                 tracing::error!(group = shared.options.group, %error, "the consumer joins its group again");
                 shared.failure.set(Some(error.to_string()));
             }
-            shared.wait_while(delay, |state| state.stage != Stage::Closed);
-            delay = REJOIN_DELAY_MAX.min(2 * delay);
+            if !is_resized {
+                shared.wait_while(delay, |state| state.stage != Stage::Closed);
+                delay = REJOIN_DELAY_MAX.min(2 * delay);
+            }
             if shared.state().stage == Stage::Closed {
                 return;
             }

@@ -113,6 +113,7 @@ sections! {
         pub session_timeout_seconds: u64 = 45,
         /// The compressed bytes that one fetch asks a broker for, 4096 to 67108864. More is faster over a
         /// slow network, but needs more [memory](../operations/security.md#memory-limits).
-        pub fetch_bytes: u64 = 16_384,
+        /// Default: 16384, which [grows](kafka.md#the-size-of-a-fetch) up to 1048576.
+        pub fetch_bytes: Option<u64>,
     }
 }
