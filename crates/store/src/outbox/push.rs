@@ -38,6 +38,10 @@ impl<D: Backend> Outbox<D> {
                 None => counts.events += count(total),
             }
         }
+        // The rows of a source table are events too, and never pushes.
+        if let (Some(kept), "NEW" | "SENT") = (&self.kept, status) {
+            counts.events += kept.count_rows(status == "SENT").await?;
+        }
         Ok(counts)
     }
 

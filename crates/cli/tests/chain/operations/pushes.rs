@@ -355,6 +355,30 @@ async fn with_order_a_message_waits_for_the_previous_one_of_its_aggregate() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn status_counts_the_rows_of_a_source_table_beside_the_pushes() {
+    let handler = Handler::start().await;
+    let deployment = Deployment::on_sqlite(Broker::Embedded);
+    let insert = |id: u32| format!("INSERT INTO outbox VALUES ({id}, 'a', 'Billed', '{{}}', NULL);");
+    let table =
+        "CREATE TABLE outbox (id INTEGER PRIMARY KEY, account TEXT, type TEXT, body TEXT, sent_at TEXT);";
+    deployment.run(&[table, &insert(1), &insert(2)].concat()).await;
+    let source = "ordered = true\n[[outbox]]\nname = 'orders'\n[outbox.source]\ntable = 'outbox'\n\
+        columns = { event_id = 'id', sequence = 'id', aggregate_id = 'account', event_type = 'type', payload = 'body' }\n\
+        pending = { sent_at = 'NULL' }\nsent = { sent_at = 'NOW' }\n";
+    deployment.write_config(&push_config(&deployment.store_url(), &handler, &[source, ROUTE].concat()));
+    set_up(&deployment.config);
+    let program = Child::start("run", &deployment.config, &[]);
+    deployment.until(WAIT_LIMIT, SENT_PUSHES, 2).await;
+    drain(program).await;
+    deployment.run(&insert(3)).await;
+
+    let status = run_json(&["status"], &deployment.config, 0);
+
+    let outbox = &status["outbox"][0];
+    assert_eq!([&outbox["new"], &outbox["sent"], &status["pushes"][0]["applied"]], [1, 2, 2], "{status}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn resuming_a_consumer_keeps_the_pause_of_its_named_destination() {
     let handler = Handler::start().await;
     let named = format!(

@@ -177,12 +177,17 @@ impl KeptRows {
         &self.intake.outbox
     }
 
+    /// Counts the sent or the pending rows of the source table.
+    pub(crate) async fn count_rows(&self, sent: bool) -> Result<u64, StoreError> {
+        let layout = self.intake.layout().await?;
+        self.intake.count(&layout, &[("sent", sent)], i64::MAX.unsigned_abs()).await
+    }
+
     /// Adds the source table's rows to the retry table's `status`. A total is unknown if either part timed
     /// out.
     pub(crate) async fn add_counts(&self, status: &mut OutboxStatus) -> Result<(), StoreError> {
-        let layout = self.intake.layout().await?;
         for (name, total) in [("new", &mut status.new), ("sent", &mut status.sent)] {
-            let rows = self.intake.count(&layout, &[("sent", name == "sent")], i64::MAX.unsigned_abs()).await;
+            let rows = self.count_rows(name == "sent").await;
             *total = unless_slow(rows, name, &mut status.gave_up)?.zip(*total).map(|(rows, own)| rows + own);
         }
         let oldest =
