@@ -70,6 +70,8 @@ pub struct Dashboard {
     stores: BTreeMap<String, Arc<Gauge>>,
     /// The unavailable databases and brokers, with the Unix time at which each outage began.
     outages: Mutex<BTreeMap<String, Duration>>,
+    /// For each database, the error of one of the sampler's queries that fail although it is available.
+    failed_polls: Mutex<BTreeMap<String, Option<String>>>,
     /// The stuck events of each outbox, as the sampler last found them.
     stuck: Mutex<BTreeMap<String, Groups>>,
     store: OnceCell<Store>,
@@ -98,6 +100,7 @@ impl Dashboard {
             watches_inbox: part.watches_inbox,
             id: uuid::Uuid::new_v4().to_string(),
             outages: Mutex::default(),
+            failed_polls: Mutex::default(),
             stuck: Mutex::default(),
             store: OnceCell::new(),
             board: Board::new(&process_name(), part.command),

@@ -10,6 +10,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use consign_config::DashboardConfig;
+use consign_operations::internal::with_read_fault;
 use consign_operations::places::Places;
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
@@ -149,7 +150,8 @@ impl Site {
             ("audit", false) => audit::show(visit).boxed(),
             _ => return frame::failure(visit, &visit.not_found()),
         };
-        self.with_slot(visit, page).await
+        // The parameter has an effect only in the builds of tests.
+        self.with_slot(visit, with_read_fault(visit.field("read_fault"), page).boxed()).await
     }
 
     /// Routes a POST, after checking its user, its origin and the user's permission.

@@ -55,6 +55,8 @@ struct Poll {
     gauges: Vec<Arc<Gauge>>,
     due: Instant,
     pace: Pace,
+    /// The error of the last query, unless it succeeded or the server was unavailable.
+    failure: Option<String>,
 }
 
 /// The duration of the previous query.
@@ -91,18 +93,18 @@ enum Query {
 /// Why a query failed. Only `Unavailable` counts as an outage.
 enum QueryError {
     Unavailable,
-    /// A table is missing or incompatible.
-    BadSchema,
-    /// The query timed out or a table is locked.
-    TimedOut,
+    /// A table is missing, incompatible or forbidden.
+    BadSchema(StoreError),
+    /// The query timed out, a table is locked, or a row cannot be read.
+    Failed(StoreError),
 }
 
 impl From<StoreError> for QueryError {
     fn from(error: StoreError) -> Self {
         match error {
             StoreError::Unavailable(_) | StoreError::CommitUnknown(_) => Self::Unavailable,
-            StoreError::Schema(_) => Self::BadSchema,
-            StoreError::Contended(_) | StoreError::Data(_) | StoreError::Mismatch(_) => Self::TimedOut,
+            StoreError::Schema(_) => Self::BadSchema(error),
+            StoreError::Contended(_) | StoreError::Data(_) | StoreError::Mismatch(_) => Self::Failed(error),
         }
     }
 }
@@ -314,6 +316,8 @@ async fn poll_periodically(place: &str, mut polls: Vec<Poll>, dashboard: &Dashbo
             polls.iter_mut().for_each(Poll::clear);
         }
         dashboard.set_available(place, is_available);
+        lock(&dashboard.failed_polls)
+            .insert(place.into(), polls.iter().find_map(|poll| poll.failure.clone()));
         let due = polls.iter().map(|poll| poll.due).min();
         sleep_until(due.expect("every sampler has at least one query")).await;
     }
@@ -321,16 +325,18 @@ async fn poll_periodically(place: &str, mut polls: Vec<Poll>, dashboard: &Dashbo
 
 impl Poll {
     fn new(query: Query, gauges: Vec<Arc<Gauge>>) -> Self {
-        Self { query, gauges, due: Instant::now(), pace: Pace::default() }
+        Self { query, gauges, due: Instant::now(), pace: Pace::default(), failure: None }
     }
 
     /// Updates the gauges and schedules the next poll. Returns `false` if the server is unavailable.
     async fn run(&mut self, health: &Health) -> bool {
         let started = Instant::now();
         let answer = self.query.read_gauges(&self.gauges).await;
-        if matches!(answer, Err(QueryError::Unavailable)) {
-            return false;
-        }
+        self.failure = match &answer {
+            Ok(_) => None,
+            Err(QueryError::Unavailable) => return false,
+            Err(QueryError::BadSchema(error) | QueryError::Failed(error)) => Some(error.to_string()),
+        };
         let delay = if self.query.is_ready(&answer, health) { DELAY } else { DELAY_UNREADY };
         let numbers = answer.unwrap_or_default().into_iter().chain(std::iter::repeat(None));
         self.gauges.iter().zip(numbers).for_each(|(gauge, number)| gauge.set(number));
@@ -339,6 +345,7 @@ impl Poll {
     }
 
     fn clear(&mut self) {
+        self.failure = None;
         self.gauges.iter().for_each(|gauge| gauge.set(None));
         self.due = Instant::now() + DELAY_UNREADY.0;
     }
@@ -377,7 +384,11 @@ impl Query {
             Self::Stuck(outbox, name, dashboard) => {
                 let config = dashboard.latest_config();
                 let stuck = stuck::events(&config, outbox, SAMPLED_MAX).await;
-                lock(&dashboard.stuck).insert(name.clone(), stuck.clone().unwrap_or_default());
+                let mut shown = stuck.clone().unwrap_or_default();
+                if let Err(error) = &stuck {
+                    shown.failure = Some(format!("the stuck events cannot be read: {error}"));
+                }
+                lock(&dashboard.stuck).insert(name.clone(), shown);
                 let stuck = stuck?;
                 let oldest =
                     stuck.groups.iter().max_by_key(|group| group.age).map(|group| group.error.clone());
@@ -422,7 +433,7 @@ impl Query {
     fn is_ready(&self, answer: &Result<Vec<Option<f64>>, QueryError>, health: &Health) -> bool {
         match self {
             Self::OldestPending(_, outbox) => {
-                let bad_schema = matches!(answer, Err(QueryError::BadSchema));
+                let bad_schema = matches!(answer, Err(QueryError::BadSchema(_)));
                 let why = "its table is missing or incompatible; run consign doctor";
                 health.report(&format!("outbox {outbox}"), bad_schema.then_some(why));
                 !bad_schema

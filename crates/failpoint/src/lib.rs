@@ -3,6 +3,9 @@
 //! `CONSIGN_FAILPOINTS=settle.after_commit=abort@3` aborts the process the third time that it reaches that
 //! point. Separate several points with commas. Without `@n`, the process aborts the first time.
 
+#[doc(hidden)]
+pub mod internal;
+
 /// The crash points of `consign reconcile`, in execution order.
 pub const RECONCILE_POINTS: [&str; 4] =
     ["reconcile.mid_walk", "reconcile.after_walk", "reconcile.after_compare", "reconcile.after_second_look"];

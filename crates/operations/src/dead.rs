@@ -13,7 +13,7 @@ use crate::horizon;
 mod decision;
 mod elsewhere;
 pub mod letter;
-mod listing;
+pub(crate) mod listing;
 
 pub use decision::{Decider, Verb, batches};
 pub use elsewhere::{dead_letter_queues, notes as notes_on_queues};

@@ -28,11 +28,16 @@ pub fn dead_queues(config: &Config) -> impl Iterator<Item = DeadQueue<'_>> {
 pub async fn depth(config: &Config, consumer: &ConsumerConfig, queue: &str) -> anyhow::Result<u64> {
     let reading = async {
         let inspector = config.destinations[&consumer.source].create_inspector()?;
-        let mut counter =
-            inspector.and_then(|it| it.create_counter()).context("this broker does not report it")?;
-        counter.read_depth(queue).await?.context("the queue does not exist: run `consign topology apply`")
+        match inspector.and_then(|it| it.create_counter()) {
+            Some(mut counter) => anyhow::Ok(Some(counter.read_depth(queue).await?)),
+            None => Ok(None),
+        }
     };
-    let depth = query_within(TIMEOUT, reading).await;
+    let depth = query_within(TIMEOUT, reading).await.map_err(anyhow::Error::from).and_then(|answer| {
+        answer
+            .context("this broker does not report it")?
+            .context("the queue does not exist: run `consign topology apply`")
+    });
     Ok(depth.with_context(|| format!("cannot read the depth of queue {queue:?}"))?.messages)
 }
 

@@ -15,6 +15,8 @@ pub mod dry_run;
 pub mod effects;
 pub mod external;
 pub mod horizon;
+#[doc(hidden)]
+pub mod internal;
 pub mod output;
 pub mod pause;
 pub mod places;

@@ -5,6 +5,7 @@ use consign_config::parts::Store;
 use consign_config::{Config, ConsumerConfig};
 use consign_core::ports::StoreError;
 use consign_core::route::DestinationName;
+use consign_store::internal::is_missing;
 pub use consign_store::pause::{Pausable, Pause};
 use consign_store::record::Audit;
 
@@ -40,7 +41,7 @@ pub async fn list(config: &Config, store: &Store) -> Result<Option<Vec<Pause>>, 
                         .retain(|new| new.kind == kind && !all.iter().any(|known| known.is(kind, &new.name)));
                     all.append(&mut pauses);
                 }
-                Err(StoreError::Schema(_)) => has_table = false,
+                Err(error) if is_missing(&error) => has_table = false,
                 Err(StoreError::Unavailable(_)) if is_elsewhere => {}
                 Err(error) => return Err(error),
             }

@@ -8,6 +8,7 @@ use consign_core::failure::FailureReason;
 use consign_core::ports::{ParkReason, StoreError};
 use consign_core::relay::pause_reason;
 use consign_core::route::{DestinationName, NoRoute};
+use consign_store::internal::is_missing;
 use consign_store::pause::Pausable;
 use consign_store::status::{Due, ParkedMessage, WaitingEvent, WaitingEvents};
 use consign_store::{Inbox, Outbox};
@@ -88,6 +89,8 @@ pub struct Groups {
     pub groups: Vec<Group>,
     /// More rows may wait than were read, so the counts are lower bounds.
     pub truncated: bool,
+    /// The error of a lookup that failed, so that groups or their causes may be missing.
+    pub failure: Option<String>,
 }
 
 impl Groups {
@@ -116,7 +119,7 @@ impl Groups {
         }
         let mut groups: Vec<Group> = groups.into_values().collect();
         groups.sort_by_key(|group| (group.cause, std::cmp::Reverse(group.age)));
-        Self { groups, truncated }
+        Self { groups, truncated, failure: None }
     }
 }
 
@@ -125,8 +128,11 @@ pub async fn events(config: &Config, outbox: &Outbox, limit: u32) -> Result<Grou
     let WaitingEvents { events, truncated, keeps_errors, .. } = outbox.waiting(limit).await?;
     let mut members: Vec<_> =
         events.into_iter().filter_map(|event| stuck_event(config, event, keeps_errors)).collect();
-    let pauses =
-        if members.is_empty() { Vec::new() } else { outbox.database().pauses().await.unwrap_or_default() };
+    let pauses = if members.is_empty() { Ok(Vec::new()) } else { outbox.database().pauses().await };
+    // The groups are still useful without the pauses.
+    let failure = pauses.as_ref().err().filter(|error| !is_missing(error));
+    let failure = failure.map(|error| format!("the pauses cannot be read: {error}"));
+    let pauses = pauses.unwrap_or_default();
     // Blame the pause for the events of a paused destination, unless they have failed.
     for member in &mut members {
         let Some(name) = &member.target else { continue };
@@ -135,7 +141,7 @@ pub async fn events(config: &Config, outbox: &Outbox, limit: u32) -> Result<Grou
             member.error = pause_reason(&DestinationName::new(name.as_str()));
         }
     }
-    Ok(Groups::of(members, truncated))
+    Ok(Groups { failure, ..Groups::of(members, truncated) })
 }
 
 /// Groups up to `limit` parked messages per consumer, and up to `limit` that are older than a marker purge.
@@ -145,7 +151,7 @@ pub async fn messages(inbox: &Inbox, limit: u32) -> Result<Groups, StoreError> {
         messages.chunk_by(|one, next| one.consumer == next.consumer).any(|own| own.len() >= limit as usize);
     let old = match inbox.messages_before_cutoff(limit).await {
         // The table of dead deliveries does not exist.
-        Err(StoreError::Schema(_)) => Vec::new(),
+        Err(error) if is_missing(&error) => Vec::new(),
         old => old?,
     };
     let truncated = truncated || old.len() >= limit as usize;

@@ -1,5 +1,6 @@
 //! Plumbing between consign's own crates. It is not part of the API, and may change in any release.
 
+pub use crate::driver::failure::is_missing;
 pub use crate::operators::source::contradictions::{
     Contradiction, ContradictionKind, contradiction_findings, find_contradictions,
 };
@@ -7,3 +8,4 @@ pub use crate::operators::source::spellings::{
     PENDING_VALUES, SENT_VALUES, TRUTHS, is_boolean, is_version, truth,
 };
 pub use crate::outbox::source::latest::{LatestEvents, LatestRow, latest_events};
+pub use crate::table::introspection::catalog::check_not_hidden;

@@ -3,6 +3,7 @@
 use anyhow::{Context, bail};
 use consign_config::parts;
 use consign_config::{Config, ConfigArguments};
+use consign_operations::internal::of_half;
 use consign_operations::output::{self, Decisions, Exit, Form, Payload, Table};
 use consign_store::Inbox;
 use consign_store::diagnostic::counted;
@@ -110,7 +111,7 @@ async fn list(config: &Config, list: &List) -> anyhow::Result<Exit> {
         limit: list.limit + 1,
     };
     let found = store.inbox(config)?.conflicts(&filter).await;
-    let mut conflicts = parts::of_half(config.consumes(), found.map_err(Into::into))?;
+    let mut conflicts = of_half(config.consumes(), found.map_err(Into::into))?;
     let limit = usize::try_from(list.limit).unwrap_or(usize::MAX);
     let more = conflicts.len() > limit;
     conflicts.truncate(limit);

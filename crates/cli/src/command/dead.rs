@@ -8,6 +8,7 @@ use consign_operations::dead::{
     Decider, Filters, Letter, LetterId, Listing, Verb, find, letter, missing, too_old,
 };
 use consign_operations::external::DeadQueue;
+use consign_operations::internal::list_letters;
 use consign_operations::output::{self, Exit, Form, Table};
 use serde_json::{Map, Value, json};
 
@@ -140,16 +141,20 @@ async fn list(config: &Config, filters: &Filters, limit: u32, form: Form) -> any
         return Ok(Exit::Usage);
     }
     let store = parts::open_store(config).await?;
-    let Listing { letters, mut notes, more } = filters.letters(&store, config, limit).await?;
-    let queues = queue::list(filters.queues(config), &mut notes).await;
+    let (Listing { letters, mut notes, more }, are_tables_read) =
+        list_letters(filters, &store, config, limit).await?;
+    let (queues, are_queues_read) = queue::list(filters.queues(config), &mut notes).await;
+    let is_complete = are_tables_read && are_queues_read;
     if form == Form::Json {
         let dead: Vec<Value> = letters.iter().map(|letter| letter.facts_in(config).into()).collect();
-        output::print_json(&json!({ "dead": dead, "queues": queues, "notes": notes, "more": more }))?;
+        output::print_json(
+            &json!({ "dead": dead, "queues": queues, "notes": notes, "more": more, "complete": is_complete }),
+        )?;
     } else {
         let letters = (!letters.is_empty()).then(|| table(config, &letters));
         let tables: Vec<String> =
             letters.into_iter().chain(queue::table(&queues)).map(|it| it.to_string()).collect();
-        if tables.is_empty() {
+        if tables.is_empty() && is_complete {
             eprintln!("no unresolved dead letters");
         }
         output::print(tables.join("\n"))?;
@@ -158,7 +163,7 @@ async fn list(config: &Config, filters: &Filters, limit: u32, form: Form) -> any
     if more {
         eprintln!("the list stops at {limit}: raise --limit, or filter with --type, --consumer or --reason");
     }
-    Ok(Exit::Fine)
+    Ok(if is_complete { Exit::Fine } else { Exit::Failed })
 }
 
 fn table(config: &Config, letters: &[Letter]) -> Table {

@@ -15,18 +15,23 @@ use consign_operations::output::{self, Exit, Style, Table};
 use consign_operations::pause::{self, Pause};
 use consign_operations::push;
 use consign_store::diagnostic::counted;
+use consign_store::internal::{check_not_hidden, is_missing};
+use consign_store::mapping::Identifier;
 use consign_store::order::OrderStatus;
-use consign_store::status::{HeldDeliveries, Stuck, UntakenRows};
+use consign_store::status::{HeldDeliveries, InboxStatus, Stuck, UntakenRows};
 use serde_json::{Value, json};
 use tokio::time::MissedTickBehavior;
 
 mod consumers;
+mod notes;
 mod waiting;
+
+use notes::Notes;
 
 #[derive(Debug, clap::Args)]
 #[command(
     after_help = "Examples:\n  consign status --config consign.toml\n  consign status --json\n  consign status \
-         --watch\n\nExits with 3 if a provider executed an HTTP call twice."
+         --watch\n\nExits with 1 if a lookup failed, and otherwise with 3 if a provider executed an HTTP call twice."
 )]
 pub struct Arguments {
     #[command(flatten)]
@@ -49,7 +54,13 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
         ticks.tick().await;
         let document = document(&config, &store).await;
         let mut effects = document.iter().filter_map(|document| document["effects"].as_array()).flatten();
-        let exit = if effects.any(|row| row["doubled"] != 0) { Exit::Findings } else { Exit::Fine };
+        let exit = if document.as_ref().is_ok_and(|document| document["complete"] == false) {
+            Exit::Failed
+        } else if effects.any(|row| row["doubled"] != 0) {
+            Exit::Findings
+        } else {
+            Exit::Fine
+        };
         match document {
             Ok(document) if arguments.json => output::print_json(&document)?,
             Ok(document) => print(&document)?,
@@ -72,7 +83,7 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
 async fn document(config: &Config, store: &Store) -> anyhow::Result<Value> {
     let mut outboxes = Vec::new();
     let mut orders = Vec::new();
-    let mut notes = Vec::new();
+    let mut notes = Notes::default();
     let mut stuck = Vec::new();
     let mut effects = Vec::new();
     let mut waiting_events = Vec::new();
@@ -83,7 +94,7 @@ async fn document(config: &Config, store: &Store) -> anyhow::Result<Value> {
             Err(error) if !config.produces() && parts::missing_schema(&error).is_some() => continue,
             // Still report the outboxes whose databases are available.
             Err(error) if outbox.database.is_some() && is_unavailable(&error) => {
-                notes.push(format!("outbox {name:?}: its database is unavailable: {error:#}"));
+                notes.fail(format!("outbox {name:?}: its database is unavailable: {error:#}"));
                 outboxes.push(json!({ "name": name }));
                 continue;
             }
@@ -104,7 +115,7 @@ async fn document(config: &Config, store: &Store) -> anyhow::Result<Value> {
         effects.extend(effect_documents(config, store, outbox, &mut notes).await?);
         stuck.extend(status.stuck.iter().map(|stuck| route_document(name, stuck)));
         waiting_events.extend(waiting::events(config, store, outbox, &mut notes).await?);
-        notes.extend(timeout_note(&format!("outbox {name:?}"), &status.gave_up));
+        notes.timed_out(&format!("outbox {name:?}"), &status.gave_up);
         match store.order_status(config, outbox).await {
             Ok(None) => {}
             Ok(Some(order)) => {
@@ -118,13 +129,12 @@ async fn document(config: &Config, store: &Store) -> anyhow::Result<Value> {
                 orders.push(order_document(name, &order));
             }
             Err(error) if is_contended(&error) => {
-                notes.extend(timeout_note(&format!("outbox {name:?}"), &["order"]));
+                notes.timed_out(&format!("outbox {name:?}"), &["order"]);
             }
             Err(error) => return Err(error),
         }
     }
-    let inbox = store.inbox(config)?.status().await?;
-    notes.extend(timeout_note("inbox", &inbox.gave_up));
+    let inbox = inbox_status(config, store, &mut notes).await?;
     notes.extend(inbox.held.iter().map(held_note));
     // Group the waiting messages by error only if there may be any. Messages that are older than a marker purge are
     // stored as dead deliveries.
@@ -141,8 +151,8 @@ async fn document(config: &Config, store: &Store) -> anyhow::Result<Value> {
     let transactions = transaction_documents(config, store).await?;
     let queues = queue_documents(config, &mut notes).await?;
     let groups = group_documents(config, &mut notes).await?;
-    let pauses = pause::list(config, store).await?.unwrap_or_default();
-    let problems = store.problems(config).await;
+    let pauses = notes.unless_failed("the pauses", pause::list(config, store).await).unwrap_or_default();
+    let problems = notes.unless_failed("the problems of running processes", problems(config, store).await);
     let document = json!({
         "problems": problems.iter().map(problem_document).collect::<Vec<_>>(),
         "pauses": pauses.iter().map(|pause| pause_document(config, pause, &mut notes)).collect::<Vec<_>>(),
@@ -164,25 +174,54 @@ async fn document(config: &Config, store: &Store) -> anyhow::Result<Value> {
     consumers::complete(document, notes, config, store).await
 }
 
-async fn queue_documents(config: &Config, notes: &mut Vec<String>) -> anyhow::Result<Vec<Value>> {
+/// Counts the rows of the inbox. Notes the counts that timed out, and the tables that are hidden from the account.
+async fn inbox_status(config: &Config, store: &Store, notes: &mut Notes) -> anyhow::Result<InboxStatus> {
+    let inbox = store.inbox(config)?.status().await?;
+    notes.timed_out("inbox", &inbox.gave_up);
+    for (table, count) in [
+        (config.inbox.table.as_str(), inbox.markers),
+        ("consign_conflict", inbox.conflicts),
+        ("consign_dead_delivery", inbox.dead_deliveries),
+        ("consign_parked_delivery", inbox.parked),
+    ] {
+        if config.consumes() && count.is_none() && inbox.gave_up.is_empty() {
+            notes.unless_failed(table, check_not_hidden(&store.home, Identifier::table(table)?).await);
+        }
+    }
+    Ok(inbox)
+}
+
+/// Returns the problems that the running processes of this config report. [`Store::problems`] alone hides errors.
+async fn problems(config: &Config, store: &Store) -> Result<Vec<Problem>, StoreError> {
+    match store.home.problems().await {
+        Err(error) if is_missing(&error) => Ok(Vec::new()),
+        Ok(all) if !all.is_empty() => Ok(store.problems(config).await),
+        none => none,
+    }
+}
+
+async fn queue_documents(config: &Config, notes: &mut Notes) -> anyhow::Result<Vec<Value>> {
     let mut queues = Vec::new();
     for (name, destination) in &config.destinations {
         for queue in destination.status(At { config, name }).await? {
-            let error = queue["error"].as_str();
-            notes.extend(error.map(|error| format!("queue {} cannot be read: {error}", queue["queue"])));
+            if let Some(error) = queue["error"].as_str() {
+                notes.fail(format!("queue {} cannot be read: {error}", queue["queue"]));
+            }
             queues.push(queue);
         }
     }
     Ok(queues)
 }
 
-async fn group_documents(config: &Config, notes: &mut Vec<String>) -> anyhow::Result<Vec<Value>> {
+async fn group_documents(config: &Config, notes: &mut Notes) -> anyhow::Result<Vec<Value>> {
     let mut groups = Vec::new();
     for (name, destination) in &config.destinations {
         for mut group in destination.lag().await? {
             group["destination"] = name.as_str().into();
             let texts = group["notes"].as_array().into_iter().flatten().filter_map(Value::as_str);
             notes.extend(texts.map(|text| format!("group {}: {text}", group["group"])));
+            // The group's notes say why its lag could not be read.
+            notes.has_failure |= group.get("lag").is_none();
             groups.push(group);
         }
     }
@@ -267,11 +306,6 @@ fn leader_note(has_leader: bool, outbox: &str, owner: Option<&str>) -> Option<St
         )),
         None => has_leader.then(|| format!("outbox {outbox:?}: no relay is the leader")),
     }
-}
-
-/// Returns a note that names the counts whose queries timed out.
-fn timeout_note(subject: &str, numbers: &[&str]) -> Option<String> {
-    (!numbers.is_empty()).then(|| format!("{subject}: the query timed out for {}", numbers.join(", ")))
 }
 
 /// Describes messages that failed while no other message succeeded. Their errors appear in a separate table.

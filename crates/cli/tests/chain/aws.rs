@@ -80,7 +80,7 @@ async fn a_fifo_queue_drops_the_retry_after_a_crash_and_stores_a_replay_and_a_re
         relay.drain(PATIENCE).await;
     };
     run_command(&["migrate"], config).assert_success();
-    let status = run_json(&["status"], config, 0);
+    let status = run_json(&["status"], config, 1);
     assert!(status["notes"].to_string().contains("cannot be read"), "the queue is missing: {status}");
     deployment.insert_event("e-1", "OrderPaid", "{}").await;
 

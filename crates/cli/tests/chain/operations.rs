@@ -5,6 +5,7 @@ mod dashboard;
 mod dead;
 mod effects;
 mod external_queues;
+mod failed_lookups;
 mod other_databases;
 mod overview;
 mod own_consumers;

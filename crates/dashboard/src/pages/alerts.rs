@@ -172,6 +172,13 @@ pub fn render_alerts(visit: &Visit<'_>, figures: &Figures) -> Vec<Markup> {
         let line = format!("{name} · {}", visit.say("not ready", "未就绪"));
         raise(Bad, format!("unready {name}"), visit.link("flow", &[]), line, &process.unready.join("; "));
     }
+    // The rules above cannot judge a number that could not be read.
+    let failed_polls = crate::lock(&visit.site.dashboard.failed_polls).clone();
+    for (place, failure) in failed_polls {
+        let Some(failure) = failure else { continue };
+        let line = format!("{place} · {}", visit.say("some numbers cannot be read", "部分数据无法读取"));
+        raise(Warning, format!("unread {place}"), visit.link("doctor", &[]), line, &failure);
+    }
     alerts.sort_by_key(|(level, _)| *level);
     alerts.into_iter().map(|(_, alert)| alert).collect()
 }

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use consign_config::parts::of_half;
 use consign_core::json::Json;
+use consign_operations::internal::of_half;
 use consign_store::record::{ConflictFilter, ConflictRecord};
 use hyper::StatusCode;
 use maud::{Markup, html};

@@ -4,11 +4,12 @@ use std::collections::BTreeMap;
 
 use consign::metrics::catalog::DEAD_QUEUE_MESSAGES;
 use consign_config::Config;
-use consign_config::parts::{missing_schema, of_half};
+use consign_config::parts::missing_schema;
 use consign_core::ports::StoreError;
 use consign_operations::dead::{Letter, LetterId, Verb, find, notes_on_queues};
 use consign_operations::dry_run::{Outcome, try_message};
 use consign_operations::external::dead_queues;
+use consign_operations::internal::of_half;
 use consign_store::criteria::{Count, FoundEvent};
 use hyper::StatusCode;
 use maud::{Markup, html};
@@ -39,7 +40,8 @@ async fn render_list(visit: &Visit<'_>, notice_on_top: &Markup) -> Answer {
     // Each letter has the time that the filter compares. `further` has a link for each table with more rows.
     let mut letters = Vec::new();
     let mut further = Vec::new();
-    let mut notes = notes_on_queues(config, None);
+    let notes = notes_on_queues(config, None);
+    let mut failures = Vec::new();
     // The first page reads every table, and a later page continues in one: in an outbox from `position`, or in
     // the dead deliveries from the id `after`.
     let position = filter::read_position(visit)?;
@@ -50,7 +52,7 @@ async fn render_list(visit: &Visit<'_>, notice_on_top: &Markup) -> Answer {
         let criteria = filter::read_criteria(visit, Some(outbox), "DEAD").await?;
         let page =
             visit.store(None).await?.outbox(outbox)?.find(&criteria, false, position.as_ref(), SHOWN).await;
-        let page = note_missing_table(config.produces(), page, &mut notes)?;
+        let page = note_missing_table(config.produces(), page, &mut failures)?;
         further.extend(page.next.map(|next| {
             let link = link(&[("outbox", &outbox.name), ("due", &next.due_at), ("id", &next.event_id)]);
             filter::next(visit, &link, page.is_cut.then(|| date(&*next.due_at)))
@@ -66,7 +68,7 @@ async fn render_list(visit: &Visit<'_>, notice_on_top: &Markup) -> Answer {
         let page = note_missing_table(
             config.consumes(),
             inbox.find_dead(&criteria, after.unwrap_or(0), SHOWN).await,
-            &mut notes,
+            &mut failures,
         )?;
         further.extend(page.next.map(|next| {
             let reached = page.is_cut.then(|| letter_link(visit, &LetterId::Delivery(next)));
@@ -100,6 +102,7 @@ async fn render_list(visit: &Visit<'_>, notice_on_top: &Markup) -> Answer {
     let content = html! {
         (notice_on_top)
         (task::render_running_tasks(visit))
+        @for failure in &failures { (Level::Bad.notice(prose_with_links(visit, failure))) }
         @for notice in &queued { (notice) }
         @if count.matched > 0 || count.is_capped || !is_unfiltered {
             (filter::render_form(visit, "dead", &[], letters.iter().filter_map(|(letter, _)| letter.letter_type())))
@@ -110,8 +113,8 @@ async fn render_list(visit: &Visit<'_>, notice_on_top: &Markup) -> Answer {
                 @if count.is_capped { (visit.say(" (more may follow on the next page)", "（下一页可能还有更多）")) }
             }
         } @else if is_unfiltered {
-            @if queued.is_empty() { (Level::Good.notice(visit.say("No dead letters in the database.", "表中没有待处理的死信。"))) }
-        } @else if !count.is_capped {
+            @if queued.is_empty() && failures.is_empty() { (Level::Good.notice(visit.say("No dead letters in the database.", "表中没有待处理的死信。"))) }
+        } @else if !count.is_capped && failures.is_empty() {
             p.notice { (visit.say("No dead letters match the filter.", "没有符合条件的死信。")) }
         }
         @for letters in largest { (render_group(visit, letters, &withheld)) }
@@ -144,7 +147,7 @@ fn render_queue_notices(visit: &Visit<'_>) -> Vec<Markup> {
     notices.collect()
 }
 
-/// Turns a missing table into a note, so that the other tables are still listed.
+/// Turns a missing or forbidden table into a note, so that the other tables are still listed.
 fn note_missing_table<T: Default>(
     is_used: bool,
     page: Result<T, StoreError>,

@@ -1,7 +1,7 @@
 //! Lists the events of one status by filter with keyset pagination, and groups stuck events above the NEW ones.
 
-use consign_config::parts::of_half;
 use consign_core::route::DestinationName;
+use consign_operations::internal::of_half;
 use consign_operations::output::shortened;
 use consign_operations::reach;
 use consign_store::Outbox;
@@ -162,5 +162,8 @@ fn stuck_events(visit: &Visit<'_>, outbox: &str) -> Markup {
         ["Stuck events", "Destination", "Oldest", "Example", "Last error"],
         ["滞留的事件", "目的地", "最早", "示例", "最近的错误"],
     );
-    table(headings, rows)
+    html! {
+        @if let Some(failure) = &found.failure { (Level::Bad.notice(text(failure.as_str()))) }
+        (table(headings, rows))
+    }
 }

@@ -1,7 +1,7 @@
 //! The search box: finds an id, a business key, an aggregate, an event type or the start of an id.
 
 use consign_config::OutboxConfig;
-use consign_config::parts::of_half;
+use consign_operations::internal::of_half;
 use consign_operations::trace::Tracer;
 use consign_operations::trace::report::{Evidence, Reason, Report};
 use consign_store::Outbox;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use consign_config::parts::{Store, missing_schema, of_half};
+use consign_config::parts::{Store, missing_schema};
 use consign_config::{Config, ConsumerConfig};
 use consign_store::destination::DestinationFilter;
 use consign_store::record::DeadFilter;
@@ -11,6 +11,7 @@ use super::elsewhere;
 use super::letter::{Letter, LetterId};
 use crate::age;
 use crate::external::{DeadQueue, dead_queues};
+use crate::internal::of_half;
 
 /// Maximum number of dead letters that a dry run counts.
 pub const COUNTED_MAX: u32 = 100_000;
@@ -57,6 +58,16 @@ pub struct Listing {
     pub more: bool,
 }
 
+/// Like [`Filters::letters`], and also returns whether every side could be read.
+pub async fn list_letters(
+    filters: &Filters,
+    store: &Store,
+    config: &Config,
+    limit: u32,
+) -> anyhow::Result<(Listing, bool)> {
+    filters.list_sides(store, config, limit).await
+}
+
 impl Filters {
     /// Returns whether any filter is set.
     pub const fn any(&self) -> bool {
@@ -97,6 +108,15 @@ impl Filters {
 
     /// Lists up to `limit` matches. A side without tables yields a note, or an error if it was selected.
     pub async fn letters(&self, store: &Store, config: &Config, limit: u32) -> anyhow::Result<Listing> {
+        Ok(self.list_sides(store, config, limit).await?.0)
+    }
+
+    async fn list_sides(
+        &self,
+        store: &Store,
+        config: &Config,
+        limit: u32,
+    ) -> anyhow::Result<(Listing, bool)> {
         let mut listing = Listing::default();
         let mut failed = None;
         let mut answered = false;
@@ -126,6 +146,7 @@ impl Filters {
                 }
             }
         }
+        let is_complete = failed.is_none();
         // Notes are enough only if one side could be listed.
         if let (Some(error), false) = (failed, answered) {
             return Err(error);
@@ -138,7 +159,7 @@ impl Filters {
         let limit = usize::try_from(limit).unwrap_or(usize::MAX);
         listing.more = listing.letters.len() > limit;
         listing.letters.truncate(limit);
-        Ok(listing)
+        Ok((listing, is_complete))
     }
 
     async fn list_events(&self, store: &Store, config: &Config, limit: u32) -> anyhow::Result<Vec<Letter>> {

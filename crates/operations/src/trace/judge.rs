@@ -100,16 +100,23 @@ pub fn broker(
     let is_logged = if traced.status == "SENT" { copies == Copies::Out } else { !known.is_empty() };
     // The last attempt may still be in flight.
     let ended = traced.attempts.saturating_sub(u32::from(traced.status == "SENDING"));
-    if !is_logged && ended > 0 {
-        let (reason, why) = match answer {
-            Err(failure) => (failure.reason, failure.text.as_str()),
-            Ok(_) => (Reason::AttemptsGone, "attempts are not logged, or have been purged"),
-        };
-        lines.gap("the results of the publish attempts", reason, why);
+    let what = "the results of the publish attempts";
+    if let Err(failure) = answer {
+        lines.gap(what, failure.reason, &failure.text);
+    } else if !is_logged && ended > 0 {
+        lines.gap(what, Reason::AttemptsGone, "attempts are not logged, or have been purged");
     }
-    status_line(lines, (Handoff::Broker, destination), traced, known, copies == Copies::Out);
+    status_line(
+        lines,
+        (Handoff::Broker, destination),
+        traced,
+        answer.is_ok().then_some(known),
+        copies == Copies::Out,
+    );
     match traced.status.as_str() {
         "SENT" => Copies::Out,
+        // A replayed event counts no attempts, so only the log could show that it was never sent.
+        _ if answer.is_err() => Copies::Perhaps,
         "SENDING" if copies == Copies::None => Copies::Perhaps,
         _ if copies == Copies::None && known.is_empty() && traced.attempts > 0 => Copies::Perhaps,
         _ => copies,
@@ -167,14 +174,17 @@ fn may_have_arrived(attempt: &TracedAttempt) -> bool {
         || attempt.detail.as_deref().is_some_and(FailureReason::may_have_arrived)
 }
 
-/// Reports the row's status, unless the attempts already imply it.
+/// Reports the row's status, unless the attempts already imply it. `logged` is `None` if they cannot be read.
 fn status_line(
     lines: &mut Lines<'_>,
     stage: (Handoff, &str),
     traced: &TracedEvent,
-    logged: &[TracedAttempt],
+    logged: Option<&[TracedAttempt]>,
     confirmed: bool,
 ) {
+    let is_untouched =
+        traced.attempts == 0 && logged.is_some_and(<[_]>::is_empty) && traced.last_error.is_none();
+    let logged = logged.unwrap_or_default();
     let last_logged = logged.first().and_then(|attempt| attempt.detail.as_ref());
     let error = traced.last_error.as_ref().filter(|error| Some(*error) != last_logged);
     let because =
@@ -185,7 +195,6 @@ fn status_line(
         (tries, logged) if logged > tries as usize => format!(" after {}", counted(tries, "counted attempt")),
         (tries, _) => format!(" after {}", counted(tries, "attempt")),
     };
-    let is_untouched = traced.attempts == 0 && logged.is_empty() && traced.last_error.is_none();
     let due = traced.available_at.as_ref();
     let (evidence, at, text) = match traced.status.as_str() {
         "SENT" if confirmed => return,

@@ -2,6 +2,7 @@
 
 use std::fmt::Write as _;
 
+use crate::internal::is_failed_lookup;
 use crate::output::{Table, printable};
 use serde_json::{Value, json};
 
@@ -96,6 +97,16 @@ pub struct Report {
     pub unknown: Vec<Gap>,
 }
 
+impl Fact {
+    fn step(&self) -> String {
+        describe_step(self.handoff, &self.place)
+    }
+}
+
+fn describe_step(handoff: Handoff, place: &str) -> String {
+    format!("the {} at {place}", handoff.word())
+}
+
 impl Handoff {
     pub const fn word(self) -> &'static str {
         match self {
@@ -176,15 +187,26 @@ impl Reason {
 }
 
 impl Report {
-    /// Returns whether the report has lines and none of them is missing or unknown.
+    /// Returns whether the report has lines, none of them is missing or unknown, and no lookup has failed.
     pub fn is_done(&self) -> bool {
         let open = |fact: &Fact| matches!(fact.evidence, Evidence::Missing | Evidence::Unknown);
-        !self.facts.is_empty() && !self.facts.iter().any(open)
+        !self.facts.is_empty() && !self.facts.iter().any(open) && !self.unknown.iter().any(is_failed_lookup)
     }
 
     pub fn add(&mut self, other: Self) {
         self.facts.extend(other.facts);
         self.unknown.extend(other.unknown);
+    }
+
+    /// Adds only the lines about failed lookups, unless the report already has them.
+    pub(crate) fn add_failures(&mut self, other: Self) {
+        for gap in other.unknown.into_iter().filter(is_failed_lookup) {
+            if !self.unknown.contains(&gap) {
+                let is_its_line = |fact: &&Fact| fact.text == gap.why && fact.step() == gap.what;
+                self.facts.extend(other.facts.iter().find(is_its_line).cloned());
+                self.unknown.push(gap);
+            }
+        }
     }
 
     pub fn json(&self) -> Value {
@@ -265,7 +287,7 @@ impl<'r> Lines<'r> {
     /// Records a step whose result cannot be determined.
     pub fn unknown(&mut self, (handoff, place): (Handoff, &str), reason: Reason, why: &str) {
         self.fact((handoff, place), Evidence::Unknown, None, why);
-        self.gap(format!("the {} at {place}", handoff.word()), reason, why);
+        self.gap(describe_step(handoff, place), reason, why);
     }
 
     /// Removes the event's gaps with this reason, because later evidence has made them irrelevant.

@@ -17,13 +17,23 @@ use crate::places::{Answer, QueryError, Receiver, Sender, query};
 /// Maximum number of events traced per aggregate or key, newest first.
 const EVENTS_MAX: u32 = 20;
 
+/// The result of looking for an event.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Lookup {
+    Traced,
+    /// Every table answered, and none has the event.
+    Absent,
+    /// The event may be in a table that could not be read. The report has the error.
+    Failed,
+}
+
 /// Traces the newest events of an aggregate.
 pub async fn by_aggregate(tracer: Tracer<'_>, report: &mut Report, aggregate: &str) {
     let (events, search_notes) = search_outboxes(tracer, Sought::Aggregate(aggregate)).await;
     report.add(search_notes);
     for event_id in &events {
         let followed = by_id(tracer, report, event_id).await;
-        if followed != Ok(true) {
+        if followed != Lookup::Traced {
             report_without_row(report, event_id, followed, aggregate, std::iter::empty());
         }
     }
@@ -34,9 +44,12 @@ pub async fn by_aggregate(tracer: Tracer<'_>, report: &mut Report, aggregate: &s
 pub async fn by_id_or_key(tracer: Tracer<'_>, report: &mut Report, text: &str) {
     // Also accept the forms that `consign dead list` prints: outbox:EVENT_ID and outbox/NAME:EVENT_ID.
     let letter = text.split_once(':').filter(|(side, _)| side.split('/').next() == Some("outbox"));
+    let mut is_id_absent = true;
     for event_id in [Some(text), letter.map(|(_, event_id)| event_id)].into_iter().flatten() {
-        if by_id(tracer, report, event_id).await == Ok(true) {
-            return;
+        match by_id(tracer, report, event_id).await {
+            Lookup::Traced => return,
+            Lookup::Absent => {}
+            Lookup::Failed => is_id_absent = false,
         }
     }
     let queries =
@@ -52,7 +65,7 @@ pub async fn by_id_or_key(tracer: Tracer<'_>, report: &mut Report, text: &str) {
     }
     for event_id in &events {
         let followed = by_id(tracer, report, event_id).await;
-        if followed != Ok(true) {
+        if followed != Lookup::Traced {
             report_without_row(report, event_id, followed, text, keys());
         }
     }
@@ -63,28 +76,33 @@ pub async fn by_id_or_key(tracer: Tracer<'_>, report: &mut Report, text: &str) {
         let here = (Handoff::Effect, receiver.name.as_str());
         Lines::of(text, report).fact(here, evidence, key.applied_at.as_ref(), what);
     }
-    if report.facts.is_empty() {
-        report.add(search_notes);
-        not_found(report, text, &results);
-        tracer.report_unreadable_configs(&mut Lines::of(text, report));
+    let mut notes = search_notes;
+    not_found(&mut notes, text, &results);
+    let is_found = !events.is_empty() || keys().any(|(_, key)| key.applied);
+    if events.is_empty() {
+        tracer.report_unreadable_configs(&mut Lines::of(text, &mut notes));
+    }
+    // If the text may be an event's id, it means nothing that no row and no marker has it as a key.
+    if is_id_absent && !is_found {
+        report.add(notes);
+    } else {
+        report.add_failures(notes);
     }
 }
 
 /// Traces the event that pushes a message.
 pub async fn pushed(tracer: Tracer<'_>, report: &mut Report, id: &str) {
-    let (reason, why) = match Box::pin(by_id(tracer, report, id)).await {
-        Ok(true) => return,
-        Ok(false) => (Reason::RowGone, "the row was deleted, or the table gave it a number as its id".into()),
-        Err(failure) => (failure.reason, failure.text),
-    };
-    Lines::of(id, report).unknown((Handoff::Intent, "outbox"), reason, &why);
+    if Box::pin(by_id(tracer, report, id)).await == Lookup::Absent {
+        let why = "the row was deleted, or the table gave it a number as its id";
+        Lines::of(id, report).unknown((Handoff::Intent, "outbox"), Reason::RowGone, why);
+    }
 }
 
-/// Traces the event with this id. Returns `false` if no outbox has it, or the error of an outbox that failed.
-async fn by_id(tracer: Tracer<'_>, report: &mut Report, text: &str) -> Answer<bool> {
+/// Traces the event with this id, and reports each lookup that fails.
+async fn by_id(tracer: Tracer<'_>, report: &mut Report, text: &str) -> Lookup {
     // A search can find a pushed event both directly and through its original.
     if report.facts.iter().any(|fact| fact.event == text && fact.evidence == Evidence::Recorded) {
-        return Ok(true);
+        return Lookup::Traced;
     }
     let id = &EventId::stored(text);
     let queries = tracer.places.senders.iter().map(|sender| async move {
@@ -93,30 +111,37 @@ async fn by_id(tracer: Tracer<'_>, report: &mut Report, text: &str) -> Answer<bo
         Ok(traced.map(|traced| Found { sender, store, traced }))
     });
     let answers: Vec<Answer<Option<Found<'_>>>> = join_all(queries).await;
-    let mut followed = Ok(false);
+    let mut failures = Report::default();
+    let mut is_traced = false;
     for (sender, answer) in tracer.places.senders.iter().zip(answers) {
         match answer {
             Ok(Some(found)) => {
                 tracer.follow(report, &found).await;
-                followed = Ok(true);
+                is_traced = true;
             }
-            Err(failure) if followed == Ok(false) && !has_no_outbox(sender, &failure) => {
-                followed = Err(failure);
-            }
-            Ok(None) | Err(_) => {}
+            Ok(None) => {}
+            Err(failure) => report_failure(&mut failures, text, sender, &failure),
         }
     }
-    if followed != Ok(true)
-        && (by_waiting_row(tracer, report, text).await || by_remaining_records(tracer, report, id).await)
-    {
-        return Ok(true);
+    is_traced = is_traced || by_waiting_row(tracer, report, &mut failures, text).await;
+    // Remaining records show that a row was deleted only if every table has answered that it lacks the row.
+    if !is_traced && failures.facts.is_empty() {
+        is_traced = by_remaining_records(tracer, report, &mut failures, id).await;
     }
-    followed
+    let untraced = if failures.facts.is_empty() { Lookup::Absent } else { Lookup::Failed };
+    report.add_failures(failures);
+    if is_traced { Lookup::Traced } else { untraced }
+}
+
+fn report_failure(report: &mut Report, event: &str, sender: &Sender, failure: &QueryError) {
+    if !has_no_outbox(sender, failure) {
+        Lines::of(event, report).unknown((Handoff::Intent, &sender.name), failure.reason, &failure.text);
+    }
 }
 
 /// Traces an event that is in a source table whose sent rows are deleted. Returns whether one has it.
-async fn by_waiting_row(tracer: Tracer<'_>, report: &mut Report, id: &str) -> bool {
-    for Sender { name, outbox, store, .. } in &tracer.places.senders {
+async fn by_waiting_row(tracer: Tracer<'_>, report: &mut Report, failures: &mut Report, id: &str) -> bool {
+    for sender @ Sender { name, outbox, store, .. } in &tracer.places.senders {
         let (Ok(store), Some(table)) = (store, outbox.deleting_source()) else { continue };
         let intake = store.intake(table.clone());
         let table = &table.table;
@@ -148,7 +173,7 @@ async fn by_waiting_row(tracer: Tracer<'_>, report: &mut Report, id: &str) -> bo
                 lines.fact((Handoff::Broker, "broker"), Evidence::Missing, None, why);
             }
             Err(failure) => {
-                lines.gap(format!("whether the event waits in {table}"), failure.reason, failure.text);
+                report_failure(failures, id, sender, &failure);
                 continue;
             }
         }
@@ -163,14 +188,29 @@ fn has_no_outbox(sender: &Sender, failure: &QueryError) -> bool {
 }
 
 /// Traces an event whose row was deleted but whose attempts or call result remain. Returns whether any do.
-async fn by_remaining_records(tracer: Tracer<'_>, report: &mut Report, id: &EventId) -> bool {
-    for Sender { name, outbox, store, config, .. } in &tracer.places.senders {
+async fn by_remaining_records(
+    tracer: Tracer<'_>,
+    report: &mut Report,
+    failures: &mut Report,
+    id: &EventId,
+) -> bool {
+    for sender @ Sender { name, outbox, store, config, .. } in &tracer.places.senders {
         let Ok(store) = store else { continue };
-        let attempts = query(store.attempts(id, ATTEMPTS_MAX)).await.ok().flatten().unwrap_or_default();
-        let records = if config.has_effects() {
-            query(store.effects(std::slice::from_ref(id))).await.ok()
-        } else {
-            None
+        let reading = async {
+            let attempts = query(store.attempts(id, ATTEMPTS_MAX)).await?.unwrap_or_default();
+            let records = if config.has_effects() {
+                Some(query(store.effects(std::slice::from_ref(id))).await?)
+            } else {
+                None
+            };
+            Answer::Ok((attempts, records))
+        };
+        let (attempts, records) = match reading.await {
+            Ok(remaining) => remaining,
+            Err(failure) => {
+                report_failure(failures, id.as_str(), sender, &failure);
+                continue;
+            }
         };
         let provider = records
             .and_then(|records| Some((records.results.get(id.as_str())?.destination.clone(), records)));
@@ -203,20 +243,15 @@ async fn by_remaining_records(tracer: Tracer<'_>, report: &mut Report, id: &Even
 fn report_without_row<'k>(
     report: &mut Report,
     event_id: &str,
-    followed: Answer<bool>,
+    followed: Lookup,
     key: &str,
     results: impl Iterator<Item = (&'k Receiver, &'k TracedKey)>,
 ) {
     let mut lines = Lines::of(event_id, report);
-    let (reason, why) = match followed {
-        Ok(_) => {
-            let why =
-                "no outbox in this config has the event: its row was deleted, or another service sent it";
-            (Reason::RowGone, why.to_owned())
-        }
-        Err(failure) => (failure.reason, failure.text),
-    };
-    lines.unknown((Handoff::Intent, "outbox"), reason, &why);
+    if followed == Lookup::Absent {
+        let why = "no outbox in this config has the event: its row was deleted, or another service sent it";
+        lines.unknown((Handoff::Intent, "outbox"), Reason::RowGone, why);
+    }
     for (receiver, found) in results {
         let here = (Handoff::Effect, receiver.name.as_str());
         if found.event_id.as_deref() == Some(event_id) {

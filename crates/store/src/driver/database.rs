@@ -11,7 +11,7 @@ use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 
 use crate::driver::dialect::Dialect;
-use crate::driver::failure::{store_error, with_migration_advice};
+use crate::driver::failure::{injected_read_error, store_error, with_migration_advice};
 pub(crate) use crate::driver::session::{Dedicated, Live};
 use crate::driver::session::{Query, Row, Session};
 use crate::driver::unit::{self, UnitError, Work, run_uncancelled};
@@ -106,6 +106,9 @@ impl Database {
 
     /// The non-generic part of [`Self::read`], which is compiled only once.
     fn read_erased(&self, work: Work) -> BoxFuture<'static, Result<(), StoreError>> {
+        if let Some(error) = injected_read_error() {
+            return Box::pin(std::future::ready(Err(error)));
+        }
         let shutdown_error = || Err(StoreError::Unavailable("the async runtime shut down".into()));
         let database = self.clone();
         let task = run_uncancelled(async move { database.driver().read(work).await });

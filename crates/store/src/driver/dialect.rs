@@ -94,6 +94,8 @@ pub(crate) struct Definition {
     pub(crate) survives_cancellation: bool,
 
     // Operator commands.
+    /// The server's error codes for a missing privilege, as [`Self::classify`] writes them into an error's text.
+    pub(super) denial_codes: &'static [&'static str],
     /// Returns whether an error shows that a value is not valid for the type that it is compared with.
     pub(super) is_unfit_value: fn(&dyn DatabaseError) -> bool,
     /// How `consign reconcile` pages through a table and reads its types.

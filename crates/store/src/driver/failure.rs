@@ -1,6 +1,7 @@
 //! Classifies database errors, dispatching to the dialect that produced them.
 
 use consign_core::ports::StoreError;
+use consign_failpoint::internal::{READ_FAILED, ReadFault, next_read_fault};
 use sqlx::error::DatabaseError;
 
 use crate::driver::DIALECTS;
@@ -34,13 +35,40 @@ pub(crate) fn answer(answer: &dyn DatabaseError) -> StoreError {
 pub(crate) fn with_migration_advice(error: impl Into<UnitError>) -> UnitError {
     let error = error.into();
     match error.meaning() {
-        StoreError::Schema(text) => StoreError::Schema(format!("{text}: run `consign migrate`")).into(),
+        StoreError::Schema(text) => {
+            let advice = if is_missing(&error.meaning()) {
+                "run `consign migrate`"
+            } else {
+                "grant the privilege, or run `consign migrate` if the table does not exist"
+            };
+            StoreError::Schema(format!("{text}: {advice}")).into()
+        }
         StoreError::Unavailable(_)
         | StoreError::Contended(_)
         | StoreError::CommitUnknown(_)
         | StoreError::Data(_)
         | StoreError::Mismatch(_) => error,
     }
+}
+
+/// Returns whether an error shows that a table or a column is missing. A caller may then treat an optional table as
+/// empty. A missing privilege is also a [`StoreError::Schema`], but says nothing about the table's rows.
+pub fn is_missing(error: &StoreError) -> bool {
+    matches!(error, StoreError::Schema(text) if !denial_codes().any(|code| text.contains(code)))
+}
+
+fn denial_codes() -> impl Iterator<Item = &'static str> {
+    DIALECTS.iter().flat_map(|dialect| dialect.denial_codes.iter().copied())
+}
+
+/// Returns the error with which a test makes the next read fail.
+pub(crate) fn injected_read_error() -> Option<StoreError> {
+    Some(match next_read_fault()? {
+        ReadFault::Timeout => StoreError::Contended(READ_FAILED.into()),
+        ReadFault::Denied => {
+            StoreError::Schema(format!("{READ_FAILED} {}", denial_codes().next().unwrap_or_default()))
+        }
+    })
 }
 
 pub(crate) fn is_duplicate(error: &sqlx::Error) -> bool {

@@ -64,6 +64,7 @@ static DEFINITION: Definition = Definition {
     survives_cancellation: false,
 
     // Operator commands.
+    denial_codes: &["(1142)", "(1143)"],
     is_unfit_value: |_| false,
     scanning: walk::SCANNING,
 

@@ -64,6 +64,7 @@ static DEFINITION: Definition = Definition {
     survives_cancellation: false,
 
     // Operator commands.
+    denial_codes: &["(42501)"],
     is_unfit_value: failure::is_unfit_value,
     scanning: walk::SCANNING,
 

@@ -59,6 +59,7 @@ static DEFINITION: Definition = Definition {
     survives_cancellation: true,
 
     // Operator commands.
+    denial_codes: &[],
     is_unfit_value: |_| false,
     scanning: walk::SCANNING,
 

@@ -17,7 +17,7 @@ use crate::operators::record::draft::{comparison_digest, message_digest};
 use crate::operators::trace::{TracedDelivery, TracedKey, TracedParked, TracedRecord};
 use crate::sql::{CONFLICT_FIND, DEAD_DELIVERY_FIND, File, MARKER_FIND, PARKED_FIND, PROGRESS_FIND};
 use crate::statement::text::Text;
-use crate::table::introspection::catalog::own_columns;
+use crate::table::introspection::catalog::own_columns_unless_hidden;
 
 /// Maximum number of conflicts reported for one business key.
 const CONFLICTS_MAX: usize = 100;
@@ -153,7 +153,7 @@ async fn find_records<T>(
     if lookup_keys.is_empty() {
         return Ok(found);
     }
-    let Some(columns) = own_columns(session, table, &["id"]).await? else { return Ok(found) };
+    let Some(columns) = own_columns_unless_hidden(session, table, &["id"]).await? else { return Ok(found) };
     let select = query(&session.own_where(file, [("id", columns.contains("id"))])).set("consumer", consumer);
     for row in select.list("keys", lookup_keys.iter().map(Bind::lossy)).fetch_all(session).await? {
         found.entry(row.get(0)?).or_default().push(read(&row)?);

@@ -9,6 +9,7 @@ use consign_core::finding::Finding;
 use consign_core::ports::StoreError;
 use futures_util::FutureExt;
 
+use crate::driver::failure::is_missing;
 use crate::driver::session::query;
 use crate::driver::zone_literal;
 use crate::sql::COPY_TRIGGER;
@@ -70,7 +71,7 @@ impl<D: Backend> Outbox<D> {
         }
         let outdated = match intake.outdated_copies().await {
             // The findings above report a missing table.
-            Err(StoreError::Schema(_)) => Vec::new(),
+            Err(error) if is_missing(&error) => Vec::new(),
             outdated => outdated?,
         };
         if !outdated.is_empty() {

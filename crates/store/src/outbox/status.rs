@@ -9,6 +9,7 @@ use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 
 use crate::driver::database::{Backend, Database};
+use crate::driver::failure::is_missing;
 use crate::driver::session::{Query, Row, Session, query};
 use crate::driver::unit::UnitError;
 use crate::findings::unclaimable;
@@ -109,7 +110,7 @@ impl<D: Backend> Outbox<D> {
         let known = match self.share_trouble(&[]).await {
             Ok(known) => known,
             // Without `consign_trouble`, relays share no failures.
-            Err(StoreError::Schema(_)) => return Ok(Vec::new()),
+            Err(error) if is_missing(&error) => return Ok(Vec::new()),
             Err(error) => return Err(error),
         };
         let open: Vec<SystemicFailure> = known.into_iter().filter(SystemicFailure::is_open).collect();

@@ -16,7 +16,7 @@ use crate::outbox::claim::decode_row;
 use crate::outbox::prepared::Prepared;
 use crate::outbox::row::StoredRow;
 use crate::sql::{ATTEMPT_FIND, ATTEMPT_INLINE, EVENT_SEARCH, EVENT_TRACE};
-use crate::table::introspection::catalog::own_columns;
+use crate::table::introspection::catalog::own_columns_unless_hidden;
 use crate::table::mapping::STATUSES;
 
 impl<D: Backend> Outbox<D> {
@@ -128,7 +128,7 @@ async fn attempts(
     event_id: &EventId,
     limit: u32,
 ) -> Result<Option<Vec<TracedAttempt>>, UnitError> {
-    let Some(columns) = own_columns(session, "consign_attempt", &["started_at"]).await? else {
+    let Some(columns) = own_columns_unless_hidden(session, "consign_attempt", &["started_at"]).await? else {
         return Ok(None);
     };
     let text = session.own_where(ATTEMPT_FIND, [("started_at", columns.contains("started_at"))]);

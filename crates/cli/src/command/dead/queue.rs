@@ -4,6 +4,7 @@
 
 use consign_operations::dead::Decider;
 use consign_operations::external::DeadQueue;
+use consign_operations::internal::is_failed_query;
 use consign_operations::output::{self, Exit, Table};
 use consign_store::diagnostic::counted;
 use futures_util::future::join_all;
@@ -12,14 +13,15 @@ use serde_json::{Value, json};
 use super::Selection;
 use crate::pace::Pace;
 
-/// Describes the queues that are not known to be empty.
-pub async fn list(queues: Vec<DeadQueue<'_>>, notes: &mut Vec<String>) -> Vec<Value> {
+/// Describes the queues that are not known to be empty, and returns whether every broker answered.
+pub async fn list(queues: Vec<DeadQueue<'_>>, notes: &mut Vec<String>) -> (Vec<Value>, bool) {
     let depths = join_all(queues.iter().map(DeadQueue::depth)).await;
+    let is_complete = !depths.iter().any(|depth| depth.as_ref().is_err_and(is_failed_query));
     let rows = queues.iter().zip(depths).map(|(queue, depth)| {
         let messages = depth.map_err(|error| notes.push(format!("{error:#}"))).ok();
         json!({ "consumer": queue.consumer.consumer.name(), "queue": queue.name, "messages": messages })
     });
-    rows.filter(|row| row["messages"] != 0).collect()
+    (rows.filter(|row| row["messages"] != 0).collect(), is_complete)
 }
 
 pub fn table(rows: &[Value]) -> Option<Table> {

@@ -7,11 +7,12 @@ use consign_config::parts::Store;
 use consign_config::{Config, ConsumerConfig};
 use consign_core::ports::StoreError;
 use consign_operations::external::{self, DeadQueue};
+use consign_operations::internal::is_failed_query;
 use consign_operations::push;
 use futures_util::future::join_all;
 use serde_json::{Value, json};
 
-use super::{print_rows, timeout_note};
+use super::{Notes, print_rows};
 
 /// Each status, with its key for the outbox and its key for a consumer's pushes.
 const STATUSES: [(&str, &str, &str); 5] = [
@@ -22,10 +23,10 @@ const STATUSES: [(&str, &str, &str); 5] = [
     ("DISCARDED", "discarded", "discarded"),
 ];
 
-/// Adds the keys `consumers`, `pushes`, `external` and `notes`.
+/// Adds the keys `consumers`, `pushes`, `external`, `notes` and `complete`.
 pub async fn complete(
     mut document: Value,
-    mut notes: Vec<String>,
+    mut notes: Notes,
     config: &Config,
     store: &Store,
 ) -> anyhow::Result<Value> {
@@ -38,8 +39,12 @@ pub async fn complete(
     let (rows, errors): (Vec<_>, Vec<_>) =
         join_all(external.map(|it| read_queues(config, it))).await.into_iter().unzip();
     document["external"] = rows.into();
-    notes.extend(errors.concat());
-    document["notes"] = notes.into();
+    for error in errors.into_iter().flatten() {
+        notes.has_failure |= is_failed_query(&error);
+        notes.push(format!("{error:#}"));
+    }
+    document["complete"] = (!notes.has_failure).into();
+    document["notes"] = notes.texts.into();
     Ok(document)
 }
 
@@ -53,7 +58,7 @@ async fn move_pushes(
     document: &mut Value,
     config: &Config,
     store: &Store,
-    notes: &mut Vec<String>,
+    notes: &mut Notes,
 ) -> anyhow::Result<Vec<Value>> {
     let Some(outbox) = config.push_outbox() else { return Ok(Vec::new()) };
     let mut rows: Vec<Value> =
@@ -62,7 +67,7 @@ async fn move_pushes(
         let counts = match push::count(config, &store.outbox(outbox)?, status).await {
             Err(StoreError::Contended(_)) => {
                 let subject = format!("outbox {:?} counts pushes as {outbox_key}", outbox.name);
-                notes.extend(timeout_note(&subject, &["their number"]));
+                notes.timed_out(&subject, &["their number"]);
                 None
             }
             counts => Some(counts?),
@@ -83,20 +88,20 @@ async fn move_pushes(
     Ok(rows)
 }
 
-/// Returns the depths of an external consumer's queues, and a note for each that cannot be read.
-async fn read_queues(config: &Config, consumer: &ConsumerConfig) -> (Value, Vec<String>) {
+/// Returns the depths of an external consumer's queues, and an error for each that cannot be read.
+async fn read_queues(config: &Config, consumer: &ConsumerConfig) -> (Value, Vec<anyhow::Error>) {
     let name = consumer.consumer.name();
     let dead_queue = DeadQueue::of(config, consumer);
     let (waiting, dead) = tokio::join!(external::depth(config, consumer, &consumer.queue), async {
         Some(dead_queue?.depth().await)
     });
-    let mut notes = Vec::new();
+    let mut errors = Vec::new();
     let mut noted = |depth: anyhow::Result<u64>| {
-        depth.map_err(|error| notes.push(format!("consumer {name:?}: {error:#}"))).ok()
+        depth.map_err(|error| errors.push(error.context(format!("consumer {name:?}")))).ok()
     };
     let row = json!({
         "consumer": name, "queue": consumer.queue, "waiting": noted(waiting),
         "dead_letter_queue": dead_queue.map(|queue| queue.name), "dead": dead.and_then(noted),
     });
-    (row, notes)
+    (row, errors)
 }

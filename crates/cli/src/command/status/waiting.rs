@@ -10,6 +10,8 @@ use consign_operations::stuck::{self, Cause, Groups, SAMPLED_MAX};
 use consign_store::diagnostic::counted;
 use serde_json::{Value, json};
 
+use super::Notes;
+
 /// Timeout for connecting to a destination.
 const CONNECT_WITHIN: Duration = Duration::from_secs(3);
 
@@ -19,10 +21,10 @@ pub async fn events(
     config: &Config,
     store: &Store,
     outbox: &OutboxConfig,
-    notes: &mut Vec<String>,
+    notes: &mut Notes,
 ) -> anyhow::Result<Vec<Value>> {
     let found = stuck::events(config, &store.outbox(outbox)?, SAMPLED_MAX).await;
-    let mut found = note_omissions(found, &format!("outbox {:?}", outbox.name), notes)?;
+    let mut found = note_omissions(found, &format!("outbox {:?}", outbox.name), notes);
     // A relay claims nothing while all its destinations are down, so no row records that error.
     for group in found.groups.iter_mut().filter(|group| group.cause == Cause::Unclaimed) {
         let name = DestinationName::new(group.target.as_deref().unwrap_or_default());
@@ -64,24 +66,23 @@ pub async fn append_only(
 }
 
 /// Describes the groups of messages that wait in the inbox.
-pub async fn messages(config: &Config, store: &Store, notes: &mut Vec<String>) -> anyhow::Result<Vec<Value>> {
+pub async fn messages(config: &Config, store: &Store, notes: &mut Notes) -> anyhow::Result<Vec<Value>> {
     let found = stuck::messages(&store.inbox(config)?, SAMPLED_MAX).await;
-    Ok(documents(&note_omissions(found, "inbox", notes)?, "consumer"))
+    Ok(documents(&note_omissions(found, "inbox", notes), "consumer"))
 }
 
-/// Returns the groups, or none after a timeout. Adds notes about the errors and rows that they omit.
-fn note_omissions(
-    found: Result<Groups, StoreError>,
-    subject: &str,
-    notes: &mut Vec<String>,
-) -> Result<Groups, StoreError> {
+/// Returns the groups, or none after a failure. Adds notes about the errors and rows that they omit.
+fn note_omissions(found: Result<Groups, StoreError>, subject: &str, notes: &mut Notes) -> Groups {
     let found = match found {
         Err(StoreError::Contended(_)) => {
-            notes.extend(super::timeout_note(subject, &["the last errors"]));
-            return Ok(Groups::default());
+            notes.timed_out(subject, &["the last errors"]);
+            return Groups::default();
         }
-        found => found?,
+        found => notes.unless_failed(&format!("{subject}: the last errors"), found),
     };
+    if let Some(failure) = &found.failure {
+        notes.fail(format!("{subject}: {failure}"));
+    }
     if found.truncated && !found.groups.is_empty() {
         notes.push(format!(
             "{subject}: more than {SAMPLED_MAX} rows wait, so the counts by error are lower bounds"
@@ -90,7 +91,7 @@ fn note_omissions(
     if let hidden @ 1.. = found.groups.len() - found.shown().len() {
         notes.push(format!("{subject}: {} not shown", counted(hidden, "further error")));
     }
-    Ok(found)
+    found
 }
 
 /// Converts the groups to JSON. `target` is the field's name for a group's destination or consumer.

@@ -114,7 +114,7 @@ async fn status_names_a_count_that_timed_out_and_shows_the_others() {
     let plain = run_command(&["status"], &config);
 
     sqlx::raw_sql("UNLOCK TABLES").execute(&mut *holder).await.unwrap();
-    assert_eq!((status.code, plain.code), (0, 0), "{}{}", status.stderr, plain.stderr);
+    assert_eq!((status.code, plain.code), (1, 1), "{}{}", status.stderr, plain.stderr);
     let document = status.json();
     assert_eq!((&document["outbox"][0]["new"], &document["inbox"]["conflicts"]), (&1.into(), &0.into()));
     assert_eq!(document["inbox"]["markers"], serde_json::Value::Null, "{document}");

@@ -79,18 +79,27 @@ pub fn run_command(arguments: &[&str], config: &Path) -> CommandOutput {
 pub fn run_without_config(arguments: &[&str]) -> CommandOutput {
     const REPEATS_MAX: usize = 3;
     let is_repeatable = matches!(arguments.first(), Some(&("topology" | "doctor")));
-    let mut output = run_once(arguments);
+    let mut output = run_once(arguments, &[]);
     for _ in 0..REPEATS_MAX {
         if is_repeatable && output.mentions("did not answer the request") {
-            output = run_once(arguments);
+            output = run_once(arguments, &[]);
         }
     }
     output
 }
 
-fn run_once(arguments: &[&str]) -> CommandOutput {
-    let output =
-        Command::new(PROGRAM).args(arguments).stdin(Stdio::null()).output().expect("cannot run consign");
+/// Like [`run_command`], with further environment variables.
+pub fn run_with_variables(arguments: &[&str], config: &Path, variables: &[(&str, &str)]) -> CommandOutput {
+    run_once(&[arguments, &["--config", path_text(config)]].concat(), variables)
+}
+
+fn run_once(arguments: &[&str], variables: &[(&str, &str)]) -> CommandOutput {
+    let output = Command::new(PROGRAM)
+        .args(arguments)
+        .envs(variables.iter().copied())
+        .stdin(Stdio::null())
+        .output()
+        .expect("cannot run consign");
     CommandOutput {
         command: arguments.join(" "),
         code: output.status.code().expect("the command was killed by a signal"),

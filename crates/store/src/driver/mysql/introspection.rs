@@ -4,7 +4,10 @@ use futures_util::{FutureExt, TryFutureExt};
 use sqlx::mysql::MySqlRow;
 use sqlx::{MySqlConnection, Row, query};
 
+use super::DIALECT;
 use super::statements::Link;
+use crate::driver::Statements;
+use crate::driver::failure::{is_missing, store_error};
 use crate::driver::mysql::privileges::Privileges;
 use crate::driver::session::Session;
 use crate::driver::unit::Pending;
@@ -27,6 +30,17 @@ impl Catalog for Link<'_> {
         // Only a view has no engine.
         let kind = |engine: String| if engine.is_empty() { TableKind::View } else { TableKind::Table };
         async move { Ok(engine(self.0, table).await?.map(kind)) }.boxed()
+    }
+
+    /// `information_schema` lists only the tables on which the account has a privilege.
+    fn check_not_hidden<'a>(&'a mut self, table: &'a Identifier) -> Pending<'a, ()> {
+        async move {
+            match self.script(&format!("SELECT 1 FROM {} LIMIT 0", table.quoted(DIALECT.quote))).await {
+                Err(error) if !is_missing(&store_error(&error)) => Err(error.into()),
+                Ok(()) | Err(_) => Ok(()),
+            }
+        }
+        .boxed()
     }
 
     fn indexes<'a>(&'a mut self, table: &'a Identifier) -> Pending<'a, Vec<Index>> {

@@ -4,6 +4,7 @@ use consign_core::ports::StoreError;
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 
+use crate::driver::Database;
 use crate::driver::dialect::Dialect;
 use crate::driver::session::{Row, Session, query};
 use crate::driver::unit::{Pending, UnitError};
@@ -25,6 +26,11 @@ pub(crate) trait Catalog {
 
     /// Returns `None` if the table does not exist.
     fn kind<'a>(&'a mut self, table: &'a Identifier) -> Pending<'a, Option<TableKind>>;
+
+    /// Fails if the catalog may omit `table` only because the account has no privilege on it.
+    fn check_not_hidden<'a>(&'a mut self, _table: &'a Identifier) -> Pending<'a, ()> {
+        async { Ok(()) }.boxed()
+    }
 
     /// Returns every usable index of `table`, including primary and unique keys.
     fn indexes<'a>(&'a mut self, table: &'a Identifier) -> Pending<'a, Vec<Index>>;
@@ -116,6 +122,25 @@ pub(crate) async fn own_columns(
         }
         present
     }))
+}
+
+/// Like [`own_columns`], for an operator's lookup: a table that is hidden from the account is an error.
+pub(crate) async fn own_columns_unless_hidden(
+    session: &mut Session<'_>,
+    table: &'static str,
+    columns: &[&'static str],
+) -> Result<Option<std::collections::BTreeSet<String>>, UnitError> {
+    let found = own_columns(session, table, columns).await?;
+    if found.is_none() {
+        let table = Identifier::table(table).expect("the constant is a valid table name");
+        session.check_not_hidden(&table).await?;
+    }
+    Ok(found)
+}
+
+/// Fails if `table`, which the catalog does not list, may be hidden from the account.
+pub async fn check_not_hidden(database: &Database, table: Identifier) -> Result<(), StoreError> {
+    database.read(|session| async move { session.check_not_hidden(&table).await }.boxed()).await
 }
 
 pub(crate) async fn exists(session: &mut Session<'_>, table: &Identifier) -> Result<bool, UnitError> {

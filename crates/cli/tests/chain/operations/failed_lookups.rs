@@ -1,0 +1,195 @@
+//! A lookup that fails is reported as a failure, and never as the absence of what was looked for.
+
+use consign_failpoint::internal::READ_FAILED;
+
+use super::pushes::Handler;
+use crate::harness::child::drain;
+use crate::harness::command::{run_command, run_with_variables, set_up};
+use crate::harness::{Broker, Child, Database, Deployment, WAIT_LIMIT, assert_contains};
+use crate::web::Client;
+
+/// The words with which commands and pages say that something does not exist.
+const ABSENCES: [&str; 9] = [
+    "deleted",
+    "missing",
+    "purged",
+    "no row has",
+    "no unresolved",
+    "No unresolved",
+    "No dead letters",
+    "No event with",
+    "Nothing was found",
+];
+
+/// Each command, with the faults that it gets. The pages run the code of `trace` with both faults, and cost less.
+const COMMANDS: [(&[&str], &[&str]); 4] = [
+    (&["trace", "e-1"], &["timeout"]),
+    (&["reconcile", "--grace", "0s"], &["denied"]),
+    (&["status"], &["timeout", "denied"]),
+    (&["dead", "list"], &["timeout", "denied"]),
+];
+
+const PAGES: [&str; 13] = [
+    "/event?id=e-1",
+    "/event?id=order:1:paid",
+    "/event?id=waiting",
+    "/event?id=unknown",
+    "/search?q=1",
+    "/search?q=unknown",
+    "/events?status=SENT",
+    "/dead?",
+    "/conflicts?",
+    "/effects?",
+    "/reconcile?",
+    "/flow?",
+    "/audit?",
+];
+
+/// The result of a command or a request in which one read was to fail.
+struct Run {
+    text: String,
+    is_success: bool,
+    /// Whether there were so many reads that the fault occurred.
+    has_failed: bool,
+}
+
+/// Fails each read of `run` in turn, until it has no further one. `run` gets a plan such as `timeout@3`.
+async fn fail_each_read(subject: &str, fault: &str, run: impl AsyncFn(&str) -> Run) {
+    let mut runs = Vec::new();
+    let healthy = loop {
+        let run = run(&format!("{fault}@{}", runs.len() + 1)).await;
+        if run.has_failed {
+            runs.push(run);
+        } else if !run.text.contains("no answer within") {
+            // On a stalled machine, a lookup of `trace` can time out by itself. Such a run is repeated.
+            break run;
+        }
+    };
+    assert!(healthy.is_success && !runs.is_empty(), "{subject}:\n{}", healthy.text);
+    for (Run { text, is_success, .. }, nth) in runs.iter().zip(1..) {
+        let case = format!("{subject} with {fault}@{nth}");
+        assert!(text.contains(READ_FAILED) || text.contains("timed out"), "{case} names no failure:\n{text}");
+        // A page shows what it could read, so only a command has to fail as a whole.
+        assert!(!is_success || subject.starts_with('/'), "{case} exits with 0:\n{text}");
+        for words in ABSENCES {
+            let is_new = text.matches(words).count() > healthy.text.matches(words).count();
+            assert!(!is_new, "{case} says {words:?}:\n{text}");
+        }
+    }
+}
+
+/// Returns a deployment whose SQL consumer and push consumer have applied the event `e-1`.
+async fn deploy_with_applied_event(handler: &Handler) -> Deployment {
+    let deployment = Deployment::on_sqlite_and_embedded().await;
+    deployment.replace_in_config("[relay]\n", "[relay]\nattempt_log = 'all'\n");
+    deployment.append_config(&format!(
+        "[[consumer]]\nname = 'billing'\nsource = 'main'\nqueue = 'audit'\npush_to = '{}'\n[reconcile]\nwork_folder = 'work'",
+        handler.url
+    ));
+    set_up(&deployment.config);
+    deployment.insert_payment("e-1", 1, 7, 10).await;
+    let program = Child::start("run", &deployment.config, &[]);
+    deployment.until_sent(WAIT_LIMIT, 2).await;
+    deployment.until(WAIT_LIMIT, "SELECT COUNT(*) FROM consumed_operation", 2).await;
+    drain(program).await;
+    // No route takes this event's destination, so `status` has a stuck event to explain.
+    deployment.insert_payment("waiting", 2, 7, 10).await;
+    deployment.run("UPDATE outbox_event SET destination = 'gone' WHERE event_id = 'waiting'").await;
+    deployment
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn every_failed_read_of_a_command_or_a_page_is_reported() {
+    let handler = Handler::start().await;
+    let deployment = deploy_with_applied_event(&handler).await;
+
+    for (arguments, faults) in COMMANDS {
+        let run = async |plan: &str| {
+            let output = run_with_variables(arguments, &deployment.config, &[("CONSIGN_READ_FAULT", plan)]);
+            let (own, of_failpoint): (Vec<_>, Vec<_>) =
+                output.stderr.lines().partition(|line| !line.starts_with("failpoint: "));
+            let text = [output.stdout.clone(), own.join("\n")].concat();
+            Run { text, is_success: output.code == 0, has_failed: !of_failpoint.is_empty() }
+        };
+        for fault in faults {
+            fail_each_read(&arguments.join(" "), fault, &run).await;
+        }
+    }
+    let program = Child::monitored("dashboard", &deployment.config, &[]);
+    let client = Client::of(&program).await;
+    let faults = || program.log().matches("failpoint: ").count();
+    for page in PAGES {
+        let run = async |plan: &str| {
+            let before = faults();
+            let response = client.get(&format!("{page}&read_fault={plan}")).await;
+            Run { is_success: response.status() == 200, text: response.body, has_failed: faults() > before }
+        };
+        for fault in ["timeout", "denied"] {
+            fail_each_read(page, fault, &run).await;
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_overview_is_not_quiet_while_a_number_cannot_be_read() {
+    let deployment = Deployment::on_sqlite_and_embedded().await;
+    deployment.run("ALTER TABLE consign_conflict RENAME COLUMN consumer_name TO other").await;
+    let program = Child::monitored("dashboard", &deployment.config, &[]);
+
+    let page = Client::of(&program).await.until("/", "some numbers cannot be read").await;
+
+    assert_contains(&page, &["consumer_name"]);
+    assert!(!page.contains("Nothing needs attention"), "{page}");
+}
+
+/// PostgreSQL refuses to read such a table, and MySQL also hides it in its catalog.
+async fn a_forbidden_table_is_not_shown_as_empty(database: Database) {
+    let deployment = Deployment::new(database, Broker::Embedded).await;
+    let user = &deployment.name;
+    let store = deployment.store_url();
+    let with_store = |url: &str| {
+        format!(
+            "[store]\nurl = '{url}'\n[destination.main]\ntype = 'embedded'\npath = 'queue.db'\n\
+             queue = [{{ name = 'bills', bindings = ['*'] }}]\n[[route]]\nevent_type = '*'\ndestination = 'main'\n\
+             [[consumer]]\nname = 'billing'\nsource = 'main'\nqueue = 'bills'\nstatements = 'none'\n"
+        )
+    };
+    deployment.write_config(&with_store(&store));
+    set_up(&deployment.config);
+    deployment.insert_event("e-1", "Billed", "{}").await;
+    let (login, schema, remove) = if database == Database::Postgres {
+        ("PASSWORD", "'public'", format!("DROP OWNED BY {user}; DROP USER {user}"))
+    } else {
+        ("IDENTIFIED BY", "DATABASE()", format!("DROP USER {user}"))
+    };
+    let tables =
+        format!("SELECT CONCAT(table_name, '') FROM information_schema.tables WHERE table_schema = {schema}");
+    let mut grants = vec![format!("CREATE USER {user} {login} 'word'")];
+    for table in deployment.lines(&tables).await.iter().filter(|table| *table != "consign_dead_delivery") {
+        grants.push(format!("GRANT SELECT ON {table} TO {user}"));
+    }
+    deployment.run(&grants.join("; ")).await;
+    let (scheme, _) = store.split_once("://").unwrap();
+    let (_, place) = store.rsplit_once('@').unwrap();
+    let config =
+        deployment.write_file("reader.toml", &with_store(&format!("{scheme}://{user}:word@{place}")));
+
+    let [status, dead] =
+        [&["status"][..], &["dead", "list"]].map(|arguments| run_command(arguments, &config));
+    let trace = super::trace::run_trace(&["e-1"], &config, 0);
+
+    deployment.run(&remove).await;
+    for (output, code) in [(status, 1), (dead, 1), (trace, 3)] {
+        let text = [output.stdout, output.stderr].concat();
+        assert_eq!(output.code, code, "{text}");
+        assert_contains(&text, &["denied", "consign_dead_delivery"]);
+        assert!(!text.contains("no unresolved"), "{text}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and PostgreSQL"]
+async fn a_forbidden_table_is_not_shown_as_empty_on_servers() {
+    a_forbidden_table_is_not_shown_as_empty(Database::MySql).await;
+    a_forbidden_table_is_not_shown_as_empty(Database::Postgres).await;
+}

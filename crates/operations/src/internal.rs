@@ -1,0 +1,29 @@
+//! Plumbing between consign's own crates. It is not part of the API, and may change in any release.
+
+pub use consign_failpoint::internal::with_read_fault;
+use consign_store::internal::is_missing;
+
+pub use crate::dead::listing::list_letters;
+use crate::places::QueryError;
+use crate::trace::report::{Gap, Reason};
+
+/// Passes on the result of a query on one half of consign's tables, the outbox or the inbox. If the config does not use
+/// that half, a missing table gives the default value. A table that the account may not read is always an error.
+pub fn of_half<T: Default>(is_used: bool, answer: anyhow::Result<T>) -> anyhow::Result<T> {
+    let is_absent =
+        |error: &anyhow::Error| error.chain().filter_map(|cause| cause.downcast_ref()).any(is_missing);
+    match answer {
+        Err(error) if !is_used && is_absent(&error) => Ok(T::default()),
+        answer => answer,
+    }
+}
+
+/// Returns whether a server did not answer a query. An answer that a queue does not exist is no such failure.
+pub fn is_failed_query(error: &anyhow::Error) -> bool {
+    error.is::<QueryError>()
+}
+
+/// Returns whether a trace lacks a fact because a lookup failed.
+pub const fn is_failed_lookup(gap: &Gap) -> bool {
+    matches!(gap.reason, Reason::Unavailable | Reason::TimedOut | Reason::BadSchema)
+}
