@@ -6,6 +6,7 @@ use consign_config::OutboxConfig;
 use consign_core::event::EventId;
 use consign_core::ports::StoreError;
 use consign_store::diagnostic::counted;
+use consign_store::internal::has_ignored_row;
 use consign_store::retention::OnSent;
 use consign_store::trace::{Searched, Sought, TracedKey};
 use futures_util::future::join_all;
@@ -148,7 +149,8 @@ async fn by_waiting_row(tracer: Tracer<'_>, report: &mut Report, failures: &mut 
         let mut lines = Lines::of(id, report);
         let why = query(async {
             if !intake.is_waiting(id).await? {
-                return Ok::<_, StoreError>(None);
+                let why = "the row is not pending, so relays ignore it: give it a value of `pending` in [outbox.source]";
+                return Ok::<_, StoreError>(has_ignored_row(&intake, id).await?.then(|| why.to_owned()));
             }
             // The relay skips ("passes by") a row that it cannot read, move or delete.
             Ok(Some(match intake.passed_by(Some(id), 1).await?.pop() {

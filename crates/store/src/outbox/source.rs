@@ -30,6 +30,7 @@ pub(crate) mod sample;
 mod survey;
 mod table;
 mod term;
+pub(crate) mod trace;
 
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;

@@ -193,3 +193,42 @@ async fn a_forbidden_table_is_not_shown_as_empty_on_servers() {
     a_forbidden_table_is_not_shown_as_empty(Database::MySql).await;
     a_forbidden_table_is_not_shown_as_empty(Database::Postgres).await;
 }
+
+async fn trace_shows_why_a_source_row_is_not_published(database: Database) {
+    const ROWS: &str = r#"CREATE TABLE outbox (id BIGINT PRIMARY KEY, body TEXT, status VARCHAR(9));
+        INSERT INTO outbox VALUES (1, '{"type":"A"}', 'ODD'), (2, '{}', 'PENDING'), (3, '{"type": A}', 'PENDING')"#;
+    let deployment = Deployment::new(database, Broker::Embedded).await;
+    deployment.run(ROWS).await;
+    let marking = [
+        ("o-1", "neither pending nor sent"),
+        ("o-2", "the payload has no string type"),
+        ("o-3", "the payload is not JSON"),
+    ];
+    for (sent, cases) in
+        [("{ status = 'DONE' }", &marking[..]), ("'delete'", &[("o-1", "the row is not pending")])]
+    {
+        deployment.write_config(&format!(
+            "[store]\nurl = '{}'\n[[outbox]]\nname = 'orders'\nid_prefix = 'o-'\n[outbox.source]\ntable = 'outbox'\n\
+             columns = {{ event_id = 'id', payload = 'body' }}\nevent_type_field = 'type'\n\
+             pending = {{ status = 'PENDING' }}\nsent = {sent}\n",
+            deployment.store_url()
+        ));
+        run_command(&["migrate"], &deployment.config).assert_success();
+
+        for (id, reason) in cases {
+            super::trace::run_trace(&[id], &deployment.config, 0).assert_stdout(3, &[reason]);
+        }
+        super::trace::run_trace(&["other"], &deployment.config, 0).assert_stdout(3, &["no row has this"]);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn trace_shows_why_a_source_row_is_not_published_on_sqlite() {
+    trace_shows_why_a_source_row_is_not_published(Database::Sqlite).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL"]
+async fn trace_shows_why_a_source_row_is_not_published_on_postgres() {
+    trace_shows_why_a_source_row_is_not_published(Database::Postgres).await;
+}

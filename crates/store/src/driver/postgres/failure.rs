@@ -62,7 +62,11 @@ pub(super) fn is_savepoint_gone(answer: &dyn DatabaseError) -> bool {
 
 /// A malformed or out-of-range value or date, or a character that the database cannot store.
 pub(super) fn is_unfit_value(answer: &dyn DatabaseError) -> bool {
-    matches!(answer.code().as_deref(), Some("22P02" | "22003" | "22007" | "22008" | "22021" | "22P05"))
+    // No search compares JSON, so malformed JSON is in a stored row, and the search has failed.
+    let routine = answer.try_downcast_ref::<PgDatabaseError>().and_then(PgDatabaseError::routine);
+    let is_of_json = routine.is_some_and(|routine| routine.starts_with("json_"));
+    !is_of_json
+        && matches!(answer.code().as_deref(), Some("22P02" | "22003" | "22007" | "22008" | "22021" | "22P05"))
 }
 
 /// Returns whether all open connections must be replaced. A server that has become read-only (25006) may be

@@ -219,12 +219,16 @@ impl Intake {
     /// Returns whether the table has an unsent event with this id.
     pub async fn is_waiting(&self, event_id: &str) -> Result<bool, StoreError> {
         let layout = self.layout().await?;
-        let key = [Key::of(event_id)];
+        let select = layout.list_query(sql::INTAKE_IDS, &[Key::of(event_id)], &[]).searching();
+        Ok(!self.has_receipt(&layout, event_id).await? && self.finds_any_row(select).await?)
+    }
+
+    /// Returns whether the row is published, and only waits to be deleted.
+    pub(super) async fn has_receipt(&self, layout: &Layout, event_id: &str) -> Result<bool, StoreError> {
         let receipt = layout.query(sql::RECEIPT_SELECT, &[("naming", true)]).set("after", 0);
         // A receipt has one line per row: the id, a tab and a checksum.
         let receipt = receipt.set("line", format!("\n{event_id}\t"));
-        let is_sent = layout.has_flag("receipts") && self.finds_any_row(receipt).await?;
-        Ok(!is_sent && self.finds_any_row(layout.list_query(sql::INTAKE_IDS, &key, &[]).searching()).await?)
+        Ok(layout.has_flag("receipts") && self.finds_any_row(receipt).await?)
     }
 
     /// Returns up to `limit` of the rows that were passed by, or only the one with `event_id`.

@@ -208,7 +208,7 @@ impl KeptRows {
                 return Ok(Some(traced));
             }
             // The row may have been copied between the two queries.
-            match self.view.trace(id).await? {
+            match self.intake.explain_unreadable_row(id.as_str(), self.view.trace(id).await).await? {
                 None => self.retries().trace(id).await,
                 traced => Ok(traced),
             }

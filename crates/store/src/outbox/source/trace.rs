@@ -1,0 +1,58 @@
+//! Explains the rows of a source table that no relay publishes, for `consign trace`.
+
+use std::time::Duration;
+
+use consign_core::event::Event;
+use consign_core::ports::StoreError;
+
+use super::intake::Intake;
+use super::key::Key;
+use crate::operators::trace::TracedEvent;
+
+/// Returns whether a table whose sent rows are deleted has this row, although it is not pending.
+pub async fn has_ignored_row(intake: &Intake, id: &str) -> Result<bool, StoreError> {
+    Ok(!intake.table.is_append_only()
+        && intake.read_event(id).await?.is_some()
+        && !intake.is_waiting(id).await?
+        && !intake.has_receipt(&*intake.layout().await?, id).await?)
+}
+
+impl Intake {
+    /// Corrects what the view of a table's kept rows says about a row whose type cannot be read. The view then has
+    /// no type or fails, and only the relay's decoder knows the reason.
+    pub(super) async fn explain_unreadable_row(
+        &self,
+        id: &str,
+        in_view: Result<Option<TracedEvent>, StoreError>,
+    ) -> Result<Option<TracedEvent>, StoreError> {
+        let is_suspect = match &in_view {
+            Ok(traced) => traced.iter().flat_map(|it| &it.event).any(|event| event.event_type.is_empty()),
+            Err(error) => matches!(error, StoreError::Data(_)),
+        };
+        if !is_suspect {
+            return in_view;
+        }
+        let Some(event @ Err(_)) = self.read_event(id).await? else { return in_view };
+        if let Ok(Some(traced)) = in_view {
+            return Ok(Some(TracedEvent { event, ..traced }));
+        }
+        Ok(Some(TracedEvent {
+            event_id: id.into(),
+            event,
+            status: if self.is_waiting(id).await? { "NEW" } else { "not pending" }.into(),
+            attempts: 0,
+            created_at: None,
+            available_at: None,
+            locked_until: None,
+            sent_at: None,
+            last_error: None,
+            age: Duration::ZERO,
+        }))
+    }
+
+    /// Reads a row as the relay does, whatever its state.
+    async fn read_event(&self, id: &str) -> Result<Option<Result<Event, String>>, StoreError> {
+        let rows = self.read_rows(&self.layout().await?, vec![Key::of(id)]).await?;
+        Ok(rows.into_iter().find(|row| *row.key.id == *id).map(|row| row.event))
+    }
+}
