@@ -59,6 +59,7 @@ static DEFINITION: Definition = Definition {
     read_value: value::read_value,
     stores_exactly: value::stores_exactly,
     marker_time_type: "TIMESTAMPTZ",
+    make_exact: findings::make_exact,
     execute_each: |open, statement, values| Box::pin(each::in_one_block(open, statement, values)),
     is_lock_wait: failure::is_lock_wait,
     survives_cancellation: false,

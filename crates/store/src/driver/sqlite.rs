@@ -54,6 +54,7 @@ static DEFINITION: Definition = Definition {
     read_value: |text, _| text,
     stores_exactly: |_, _| false,
     marker_time_type: "DATETIME(6)",
+    make_exact: findings::make_exact,
     execute_each: |open, statement, values| Box::pin(execute::in_runs(open, statement, values)),
     is_lock_wait: |answer| answer.message().contains("is locked"),
     survives_cancellation: true,

@@ -60,6 +60,8 @@ struct Select {
     latest: Text,
     /// The comparison columns, each with its name in the config.
     columns: Vec<(String, Column)>,
+    /// How to make the key columns compare byte by byte.
+    collation_fix: String,
 }
 
 /// A bound INSERT and the operations whose markers it inserts.
@@ -189,8 +191,20 @@ impl Prepared {
             let rendering = rendering.list("comparison", identifiers.iter().collect());
             let text = |file| Text::rendered(self.dialect, &rendering, file);
             let columns = columns.iter().filter_map(|name| Some((name.clone(), self.column(name)?.clone())));
-            Ok(Select { text: text(MARKER_SELECT), latest: text(MARKER_LATEST), columns: columns.collect() })
+            Ok(Select {
+                text: text(MARKER_SELECT),
+                latest: text(MARKER_LATEST),
+                columns: columns.collect(),
+                collation_fix: self.collation_fix(),
+            })
         })
+    }
+
+    fn collation_fix(&self) -> String {
+        let fix = |key: &str| (self.dialect.make_exact)(self.mapping.table(), &self.shape.columns[key]);
+        let mut fixes = vec![fix("consumer_name"), fix("business_key")];
+        fixes.dedup();
+        fixes.join("; ")
     }
 
     fn identifiers(&self, columns: &[String]) -> Result<Vec<Identifier>, StoreError> {
@@ -322,9 +336,8 @@ impl Reading {
     fn collation_error(&self, consumer: &str, key: &str) -> UnitError {
         StoreError::Data(format!(
             "the marker table treats key {key:?} of consumer {consumer:?} as equal to a different key of \
-             consumer {:?}: give both key columns a binary collation without padding (BINARY in SQLite; \
-             in PostgreSQL, the type TEXT with COLLATE \"C\")",
-            self.consumer
+             consumer {:?}: give both key columns a binary collation without padding: {}",
+            self.consumer, self.select.collation_fix
         ))
         .into()
     }

@@ -301,4 +301,6 @@ async fn a_case_insensitive_consumer_name_column_is_an_error() {
     let checks = reconcile(&deployment, "", 1)["checks"].take();
 
     assert!(checks[0]["error"].as_str().unwrap().contains("binary collation"), "{checks}");
+    let (_, fix) = checks[0]["error"].as_str().unwrap().split_once("without padding: ").unwrap();
+    assert!(fix.starts_with("ALTER TABLE ") || fix.starts_with("copy the rows"), "{fix}");
 }

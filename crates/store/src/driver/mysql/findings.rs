@@ -351,8 +351,7 @@ pub(crate) fn key_column(
     let collation = column.collation.as_deref()?;
     let exact = collation.ends_with("_bin") || collation.contains("_cs") || collation == "binary";
     let unpadded = collation.contains("_0900_") || collation.contains("nopad") || collation == "binary";
-    let fix =
-        "change the column's collation to utf8mb4_0900_bin (MySQL) or utf8mb4_nopad_bin (MariaDB)".to_owned();
+    let fix = make_exact(table, column);
     if !exact {
         let text = format!("the collation {collation} treats Order:42 and order:42 as the same key");
         return Some(severity(code, subject(table, column), text, fix));
@@ -362,6 +361,14 @@ pub(crate) fn key_column(
         return Some(Finding::warning(code, subject(table, column), text, fix));
     }
     None
+}
+
+/// Returns the statement that gives a text column a binary collation without padding. MySQL and MariaDB have different
+/// names for it, and each reads only the executable comment that is meant for it.
+pub(super) fn make_exact(table: &Identifier, column: &Column) -> String {
+    let collation =
+        column.collation.as_ref().map(|_| "/*!80017 utf8mb4_0900_bin */ /*M! utf8mb4_nopad_bin */".into());
+    columns::modify_type(table, &Column { collation, ..column.clone() }, &column.declared)
 }
 
 /// Reads a column as text, with NULL as the empty string.

@@ -261,10 +261,9 @@ fn inexact_key_finding(
     let collation = column.collation.as_deref().filter(|name| name.ends_with("(nondeterministic)"));
     let cause = collation.or(column.declared.ends_with("citext").then_some("citext"))?;
     let text = format!("the column uses {cause}, which can treat Order:42 and order:42 as the same key");
-    let fix = format!(
-        r#"ALTER TABLE {} ALTER "{}" TYPE TEXT COLLATE "C""#,
-        table.quoted(DIALECT.quote),
-        column.name
-    );
-    Some(Finding { code, severity, subject: subject(table, column), text, fix })
+    Some(Finding { code, severity, subject: subject(table, column), text, fix: make_exact(table, column) })
+}
+
+pub(super) fn make_exact(table: &Identifier, column: &Column) -> String {
+    format!(r#"ALTER TABLE {} ALTER "{}" TYPE TEXT COLLATE "C""#, table.quoted(DIALECT.quote), column.name)
 }

@@ -15,7 +15,7 @@ use crate::findings::Checks;
 use crate::findings::{ANOTHER_COLUMN, SKEW_MICROS_MAX, subject};
 use crate::sql::CLAIM_SELECT;
 use crate::statement::text::Text;
-use crate::table::introspection::{ColumnKind, Index, TableShape};
+use crate::table::introspection::{Column, ColumnKind, Index, TableShape};
 use crate::table::mapping::{Identifier, MarkerMapping, OutboxMapping};
 
 const SESSION_ISOLATION: &str = include_str!("sql/session_isolation.sql");
@@ -325,6 +325,10 @@ fn extra_keys(indexes: &[Index], table: &Identifier, key: &[&str]) -> Vec<Findin
 }
 
 /// Returns the fix that recreates the table, because SQLite cannot alter an existing column.
+pub(super) fn make_exact(_: &Identifier, _: &Column) -> String {
+    recreate_table("the key columns have a text type and no COLLATE clause")
+}
+
 fn recreate_table(how: &str) -> String {
     format!("copy the rows into a new table in which {how}, then rename it to replace this table")
 }

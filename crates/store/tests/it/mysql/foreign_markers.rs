@@ -10,6 +10,7 @@ use crate::mysql::server::{Bench, Server};
 
 on_both_servers!(
     marker_table_findings_disappear_after_their_fix,
+    the_statements_for_a_collation_can_be_pasted,
     consumer_findings_disappear_after_their_fix,
     migrate_fixes_every_finding_that_recommends_it,
 );
@@ -60,6 +61,22 @@ async fn marker_table_findings_disappear_after_their_fix(server: Server) {
         let left = found(&bench).await;
         assert!(coded(&left, code).is_empty(), "{unusual}: {left:#?}");
     }
+}
+
+async fn the_statements_for_a_collation_can_be_pasted(server: Server) {
+    const LOOSEN: &str =
+        "ALTER TABLE consumed_operation CONVERT TO CHARACTER SET utf8mb4 COLLATE utf8mb4_general_ci";
+    let bench = Bench::contract(server).await;
+    bench.run(LOOSEN).await;
+    let findings = found(&bench).await;
+    let fixes: Vec<&str> =
+        coded(&findings, "marker-key-collation").iter().map(|it| it.fix.as_str()).collect();
+    assert_eq!(fixes.len(), 2, "{findings:#?}");
+
+    bench.run(&fixes.join("; ")).await;
+
+    let left = found(&bench).await;
+    assert!(coded(&left, "marker-key-collation").is_empty(), "{left:#?}");
 }
 
 async fn consumer_findings_disappear_after_their_fix(server: Server) {
