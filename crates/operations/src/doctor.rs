@@ -7,6 +7,7 @@ use consign_core::finding::Finding;
 use consign_core::ports::StoreError;
 use consign_store::diagnostic::counted;
 
+use crate::internal::unfilled_marker_columns;
 use crate::stuck::{self, Cause, GRACE, Group, Groups, SAMPLED_MAX};
 
 /// Inspects the config and all its databases and brokers.
@@ -22,6 +23,7 @@ pub async fn findings(config: &Config) -> anyhow::Result<Vec<Finding>> {
     match parts::open_store(config).await {
         Ok(store) => {
             findings.extend(store.findings(config).await?);
+            findings.extend(unfilled_marker_columns(config, &store).await?);
             failing = stuck_events(config, &store, &mut findings).await?;
             if config.consumes() {
                 let parked =

@@ -1,7 +1,10 @@
 //! Plumbing between consign's own crates. It is not part of the API, and may change in any release.
 
+use consign_config::Config;
+use consign_config::parts::Store;
+use consign_core::finding::Finding;
 pub use consign_failpoint::internal::with_read_fault;
-use consign_store::internal::is_missing;
+use consign_store::internal::{is_missing, unfilled_column_findings};
 
 pub use crate::dead::listing::list_letters;
 use crate::places::QueryError;
@@ -26,4 +29,10 @@ pub fn is_failed_query(error: &anyhow::Error) -> bool {
 /// Returns whether a trace lacks a fact because a lookup failed.
 pub const fn is_failed_lookup(gap: &Gap) -> bool {
     matches!(gap.reason, Reason::Unavailable | Reason::TimedOut | Reason::BadSchema)
+}
+
+/// Reports the NOT NULL columns of the marker table that a consumer of the config does not fill.
+pub async fn unfilled_marker_columns(config: &Config, store: &Store) -> anyhow::Result<Vec<Finding>> {
+    let consumers: Vec<_> = config.own_consumers().map(|it| &it.consumer).collect();
+    Ok(unfilled_column_findings(&store.inbox(config)?, &consumers).await?)
 }

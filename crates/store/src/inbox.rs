@@ -38,6 +38,7 @@ mod purge;
 mod record;
 mod trace;
 pub(crate) mod transaction;
+pub(crate) mod unfilled;
 
 pub use transaction::Transaction;
 

@@ -5,6 +5,7 @@ use std::io::{IsTerminal, stderr, stdin};
 use anyhow::{anyhow, ensure};
 use consign_config::{Config, ConfigArguments, parts};
 use consign_core::ports::StoreError;
+use consign_operations::internal::unfilled_marker_columns;
 use consign_operations::output::{self, Exit};
 use consign_store::diagnostic::counted;
 use consign_store::{Migration, Rebuilds};
@@ -55,10 +56,18 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
     }
     let store = parts::open_store(&config).await?;
     let migrations = store.migrations(&config).await?;
+    // A migration never changes a column of the application, so the user has to run these fixes.
+    let unfilled = unfilled_marker_columns(&config, &store).await?;
     if arguments.print {
         let triggers = triggers(&config, &store, arguments.copy_trigger).await?;
         for (elsewhere, migration) in &migrations {
             print(elsewhere.as_deref(), migration)?;
+        }
+        for finding in &unfilled {
+            output::print(format!(
+                "-- Warning: {}: {}. Fix: {}\n",
+                finding.subject, finding.text, finding.fix
+            ))?;
         }
         output::print(triggers)?;
         return Ok(Exit::Fine);
@@ -74,8 +83,11 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
         }
     }
     let rebuilds = decide(&arguments, rebuilding)?;
-    report(&store.migrate_with(&config, rebuilds).await.map_err(reworded)?);
-    for finding in store.grant_findings(&config).await? {
+    let statements = store.migrate_with(&config, rebuilds).await.map_err(reworded)?;
+    if unfilled.is_empty() || !statements.is_empty() {
+        report(&statements);
+    }
+    for finding in unfilled.into_iter().chain(store.grant_findings(&config).await?) {
         eprint!("{}", doctor::lines(&finding));
     }
     Ok(Exit::Fine)

@@ -89,6 +89,8 @@ pub(crate) struct Definition {
     pub(crate) marker_time_type: &'static str,
     /// Returns the fix, a statement if possible, that makes a key column compare byte by byte.
     pub(crate) make_exact: fn(&Identifier, &Column) -> String,
+    /// Returns the fix, a statement if possible, that lets a column hold NULL.
+    pub(crate) make_nullable: fn(&Identifier, &Column) -> String,
     /// Runs a handler's statement for a batch of messages, in the fastest safe way for this database.
     pub(crate) execute_each: ExecuteEach,
     /// Returns whether a contention error was caused by another session.

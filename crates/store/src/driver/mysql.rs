@@ -59,6 +59,7 @@ static DEFINITION: Definition = Definition {
     stores_exactly: |_, _| false,
     marker_time_type: "DATETIME(6)",
     make_exact: findings::make_exact,
+    make_nullable: findings::make_nullable,
     execute_each: |open, statement, values| Box::pin(each::in_sets(open, statement, values)),
     is_lock_wait: failure::is_lock_wait,
     // After a statement was cancelled, its connection cannot roll back any more.

@@ -60,6 +60,7 @@ static DEFINITION: Definition = Definition {
     stores_exactly: value::stores_exactly,
     marker_time_type: "TIMESTAMPTZ",
     make_exact: findings::make_exact,
+    make_nullable: findings::make_nullable,
     execute_each: |open, statement, values| Box::pin(each::in_one_block(open, statement, values)),
     is_lock_wait: failure::is_lock_wait,
     survives_cancellation: false,

@@ -55,6 +55,7 @@ static DEFINITION: Definition = Definition {
     stores_exactly: |_, _| false,
     marker_time_type: "DATETIME(6)",
     make_exact: findings::make_exact,
+    make_nullable: findings::make_nullable,
     execute_each: |open, statement, values| Box::pin(execute::in_runs(open, statement, values)),
     is_lock_wait: |answer| answer.message().contains("is locked"),
     survives_cancellation: true,

@@ -11,6 +11,7 @@ use consign_operations::output::{self, Exit};
 use consign_store::Inbox;
 use consign_store::demand::MarkerDemand;
 use consign_store::diagnostic::counted;
+use consign_store::internal::unfilled_column_findings;
 use consign_store::mapping::{ComparisonColumn, Identifier};
 use serde_json::{Value, json};
 
@@ -94,6 +95,9 @@ async fn consumer_line(
     };
     let mut findings: Vec<Finding> = queue_findings(topology, &consumer.queue).collect();
     findings.extend(inbox.consumer_findings(&demand).await?);
+    if !consumer.is_external() {
+        findings.extend(unfilled_column_findings(inbox, &[declared]).await?);
+    }
     findings.extend(missing_history(declared));
     let guard = if declared.guard().is_some() { ", guarded" } else { "" };
     let handling = match consumer.push_to() {

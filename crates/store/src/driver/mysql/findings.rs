@@ -371,6 +371,10 @@ pub(super) fn make_exact(table: &Identifier, column: &Column) -> String {
     columns::modify_type(table, &Column { collation, ..column.clone() }, &column.declared)
 }
 
+pub(super) fn make_nullable(table: &Identifier, column: &Column) -> String {
+    columns::modify_type(table, &Column { nullable: true, ..column.clone() }, &column.declared)
+}
+
 /// Reads a column as text, with NULL as the empty string.
 fn cell(row: &MySqlRow, name: &str) -> Result<String, sqlx::Error> {
     Ok(row.try_get_unchecked::<Option<String>, _>(name)?.unwrap_or_default())

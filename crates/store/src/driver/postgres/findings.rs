@@ -267,3 +267,7 @@ fn inexact_key_finding(
 pub(super) fn make_exact(table: &Identifier, column: &Column) -> String {
     format!(r#"ALTER TABLE {} ALTER "{}" TYPE TEXT COLLATE "C""#, table.quoted(DIALECT.quote), column.name)
 }
+
+pub(super) fn make_nullable(table: &Identifier, column: &Column) -> String {
+    format!(r#"ALTER TABLE {} ALTER "{}" DROP NOT NULL"#, table.quoted(DIALECT.quote), column.name)
+}

@@ -329,6 +329,10 @@ pub(super) fn make_exact(_: &Identifier, _: &Column) -> String {
     recreate_table("the key columns have a text type and no COLLATE clause")
 }
 
+pub(super) fn make_nullable(_: &Identifier, column: &Column) -> String {
+    recreate_table(&format!("the column {} allows NULL", column.name))
+}
+
 fn recreate_table(how: &str) -> String {
     format!("copy the rows into a new table in which {how}, then rename it to replace this table")
 }

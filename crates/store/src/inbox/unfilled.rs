@@ -1,0 +1,65 @@
+//! Finds the columns of the marker table that need a value, but get none from a consumer.
+
+use consign_core::declared::{DeclaredComparison, DeclaredConsumer};
+use consign_core::finding::Finding;
+use consign_core::ports::StoreError;
+use futures_util::FutureExt;
+
+use crate::driver::session::Row;
+use crate::findings::subject;
+use crate::inbox::Inbox;
+use crate::sql::INTROSPECT_REQUIRED;
+use crate::table::introspection::{Column, catalog};
+use crate::table::mapping::MarkerMapping;
+
+/// Reports each such column once, with the consumers whose every message would fail on it.
+pub async fn unfilled_column_findings(
+    inbox: &Inbox,
+    consumers: &[&DeclaredConsumer],
+) -> Result<Vec<Finding>, StoreError> {
+    if consumers.is_empty() {
+        return Ok(Vec::new());
+    }
+    let table = inbox.mapping().table();
+    let findings = read_required_columns(inbox).await?.into_iter().filter_map(|column| {
+        let failing: Vec<&str> = consumers.iter().filter(|it| !fills(it, &column)).map(|it| it.name()).collect();
+        let text = format!(
+            "the column is NOT NULL and has no default, but it is not in `compare` of consumer {}, so each of its \
+             messages would fail",
+            failing.join(" or ")
+        );
+        let fix = (inbox.store().dialect().make_nullable)(table, &column);
+        (!failing.is_empty()).then(|| Finding::error("marker-column-unfilled", subject(table, &column), text, fix))
+    });
+    Ok(findings.collect())
+}
+
+fn fills(consumer: &DeclaredConsumer, column: &Column) -> bool {
+    match consumer.comparison() {
+        DeclaredComparison::Columns(compared) => {
+            compared.iter().any(|compared| compared.column.eq_ignore_ascii_case(&column.name))
+        }
+        DeclaredComparison::Fingerprint(_) => false,
+    }
+}
+
+/// Returns the columns that need a value, other than consign's own; none if the table does not exist.
+async fn read_required_columns(inbox: &Inbox) -> Result<Vec<Column>, StoreError> {
+    let mapping = inbox.mapping().clone();
+    let reading = inbox.store().read(move |session| {
+        async move {
+            let shape =
+                catalog::shape(session, MarkerMapping::TABLE, mapping.names()).await?.unwrap_or_default();
+            let rows = catalog::introspect_table(session, INTROSPECT_REQUIRED, mapping.table()).await?;
+            let required: Vec<String> =
+                rows.iter().map(|row: &Row| row.get("name")).collect::<Result<_, _>>()?;
+            Ok(shape
+                .others
+                .into_values()
+                .filter(|column| !column.numbered && required.contains(&column.name))
+                .collect())
+        }
+        .boxed()
+    });
+    reading.await
+}
