@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use consign_broker::envelope;
 pub use consign_config::QueueInfo;
-use consign_config::{Config, ConsumerConfig, OutboxConfig, parts};
+use consign_config::{Config, ConnectionUrl, ConsumerConfig, Database, Environment, OutboxConfig, parts};
 use consign_core::delivery::{Message, Position};
 use consign_core::event::Event;
 use consign_core::operation::Operation;
@@ -123,9 +123,36 @@ pub(crate) fn load_other_services(config: &Config) -> BTreeMap<String, Answer<Ar
             reason: Reason::BadSchema,
             text: format!("database.{name}.config: {error:#}"),
         };
-        Some((name.clone(), neighbour.config().transpose()?.map(Arc::new).map_err(unfit)))
+        let theirs = neighbour.config().transpose()?.map_err(unfit).and_then(|theirs| {
+            let is_ours = neighbour.store.is_none() && theirs.store.database == config.store.database;
+            match is_ours.then(|| variable_holding(&theirs.store.database)).flatten() {
+                None => Ok(Arc::new(theirs)),
+                Some(variable) => Err(QueryError {
+                    reason: Reason::Unavailable,
+                    text: format!(
+                        "database.{name}.config leads to this service's own database, which the variable {variable} \
+                         names here: add the other service's `url` to [database.{name}], even if it is the same"
+                    ),
+                }),
+            }
+        });
+        Some((name.clone(), theirs))
     });
     read.collect()
+}
+
+/// Returns an environment variable whose value is the URL of `database`. Another service's config is expanded with our
+/// variables, so its `${DATABASE_URL}` would silently name our database.
+fn variable_holding(database: &Database) -> Option<String> {
+    let is_its_url = |value: &str| match database {
+        Database::MySql { url, .. } => ConnectionUrl::parse(value, |_| None).is_ok_and(|it| {
+            (&it.scheme, &it.host, it.port, &it.path) == (&url.scheme, &url.host, url.port, &url.path)
+        }),
+        Database::Sqlite { path } => value
+            .strip_prefix("sqlite:")
+            .is_some_and(|file| path.ends_with(file.trim_start_matches(['.', '/']))),
+    };
+    Environment::of_process().variables.into_iter().find(|(_, value)| is_its_url(value)).map(|(name, _)| name)
 }
 
 /// Qualifies an outbox or consumer name with its neighbour's name.

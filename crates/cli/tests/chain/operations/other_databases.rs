@@ -3,9 +3,9 @@
 use super::reconcile::{counts, lines, reconcile};
 use super::trace::run_trace;
 use crate::harness::child::DEBUG_LOG;
-use crate::harness::command::run_command;
+use crate::harness::command::{run_command, run_with_variables, set_up};
 use crate::harness::config::base_config;
-use crate::harness::{Child, Deployment, WAIT_LIMIT};
+use crate::harness::{Broker, Child, Database, Deployment, WAIT_LIMIT};
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RabbitMQ"]
@@ -103,4 +103,33 @@ async fn collation_time_zone_and_number_format_of_either_side_change_nothing() {
         lines(&checks, &["error"])[2].contains("theirs has no column prize: it has at, code, line, price"),
         "{checks}"
     );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL"]
+async fn a_variable_in_the_config_of_another_service_is_not_taken_for_this_database() {
+    let [ours, theirs] = [(); 2].map(|()| Deployment::new(Database::Postgres, Broker::Embedded));
+    let (ours, theirs) = tokio::join!(ours, theirs);
+    let bus = "[destination.bus]\ntype = 'embedded'\npath = 'queue.db'\nqueue = [{ name = 'a', bindings = ['*'] }]\n";
+    let consumer = "[[consumer]]\nname = 'sync'\nsource = 'bus'\nqueue = 'a'\nstatements = 'none'\n";
+    theirs.write_config(&[&base_config(&theirs.store_url()), bus, consumer].concat());
+    set_up(&theirs.config);
+    ours.write_file("erp.toml", &[&base_config("${DATABASE_URL}"), bus, consumer].concat());
+    let rest = "[[route]]\nevent_type = '*'\ndestination = 'bus'\n[reconcile]\nwork_folder = 'work'\n\
+                [database.erp]\nconfig = 'erp.toml'\n";
+    ours.write_config(&[&base_config(&ours.store_url()), bus, rest].concat());
+    set_up(&ours.config);
+    let reconcile =
+        || run_with_variables(&["reconcile"], &ours.config, &[("DATABASE_URL", &ours.store_url())]);
+
+    let refused = reconcile();
+    assert!(
+        refused.code == 1 && refused.mentions("`url` to [database.erp]"),
+        "{}{}",
+        refused.stdout,
+        refused.stderr
+    );
+
+    ours.append_config(&format!("url = '{}'", theirs.store_url()));
+    reconcile().assert_stdout(0, &["erp/sync"]);
 }
