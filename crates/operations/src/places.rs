@@ -13,7 +13,8 @@ use consign_core::delivery::{Message, Position};
 use consign_core::event::Event;
 use consign_core::operation::Operation;
 use consign_core::ports::StoreError;
-use consign_store::trace::{TracedDelivery, TracedKey};
+use consign_store::internal::{KeyRecords, read_key};
+use consign_store::trace::TracedDelivery;
 use consign_store::{Inbox, Outbox};
 use futures_util::future::join_all;
 
@@ -190,8 +191,19 @@ impl Receiver {
     }
 
     /// Looks up a business key in the consumer's tables.
-    pub async fn key(&self, key: &str) -> Answer<TracedKey> {
-        query(self.inbox.clone()?.trace_key(self.consumer.consumer.name(), key)).await
+    pub async fn key(&self, key: &str) -> Answer<KeyRecords> {
+        query(read_key(&self.inbox.clone()?, self.consumer.consumer.name(), key)).await
+    }
+
+    /// Returns the consumer name under which a client package writes the markers of this consumer's pushes.
+    pub fn handler_name(&self) -> Option<String> {
+        self.consumer.push_to().map(|_| format!("{}:pushed", self.consumer.consumer.name()))
+    }
+
+    /// Looks up a key among the markers of the handler that this consumer pushes to.
+    pub async fn handler_key(&self, key: &str) -> Answer<KeyRecords> {
+        let Some(name) = self.handler_name() else { return Ok(KeyRecords::default()) };
+        query(read_key(&self.inbox.clone()?, &name, key)).await
     }
 
     /// Looks up whether the consumer's group has passed a record.

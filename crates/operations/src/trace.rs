@@ -5,7 +5,7 @@
 //! id, key or aggregate ─► rows of the outboxes ─► attempts ─► for each consumer: its key and content ─► its database ─► its queue
 //! ```
 //!
-//! `search` finds the events, `judge`, `provider` and `push` interpret the query results, and [`report`] formats
+//! `search` and `keys` find the events, `judge`, `provider` and `push` interpret the query results, and [`report`] formats
 //! them.
 
 use std::time::{Duration, SystemTime};
@@ -22,6 +22,7 @@ use crate::places::{Places, Receiver, Sender, TIMEOUT, query, query_within};
 use crate::reach::{self, Reach};
 
 pub(crate) mod judge;
+mod keys;
 mod provider;
 mod push;
 pub mod report;

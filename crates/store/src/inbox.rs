@@ -36,7 +36,7 @@ mod parking;
 pub(crate) mod progress;
 mod purge;
 mod record;
-mod trace;
+pub(crate) mod trace;
 pub(crate) mod transaction;
 pub(crate) mod unfilled;
 

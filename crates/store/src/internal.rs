@@ -1,6 +1,7 @@
 //! Plumbing between consign's own crates. It is not part of the API, and may change in any release.
 
 pub use crate::driver::failure::is_missing;
+pub use crate::inbox::trace::{KeyRecords, is_provisional, read_key};
 pub use crate::inbox::unfilled::unfilled_column_findings;
 pub use crate::operators::source::contradictions::{
     Contradiction, ContradictionKind, contradiction_findings, find_contradictions,

@@ -6,6 +6,7 @@ mod dead;
 mod effects;
 mod external_queues;
 mod failed_lookups;
+mod handler_markers;
 mod marker_columns;
 mod other_databases;
 mod overview;

@@ -17,6 +17,7 @@ use consign_broker::embedded::Look;
 use consign_core::declared::DeclaredComparison;
 use consign_core::operation::{Comparison, Operation, StoredMarker};
 use consign_core::value::Value;
+use consign_store::internal::is_provisional;
 use consign_store::trace::{TracedDelivery, TracedRecord};
 use consign_store::walk::{Cell, OutboxRow, Rows, TypedRow, plain_number};
 use tokio::time::Instant;
@@ -29,7 +30,7 @@ use super::{Reconciler, TIMEOUT, key};
 use crate::external::DeadQueue;
 use crate::places::{QueueInfo, Receiver, Sender};
 use crate::reach::{self, Reach};
-use crate::trace::judge::{ConsumerState, state_of};
+use crate::trace::judge::{ConsumerState, PARTLY_APPLIED, state_of};
 
 /// Number of candidates rechecked together. Their payloads are held in memory.
 const BATCH: u32 = 256;
@@ -82,7 +83,7 @@ fn marker_rows(receiver: &Receiver, columns: Vec<String>) -> Rows {
 }
 
 /// Returns the scan of the consumer's markers. Its columns are the consumer name, the business key, the event
-/// id if the table has one, and then the compared values.
+/// id and the fingerprint if the table has them, and then the compared values.
 async fn markers(receiver: &Receiver, window: Window) -> anyhow::Result<Segment> {
     let inbox = receiver.inbox.clone()?;
     let table = &receiver.config.inbox;
@@ -90,12 +91,15 @@ async fn markers(receiver: &Receiver, window: Window) -> anyhow::Result<Segment>
     let names_events = inbox.keeps("event_id").await?;
     let mut columns = vec![actual("consumer_name"), actual("business_key")];
     columns.extend(names_events.then(|| actual("event_id")));
-    match receiver.consumer.consumer.comparison() {
-        DeclaredComparison::Columns(compared) => {
-            columns.extend(compared.iter().map(|compared| compared.column.clone()));
-        }
-        DeclaredComparison::Fingerprint(_) => columns.push(actual("fingerprint")),
-    }
+    let compared = match receiver.consumer.consumer.comparison() {
+        DeclaredComparison::Columns(compared) => Some(compared),
+        DeclaredComparison::Fingerprint(_) => None,
+    };
+    let compares_fingerprint = compared.is_none();
+    // Whatever the comparison, the fingerprint shows whether a marker is provisional.
+    let reads_fingerprint = compares_fingerprint || inbox.keeps("fingerprint").await?;
+    columns.extend(reads_fingerprint.then(|| actual("fingerprint")));
+    columns.extend(compared.into_iter().flatten().map(|compared| compared.column.clone()));
     let at = inbox.keeps("applied_at").await?.then(|| actual("applied_at"));
     let rows = Rows { at, ..marker_rows(receiver, columns) };
     let walk = inbox.database().walk(rows).await?;
@@ -108,13 +112,20 @@ async fn markers(receiver: &Receiver, window: Window) -> anyhow::Result<Segment>
         let parts = [cells.next()?];
         let event_id = if names_events { cells.next() } else { None };
         let event_id = event_id.as_ref().and_then(Cell::text).filter(|id| !id.is_empty());
+        let fingerprint = if reads_fingerprint { cells.next() } else { None };
         let text = key::text(&parts[0]).to_owned();
         let (key, value) = match key::flaw(&parts) {
             Some(flaw) => (
                 key::unmatched(text, &position),
                 Err(format!("the business key of the marker {} is {flaw}", walk.describe(&position))),
             ),
-            None => (key::of(text, &parts), Ok(content(cells))),
+            None if is_provisional(fingerprint.as_ref().and_then(Cell::text)) => {
+                (key::of(text, &parts), Err(format!("the key was {PARTLY_APPLIED}")))
+            }
+            None => (
+                key::of(text, &parts),
+                Ok(content(fingerprint.filter(|_| compares_fingerprint).into_iter().chain(cells))),
+            ),
         };
         let origin = event_id.map_or(Origin::Unknown, |id| Origin::Marker(id.to_owned()));
         Some(Entry { key, parts: Vec::new(), value, weight: window.weigh(age), origin })
@@ -369,6 +380,7 @@ fn verdict(
     };
     Some(match state_of(found, operation.as_ref().ok(), event_id) {
         ConsumerState::Applied | ConsumerState::Duplicate(_) | ConsumerState::Stale => return None,
+        ConsumerState::PartlyApplied => (Kind::Different, None, format!("the key was {PARTLY_APPLIED}")),
         ConsumerState::Conflict(Some(record)) | ConsumerState::Dead(record) if is_decided(record) => {
             return None;
         }

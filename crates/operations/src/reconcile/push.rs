@@ -5,7 +5,8 @@ use std::sync::Arc;
 
 use anyhow::Context;
 use consign_core::event::EventId;
-use consign_store::walk::{Cell, OutboxRow};
+use consign_store::internal::is_provisional;
+use consign_store::walk::{Cell, OutboxRow, Rows, TypedRow};
 use tokio::time::Instant;
 
 use super::folder::Folder;
@@ -15,6 +16,7 @@ use super::walk::{Segment, Window};
 use super::{Reconciler, effects, key};
 use crate::dead::LetterId;
 use crate::places::Receiver;
+use crate::trace::judge::PARTLY_APPLIED;
 
 /// Checks the markers against the sent events, if any outbox is known, and then reports each push that is past
 /// the grace period and neither accepted nor discarded.
@@ -69,5 +71,57 @@ pub async fn check(run: &Reconciler<'_>, receiver: &Receiver, folder: &Folder) -
             outcome.add(Discrepancy { kind: Kind::Missing, key, place: Some(place), detail, origin });
         }
     }
+    check_handler(run, receiver, folder, &mut outcome).await?;
     Ok(outcome)
+}
+
+/// Reports the provisional markers that a client package has left under the handler's name.
+async fn check_handler(
+    run: &Reconciler<'_>,
+    receiver: &Receiver,
+    folder: &Folder,
+    outcome: &mut Outcome,
+) -> anyhow::Result<()> {
+    let inbox = receiver.inbox.clone()?;
+    let (Some(name), true) = (receiver.handler_name(), inbox.keeps("fingerprint").await?) else {
+        return Ok(());
+    };
+    let table = &receiver.config.inbox;
+    let actual = |column| table.actual(column).to_owned();
+    let mut columns = vec![actual("business_key"), actual("fingerprint")];
+    columns.extend(inbox.keeps("event_id").await?.then(|| actual("event_id")));
+    let rows = Rows {
+        table: table.table.clone(),
+        only: Some((actual("consumer_name"), name)),
+        columns,
+        at: inbox.keeps("applied_at").await?.then(|| actual("applied_at")),
+        ..Rows::default()
+    };
+    let window = Window { grace: run.options.grace, kept: None };
+    let entry = move |TypedRow { cells, age, .. }| {
+        is_provisional(cells[1].text()).then(|| Entry {
+            key: key::plain(key::text(&cells[0]).to_owned()),
+            parts: Vec::new(),
+            value: Ok(Cell::Null),
+            weight: window.weigh(age),
+            origin: cells
+                .get(2)
+                .and_then(Cell::text)
+                .map_or(Origin::Unknown, |push| Origin::Marker(push.into())),
+        })
+    };
+    let segment = [Segment::Rows(Box::new(inbox.database().walk(rows).await?), Box::new(entry))];
+    let subject = format!("{}, markers of the handler", receiver.name);
+    let mut markers = run.walk(&subject, &segment, folder.inner("handler")?).await?;
+    while let Some(key) = markers.next_key(&markers) {
+        while let Some(Entry { key, weight, origin, .. }) = markers.next_of(&key).await? {
+            if weight == Weight::Due {
+                let detail = format!("the key was {PARTLY_APPLIED}");
+                outcome.add(Discrepancy { kind: Kind::Different, key, place: None, detail, origin });
+            } else {
+                outcome.counts.unjudged += 1;
+            }
+        }
+    }
+    Ok(())
 }

@@ -15,12 +15,17 @@ use consign_core::guard::Verdict;
 use consign_core::operation::Operation;
 use consign_core::value::Timestamp;
 use consign_store::diagnostic::counted;
+use consign_store::internal::is_provisional;
 use consign_store::trace::{TracedAttempt, TracedDelivery, TracedEvent, TracedRecord};
 
 use super::Contents;
 use super::report::{Evidence, Handoff, Lines, Reason};
 use crate::places::{Answer, QueueInfo};
 use crate::reach::Reach;
+
+/// What a provisional marker says about its key. The text follows "was".
+pub const PARTLY_APPLIED: &str = "partly applied: a failed handler committed part of its work; check its effects, and \
+                                  then delete the marker and requeue the message, or complete the work by hand";
 
 /// Whether the event has reached the broker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -61,6 +66,8 @@ pub struct Addressee<'a> {
 #[derive(Debug, PartialEq, Eq)]
 pub enum ConsumerState<'a> {
     Applied,
+    /// A failed handler committed part of its work, with a provisional marker.
+    PartlyApplied,
     /// Another event applied the same content. Holds that event's id, if the marker stores it.
     Duplicate(Option<&'a str>),
     Conflict(Option<&'a TracedRecord>),
@@ -265,6 +272,9 @@ pub fn effect(
         ConsumerState::Applied => {
             lines.fact(stage, Evidence::Proved, at, format!("{key} was applied by this event{shown}"));
         }
+        ConsumerState::PartlyApplied => {
+            lines.fact(stage, Evidence::Missing, at, format!("{key} was {PARTLY_APPLIED}"))
+        }
         ConsumerState::Duplicate(first) => {
             let first = first.unwrap_or("an unknown event");
             let text = format!("a duplicate of {first}, which applied {key} with the same content{shown}");
@@ -340,6 +350,9 @@ pub fn state_of<'a>(
     event_id: &str,
 ) -> ConsumerState<'a> {
     if let (Some(marker), Some(operation)) = (&found.marker, operation) {
+        if is_provisional(marker.fingerprint.as_deref()) {
+            return ConsumerState::PartlyApplied;
+        }
         let by = marker.event_id.as_deref();
         return match operation.same_as(marker) {
             Ok(true) if by == Some(event_id) => ConsumerState::Applied,

@@ -7,7 +7,7 @@ use consign_core::ports::StoreError;
 use consign_store::Outbox;
 use consign_store::trace::TracedDelivery;
 
-use super::judge::{ConsumerState, Journey, state_of};
+use super::judge::{ConsumerState, Journey, PARTLY_APPLIED, state_of};
 use super::report::{Evidence, Handoff, Lines, Reason};
 use crate::places::{Places, Receiver, query};
 
@@ -35,6 +35,21 @@ pub async fn report(
     let key = &operation.key;
     let stored = format!("{duplicate}{key} was stored as event {id}, which a relay pushes to {destination}");
     lines.fact(here, Evidence::Recorded, found.applied_at.as_ref(), stored);
+    // The handler deduplicates by its business key or by the push's id.
+    for handlers_key in [key.as_str(), id] {
+        match receiver.handler_key(handlers_key).await {
+            Ok(records) if records.is_partial => {
+                let at = records.traced.applied_at.as_ref();
+                lines.fact(here, Evidence::Missing, at, format!("{handlers_key} was {PARTLY_APPLIED}"));
+                return true;
+            }
+            Ok(_) => {}
+            Err(failure) => {
+                lines.unknown(here, failure.reason, &failure.text);
+                break;
+            }
+        }
+    }
     let state = match &sender.store {
         Ok(outbox) => query(read_state(outbox, id)).await,
         Err(failure) => Err(failure.clone()),
@@ -60,15 +75,6 @@ pub async fn report(
         Err(failure) => lines.unknown(here, failure.reason, &failure.text),
     }
     true
-}
-
-/// Returns what a marker of this consumer shows about its key: the evidence, and the verb to follow "was".
-pub fn meaning_of_marker(receiver: &Receiver) -> (Evidence, &'static str) {
-    if receiver.consumer.push_to().is_some() {
-        (Evidence::Recorded, "stored for a push")
-    } else {
-        (Evidence::Proved, "applied")
-    }
 }
 
 struct Push {

@@ -6,14 +6,15 @@ use consign_config::OutboxConfig;
 use consign_core::event::EventId;
 use consign_core::ports::StoreError;
 use consign_store::diagnostic::counted;
-use consign_store::internal::has_ignored_row;
+use consign_store::internal::{KeyRecords, has_ignored_row};
 use consign_store::retention::OnSent;
-use consign_store::trace::{Searched, Sought, TracedKey};
+use consign_store::trace::{Searched, Sought};
 use futures_util::future::join_all;
 
+use super::keys::{self, Keyed};
 use super::report::{Evidence, Handoff, Lines, Reason, Report};
-use super::{ATTEMPTS_MAX, Found, Tracer, judge, markers_kept, push};
-use crate::places::{Answer, QueryError, Receiver, Sender, query};
+use super::{ATTEMPTS_MAX, Found, Tracer, judge, markers_kept};
+use crate::places::{Answer, QueryError, Sender, query};
 
 /// Maximum number of events traced per aggregate or key, newest first.
 const EVENTS_MAX: u32 = 20;
@@ -35,7 +36,7 @@ pub async fn by_aggregate(tracer: Tracer<'_>, report: &mut Report, aggregate: &s
     for event_id in &events {
         let followed = by_id(tracer, report, event_id).await;
         if followed != Lookup::Traced {
-            report_without_row(report, event_id, followed, aggregate, std::iter::empty());
+            report_without_row(report, event_id, followed, aggregate, &[]);
         }
     }
 }
@@ -53,13 +54,10 @@ pub async fn by_id_or_key(tracer: Tracer<'_>, report: &mut Report, text: &str) {
             Lookup::Failed => is_id_absent = false,
         }
     }
-    let queries =
-        tracer.places.receivers.iter().map(|receiver| async move { (receiver, receiver.key(text).await) });
-    let results = join_all(queries).await;
+    let results = keys::look_up(tracer.places, text).await;
     let (found, search_notes) = search_outboxes(tracer, Sought::Key(text)).await;
-    let keys = || results.iter().filter_map(|(receiver, answer)| Some((*receiver, answer.as_ref().ok()?)));
     let mut events: Vec<&String> = Vec::new();
-    for event_id in keys().flat_map(|(_, key)| key.event_id.iter().chain(&key.conflicting)).chain(&found) {
+    for event_id in results.iter().flat_map(Keyed::events).chain(&found) {
         if !events.contains(&event_id) {
             events.push(event_id);
         }
@@ -67,19 +65,24 @@ pub async fn by_id_or_key(tracer: Tracer<'_>, report: &mut Report, text: &str) {
     for event_id in &events {
         let followed = by_id(tracer, report, event_id).await;
         if followed != Lookup::Traced {
-            report_without_row(report, event_id, followed, text, keys());
+            report_without_row(report, event_id, followed, text, &results);
         }
     }
-    let markers_without_event_id = keys().filter(|(_, key)| key.applied && key.event_id.is_none());
-    for (receiver, key) in markers_without_event_id {
-        let (evidence, verb) = push::meaning_of_marker(receiver);
-        let what = format!("the key was {verb}, but the marker does not store the event id");
-        let here = (Handoff::Effect, receiver.name.as_str());
-        Lines::of(text, report).fact(here, evidence, key.applied_at.as_ref(), what);
+    // No event's path includes these markers.
+    for keyed in &results {
+        let Some(records) = keyed.marker() else { continue };
+        let lines = &mut Lines::of(text, report);
+        match &records.traced.event_id {
+            None => keyed.report_marker(lines, "the key", ", but the marker does not store the event id"),
+            Some(push) if keyed.is_of_handler => {
+                keyed.report_marker(lines, text, &format!(" by the push {push}"))
+            }
+            Some(_) => {}
+        }
     }
     let mut notes = search_notes;
     not_found(&mut notes, text, &results);
-    let is_found = !events.is_empty() || keys().any(|(_, key)| key.applied);
+    let is_found = !events.is_empty() || results.iter().any(|keyed| keyed.marker().is_some());
     if events.is_empty() {
         tracer.report_unreadable_configs(&mut Lines::of(text, &mut notes));
     }
@@ -242,24 +245,23 @@ async fn by_remaining_records(
 }
 
 /// Reports an event that appears only in markers and conflicts.
-fn report_without_row<'k>(
+fn report_without_row(
     report: &mut Report,
     event_id: &str,
     followed: Lookup,
     key: &str,
-    results: impl Iterator<Item = (&'k Receiver, &'k TracedKey)>,
+    results: &[Keyed<'_>],
 ) {
     let mut lines = Lines::of(event_id, report);
     if followed == Lookup::Absent {
         let why = "no outbox in this config has the event: its row was deleted, or another service sent it";
         lines.unknown((Handoff::Intent, "outbox"), Reason::RowGone, why);
     }
-    for (receiver, found) in results {
-        let here = (Handoff::Effect, receiver.name.as_str());
+    for keyed in results.iter().filter(|keyed| !keyed.is_of_handler) {
+        let Ok(KeyRecords { traced: found, .. }) = &keyed.answer else { continue };
+        let here = (Handoff::Effect, keyed.receiver.name.as_str());
         if found.event_id.as_deref() == Some(event_id) {
-            let (evidence, verb) = push::meaning_of_marker(receiver);
-            let text = format!("{key} was {verb} by this event");
-            lines.fact(here, evidence, found.applied_at.as_ref(), text);
+            keyed.report_marker(&mut lines, key, " by this event");
         } else if found.conflicting.iter().any(|id| id == event_id) {
             let text =
                 format!("a conflict: {key} was applied with different content; see `consign conflicts list`");
@@ -319,11 +321,14 @@ async fn search_outboxes(
 }
 
 /// Reports that no consumer has the key, and when markers are purged.
-fn not_found(report: &mut Report, text: &str, results: &[(&Receiver, Answer<TracedKey>)]) {
+fn not_found(report: &mut Report, text: &str, results: &[Keyed<'_>]) {
     let mut lines = Lines::of(text, report);
-    for (receiver, answer) in results {
-        let here = (Handoff::Effect, receiver.name.as_str());
+    for keyed @ Keyed { receiver, answer, .. } in results {
+        let place = keyed.place();
+        let here = (Handoff::Effect, place.as_str());
         match answer {
+            // A handler need not keep its markers in this table.
+            Ok(_) if keyed.is_of_handler => {}
             Ok(_) => {
                 let text = format!(
                     "no marker and no conflict has this key; `consign purge --markers` deletes markers after {}",

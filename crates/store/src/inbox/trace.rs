@@ -37,6 +37,20 @@ struct Conflict {
     record: TracedRecord,
 }
 
+/// What a consumer has recorded for a business key.
+#[derive(Clone, Debug, Default)]
+pub struct KeyRecords {
+    pub traced: TracedKey,
+    /// Whether the key has a [provisional](is_provisional) marker. `traced.applied` is then false.
+    pub is_partial: bool,
+}
+
+/// Returns whether a marker with this fingerprint is *provisional*. A client package replaces that fingerprint when its
+/// handler has succeeded, so a marker that keeps it shows that a failed handler committed part of its work.
+pub fn is_provisional(fingerprint: Option<&str>) -> bool {
+    fingerprint.is_some_and(|fingerprint| fingerprint.starts_with("partial:"))
+}
+
 impl<D: Backend> Inbox<D> {
     /// Returns what `consumer` has recorded about a message. `operation` is the business key and values that
     /// the consumer extracts from it, or `None` if it cannot. A missing consign table counts as empty.
@@ -105,38 +119,51 @@ impl<D: Backend> Inbox<D> {
 
     /// Returns the marker and the conflicts that a consumer has for a business key.
     pub async fn trace_key(&self, consumer: &str, key: &str) -> Result<TracedKey, StoreError> {
-        let prepared = self.prepared().await?;
-        let consumer = consumer.to_owned();
-        let key = key.to_owned();
-        let reading = self.store().read(move |session| {
-            async move {
-                let row = find_marker(session, &prepared, &consumer, &key).await?;
-                let conflicts = find_records(session, CONFLICTS, &consumer, &[key], read_conflict).await?;
-                let applied = row.is_some();
-                let (event_id, applied_at) = row.unwrap_or_default();
-                let conflicting = conflicts.into_values().flatten().filter_map(|conflict| conflict.event_id);
-                let conflicting = conflicting.take(CONFLICTS_MAX).collect();
-                Ok(TracedKey { applied, event_id, applied_at, conflicting })
-            }
-            .boxed()
-        });
-        reading.await
+        Ok(read_key(self, consumer, key).await?.traced)
     }
 }
 
-/// Returns the event id and timestamp of a marker.
+/// Like [`Inbox::trace_key`], and also returns whether the key was partly applied.
+pub async fn read_key<D: Backend>(
+    inbox: &Inbox<D>,
+    consumer: &str,
+    key: &str,
+) -> Result<KeyRecords, StoreError> {
+    let prepared = inbox.prepared().await?;
+    let consumer = consumer.to_owned();
+    let key = key.to_owned();
+    let reading = inbox.store().read(move |session| {
+        async move {
+            let mut records = find_marker(session, &prepared, &consumer, &key).await?.unwrap_or_default();
+            let conflicts = find_records(session, CONFLICTS, &consumer, &[key], read_conflict).await?;
+            let conflicting = conflicts.into_values().flatten().filter_map(|conflict| conflict.event_id);
+            records.traced.conflicting = conflicting.take(CONFLICTS_MAX).collect();
+            Ok(records)
+        }
+        .boxed()
+    });
+    reading.await
+}
+
+/// Returns what the marker of a key says.
 async fn find_marker(
     session: &mut Session<'_>,
     prepared: &Prepared,
     consumer: &str,
     key: &str,
-) -> Result<Option<(Option<String>, Option<String>)>, UnitError> {
+) -> Result<Option<KeyRecords>, UnitError> {
     let select = Text::new(session.dialect(), MARKER_FIND, prepared.mapping().names(), prepared.shape());
     let row = query(&select).set("consumer", consumer).set("key", key).fetch_optional(session).await?;
     let text = |row: &Row, name: &str| if row.has(name) { row.get::<Option<String>>(name) } else { Ok(None) };
     let read = |row: Row| {
-        let event_id = text(&row, "event_id")?.filter(|id| !id.is_empty());
-        Ok::<_, sqlx::Error>((event_id, text(&row, "applied_at")?))
+        let is_partial = is_provisional(text(&row, "fingerprint")?.as_deref());
+        let traced = TracedKey {
+            applied: !is_partial,
+            event_id: text(&row, "event_id")?.filter(|id| !id.is_empty()),
+            applied_at: text(&row, "applied_at")?,
+            conflicting: Vec::new(),
+        };
+        Ok::<_, sqlx::Error>(KeyRecords { traced, is_partial })
     };
     Ok(row.map(read).transpose()?)
 }

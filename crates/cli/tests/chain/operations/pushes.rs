@@ -15,7 +15,7 @@ use crate::harness::config::base_config;
 use crate::harness::{Broker, Child, Database, Deployment, WAIT_LIMIT, assert_contains};
 use crate::web::Client;
 
-const SENT_PUSHES: &str =
+pub const SENT_PUSHES: &str =
     "SELECT COUNT(*) FROM outbox_event WHERE status = 'SENT' AND destination = 'billing'";
 
 /// The head and the body of a request, and the status of its response.
@@ -111,7 +111,7 @@ fn push_config(store: &str, handler: &Handler, rest: &str) -> String {
     )
 }
 
-async fn pushing(database: Database, handler: &Handler, keys: &str) -> Deployment {
+pub async fn pushing(database: Database, handler: &Handler, keys: &str) -> Deployment {
     let deployment = Deployment::new(database, Broker::Embedded).await;
     deployment.write_config(&push_config(&deployment.store_url(), handler, &format!("{keys}\n{ROUTE}")));
     set_up(&deployment.config);

@@ -3,6 +3,7 @@
 -- Index: primary key.
 SELECT "consumer_name" AS consumer_name
 -- ? event_id: , @text("event_id") AS event_id
+-- ? fingerprint: , @text("fingerprint") AS fingerprint
 -- ? applied_at: , @printed("applied_at") AS applied_at
 FROM "consumed_operation"
 WHERE "consumer_name" = :consumer

@@ -1,0 +1,69 @@
+//! What `trace` and `reconcile` say about the markers that the client packages write.
+
+use super::pushes::{Handler, SENT_PUSHES, pushing};
+use super::trace::run_trace;
+use crate::harness::child::drain;
+use crate::harness::command::run_command;
+use crate::harness::{Child, Database, Deployment, WAIT_LIMIT};
+
+const RECONCILE: [&str; 5] = ["reconcile", "--check", "billing", "--grace", "0s"];
+
+/// Makes the markers with this consumer name provisional, and checks that no command shows `keys` as applied.
+async fn assert_partly_applied(deployment: &Deployment, name: &str, keys: &[&str]) {
+    let update =
+        format!("UPDATE consumed_operation SET fingerprint = 'partial:0f' WHERE consumer_name = '{name}'");
+    deployment.run(&update).await;
+
+    for key in keys {
+        let traced = run_trace(&[key], &deployment.config, 0);
+        traced.assert_stdout(3, &["was partly applied"]);
+        assert!(!traced.mentions("was applied"), "{}", traced.stdout);
+    }
+    run_command(&RECONCILE, &deployment.config).assert_stdout(3, &["different", "was partly applied"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_marker_of_a_push_handler_is_traced_by_its_key_and_may_be_partial() {
+    let handler = Handler::start().await;
+    let deployment = pushing(Database::Sqlite, &handler, "").await;
+    let config = &deployment.config;
+    deployment.insert_event("e-1", "Billed", "{}").await;
+    let program = Child::start("run", config, &[]);
+    deployment.until_sent(WAIT_LIMIT, 2).await;
+    drain(program).await;
+    let mark = |key: &str| {
+        let select = format!("'billing:pushed', {key}, event_id");
+        let select = SENT_PUSHES.replace("COUNT(*)", &select);
+        format!("INSERT INTO consumed_operation (consumer_name, business_key, event_id) {select}")
+    };
+    deployment.run(&mark("'sale:1'")).await;
+
+    let parts = ["billing:pushed", "sale:1 was applied by the push", "Billed"];
+    run_trace(&["sale:1"], config, 0).assert_stdout(0, &parts);
+    run_command(&RECONCILE, config).assert_success();
+
+    // A handler without a business key deduplicates by the id of the push.
+    deployment.run(&mark("event_id")).await;
+    assert_partly_applied(&deployment, "billing:pushed", &["sale:1", "e-1"]).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_provisional_marker_of_an_external_consumer_is_not_applied() {
+    let deployment = Deployment::on_sqlite_and_embedded().await;
+    deployment
+        .append_config("[[consumer]]\nname = 'billing'\nsource = 'main'\nqueue = 'audit'\nexternal = true");
+    deployment.insert_event("e-1", "Billed", "{}").await;
+    deployment
+        .run(
+            "UPDATE outbox_event SET status = 'SENT';
+             INSERT INTO consumed_operation (consumer_name, business_key, event_id)
+             VALUES ('billing', 'e-1', 'e-1')",
+        )
+        .await;
+    run_command(&RECONCILE, &deployment.config).assert_success();
+
+    assert_partly_applied(&deployment, "billing", &["e-1"]).await;
+
+    deployment.run("DELETE FROM outbox_event").await;
+    run_trace(&["e-1"], &deployment.config, 0).assert_stdout(3, &["was partly applied"]);
+}
