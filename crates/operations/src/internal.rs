@@ -8,6 +8,7 @@ use consign_store::internal::{is_missing, unfilled_column_findings};
 
 pub use crate::dead::listing::list_letters;
 use crate::places::QueryError;
+pub use crate::push_replay::{PushReplay, push_replay_commands};
 use crate::trace::report::{Gap, Reason};
 
 /// Passes on the result of a query on one half of consign's tables, the outbox or the inbox. If the config does not use

@@ -3,7 +3,8 @@
 //! - Inspect: [`trace`] follows one event, [`reconcile`] compares all events, [`doctor`] checks the setup,
 //!   [`dry_run`] tries one message, and [`stuck`] groups waiting events by error.
 //! - Repair: [`dead`] handles dead letters, [`effects`] in-doubt HTTP calls, and [`horizon`] limits replays
-//!   by age. [`pause`] stops destinations and consumers, and [`retry`] ends a backoff.
+//!   by age. [`pause`] stops destinations and consumers, and [`retry`] ends a backoff. `push_replay` lets
+//!   a replay reach push handlers.
 //! - Consumers in the user's service: [`push`] counts pushed messages, and [`external`] reads the queues of the others.
 //! - Support: [`places`] opens databases, `reach` resolves routes, [`age`] parses ages, and [`output`]
 //!   prints.
@@ -21,6 +22,7 @@ pub mod output;
 pub mod pause;
 pub mod places;
 pub mod push;
+mod push_replay;
 pub mod reach;
 pub mod reconcile;
 pub mod retry;

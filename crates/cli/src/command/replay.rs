@@ -4,12 +4,14 @@
 
 use consign_store::Outbox;
 use consign_store::diagnostic::counted;
+use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::bail;
 use consign_config::parts::{self, Store};
 use consign_config::{Config, ConfigArguments, OutboxConfig};
 use consign_core::event::EventId;
+use consign_operations::internal::{PushReplay, push_replay_commands};
 use consign_operations::output::{self, Exit, Progress};
 use consign_operations::{effects, horizon};
 use consign_store::destination::DestinationFilter;
@@ -115,7 +117,7 @@ struct Done {
 }
 
 pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
-    let config = arguments.config.load()?;
+    let config = Arc::new(arguments.config.load()?);
     if let Some(usage_error) = arguments.usage_error() {
         output::print_error(usage_error);
         return Ok(Exit::Usage);
@@ -130,11 +132,19 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
     }
     let store = parts::open_store(&config).await?;
     let mut replay = Replay::open(&store, &config, outbox, &arguments).await?;
-    let plan = replay.plan(&config).await?;
+    let plan = replay.plan(&config, arguments.dry_run).await?;
     let Some(plan) = plan else {
         eprintln!("stopped while counting: nothing was changed");
         return Ok(Exit::Failed);
     };
+    let Selection { ids, destination, .. } = &arguments.selection;
+    if (plan.events == 0 || !config.publishes()) && ids.is_empty() && destination.is_none() {
+        for command in push_replay_commands(&config) {
+            output::print_note(format_args!(
+                "pushes whose events are not in this outbox are selected only by {command}"
+            ));
+        }
+    }
     let refusal = refusal(&config, &plan).filter(|_| !arguments.force);
     if arguments.dry_run {
         replay.print_plan(&plan, refusal.as_deref(), &arguments)?;
@@ -206,6 +216,7 @@ fn refusal(config: &Config, plan: &Plan) -> Option<String> {
 /// One pass over an outbox table.
 struct Replay {
     outbox: Outbox,
+    pushes: PushReplay,
     filter: ReplayFilter,
     window: Window,
     /// The position in the table behind which a resumed replay starts.
@@ -219,7 +230,7 @@ struct Replay {
 impl Replay {
     async fn open(
         store: &Store,
-        config: &Config,
+        config: &Arc<Config>,
         table: &OutboxConfig,
         arguments: &Arguments,
     ) -> anyhow::Result<Self> {
@@ -257,18 +268,22 @@ impl Replay {
             until: Some(window.until.clone()),
         };
         let pace = Pace::new(Some(arguments.rate))?;
-        Ok(Self { outbox, filter, window, after, rate: arguments.rate, pace, dated_by })
+        let pushes = PushReplay::open(config, store).await?;
+        Ok(Self { outbox, pushes, filter, window, after, rate: arguments.rate, pace, dated_by })
     }
 
-    /// Counts the selected events. Returns `None` if a signal interrupted the count.
-    async fn plan(&self, config: &Config) -> anyhow::Result<Option<Plan>> {
+    /// Counts the selected events, and in a dry run also their pushes. Returns `None` if a signal interrupted the count.
+    async fn plan(&mut self, config: &Config, is_dry_run: bool) -> anyhow::Result<Option<Plan>> {
         let mut plan = Plan::default();
         let mut progress = Progress::start();
         let mut after = self.after.clone();
         loop {
             let page = self.outbox.replay_page(&self.filter, after.as_deref(), PAGE).await?;
+            let ids: Vec<EventId> = page.chosen.iter().map(|event| event.event_id.clone()).collect();
+            if is_dry_run {
+                self.pushes.replay(&self.outbox, &ids, None).await?;
+            }
             if plan.withheld.is_none() {
-                let ids: Vec<EventId> = page.chosen.iter().map(|event| event.event_id.clone()).collect();
                 plan.withheld = effects::withheld(config, &self.outbox, &ids).await?.into_iter().min();
             }
             for event in page.chosen {
@@ -306,6 +321,9 @@ impl Replay {
                     return Ok(done);
                 }
                 let ids: Vec<EventId> = batch.iter().map(|event| event.event_id.clone()).collect();
+                // The pushes come first, because a resumed replay does not select an event that is NEW again.
+                let pushed = self.pushes.replay(&self.outbox, &ids, Some(audit)).await;
+                pushed.inspect_err(|_| print_resume_key(&done))?;
                 let replayed = self.outbox.replay(&ids, audit).await;
                 let replayed = replayed.inspect_err(|_| print_resume_key(&done))?;
                 done.replayed += replayed.len() as u64;
@@ -331,6 +349,7 @@ impl Replay {
                 "dry_run": true, "events": plan.events, "oldest": plan.oldest, "newest": plan.newest,
                 "dated_by": self.dated_by, "from": self.window.from, "until": self.window.until,
                 "seconds": seconds, "refused": refusal,
+                "pushes": self.pushes.replayed, "pushes_skipped": self.pushes.skipped(),
             }))?;
         } else {
             let span = match (&plan.oldest, &plan.newest) {
@@ -345,8 +364,18 @@ impl Replay {
                 output::print_note(format_args!("this would be rejected without --force: {refusal}"));
             }
         }
+        self.print_pushes("would also be replayed");
         eprintln!("nothing was changed: remove --dry-run to replay the events");
         Ok(())
+    }
+
+    fn print_pushes(&self, verb: &str) {
+        if self.pushes.replayed > 0 {
+            eprintln!("pushes of these events that {verb}: {}", self.pushes.replayed);
+        }
+        for note in self.pushes.notes() {
+            output::print_note(note);
+        }
     }
 
     fn print_result(&self, plan: &Plan, done: &Done, json: bool) -> anyhow::Result<Exit> {
@@ -354,11 +383,12 @@ impl Replay {
             output::print_json(&json!({
                 "dry_run": false, "events": plan.events, "replayed": done.replayed,
                 "passed_over": done.passed_over, "finished": done.finished, "after": done.key,
-                "dated_by": self.dated_by,
+                "dated_by": self.dated_by, "pushes": self.pushes.replayed, "pushes_skipped": self.pushes.skipped(),
             }))?;
         } else {
             output::print(format!("replayed {} of {}\n", done.replayed, counted(plan.events, "event")))?;
         }
+        self.print_pushes("were also replayed");
         if done.passed_over > 0 {
             eprintln!("skipped {} whose status was no longer SENT", counted(done.passed_over, "event"));
         }

@@ -6,6 +6,7 @@ use consign_config::OutboxConfig;
 use consign_core::event::EventId;
 use consign_operations::dead::LetterId;
 use consign_operations::horizon;
+use consign_operations::internal::PushReplay;
 use consign_operations::places::{Places, TIMEOUT};
 use consign_operations::trace::Tracer;
 use consign_operations::trace::report::{Evidence, Fact, Handoff, Report};
@@ -56,8 +57,12 @@ pub async fn replay(visit: &Visit<'_>) -> Answer {
     let id = requested_id(visit)?;
     let outbox = visit.outbox()?;
     let config = visit.config;
-    let outbox = visit.store(Some(outbox)).await?.outbox(outbox)?;
-    horizon::replay(config, config.inbox.replay_horizon, &outbox, id, &visit.audit()).await?;
+    let store = visit.store(Some(outbox)).await?;
+    let outbox = store.outbox(outbox)?;
+    let mut pushes = PushReplay::open(&visit.site.dashboard.config, store).await?;
+    let replayed = horizon::replay(config, config.inbox.replay_horizon, &outbox, id, &visit.audit()).await?;
+    // The trace on the next page shows a push that could not be replayed.
+    pushes.replay(&outbox, &[replayed], Some(&visit.audit())).await?;
     Ok(Reply::see_other(&visit.link("event", &[("id", id)])))
 }
 

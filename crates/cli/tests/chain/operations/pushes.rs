@@ -354,6 +354,51 @@ async fn with_order_a_message_waits_for_the_previous_one_of_its_aggregate() {
     assert_eq!(accepted, [&br#""other""#[..], br#""fail""#, br#""second""#]);
 }
 
+async fn a_replay_reaches_the_handler_or_names_the_skipped_pushes(database: Database) {
+    let handler = Handler::start().await;
+    let deployment = pushing(database, &handler, "").await;
+    let config = &deployment.config;
+    for (id, event_type) in
+        [("refund", "Refunded"), ("reject", "Refunded"), ("gone", "Refunded"), ("sale", "Sold")]
+    {
+        deployment.insert_event(id, event_type, &format!("[{id:?}]")).await;
+    }
+    let program = Child::start("run", config, &[]);
+    deployment.until_sent(WAIT_LIMIT, 4 + 3).await;
+    deployment.until_status(WAIT_LIMIT, "DEAD", 1).await;
+    drain(program).await;
+    deployment.run("DELETE FROM outbox_event WHERE business_key = 'gone'").await;
+    let before = handler.exchanges();
+
+    let replay = ["replay", "--type", "Refunded", "--since", "1h"];
+    let plan = run_json(&[&replay[..], &["--dry-run"]].concat(), config, 0);
+    let output = run_command(&replay, config);
+    let _program = Child::start("run", config, &[]);
+    deployment.until_sent(WAIT_LIMIT, 4 + 2).await;
+
+    assert_eq!([&plan["events"], &plan["pushes"], &plan["pushes_skipped"]], [3, 1, 2], "{plan}");
+    output.assert_stderr(
+        0,
+        &["replayed: 1", "`consign dead requeue --consumer billing`", "delete their markers"],
+    );
+    let webhook_id =
+        |head: &str| head.lines().find(|line| line.starts_with("webhook-id")).unwrap().to_owned();
+    let first = before.iter().find(|exchange| exchange.1 == br#"["refund"]"#).unwrap();
+    let again: Vec<String> = handler.exchanges()[before.len()..].iter().map(|it| webhook_id(&it.0)).collect();
+    assert_eq!(again, [webhook_id(&first.0)]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_replay_reaches_the_handler_or_names_the_skipped_pushes_on_sqlite() {
+    a_replay_reaches_the_handler_or_names_the_skipped_pushes(Database::Sqlite).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL"]
+async fn a_replay_reaches_the_handler_or_names_the_skipped_pushes_on_postgres() {
+    a_replay_reaches_the_handler_or_names_the_skipped_pushes(Database::Postgres).await;
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn status_counts_the_rows_of_a_source_table_beside_the_pushes() {
     let handler = Handler::start().await;
