@@ -34,6 +34,6 @@ pub const fn is_failed_lookup(gap: &Gap) -> bool {
 
 /// Reports the NOT NULL columns of the marker table that a consumer of the config does not fill.
 pub async fn unfilled_marker_columns(config: &Config, store: &Store) -> anyhow::Result<Vec<Finding>> {
-    let consumers: Vec<_> = config.own_consumers().map(|it| &it.consumer).collect();
+    let consumers: Vec<_> = config.own_consumers().map(|it| &*it.consumer).collect();
     Ok(unfilled_column_findings(&store.inbox(config)?, &consumers).await?)
 }

@@ -273,7 +273,7 @@ pub fn effect(
             lines.fact(stage, Evidence::Proved, at, format!("{key} was applied by this event{shown}"));
         }
         ConsumerState::PartlyApplied => {
-            lines.fact(stage, Evidence::Missing, at, format!("{key} was {PARTLY_APPLIED}"))
+            lines.fact(stage, Evidence::Missing, at, format!("{key} was {PARTLY_APPLIED}"));
         }
         ConsumerState::Duplicate(first) => {
             let first = first.unwrap_or("an unknown event");

@@ -54,6 +54,6 @@ impl Keyed<'_> {
     }
 
     pub fn place(&self) -> String {
-        [&self.receiver.name, if self.is_of_handler { ":pushed" } else { "" }].concat()
+        [self.receiver.name.as_str(), if self.is_of_handler { ":pushed" } else { "" }].concat()
     }
 }

@@ -14,6 +14,7 @@ use futures_util::future::join_all;
 use super::keys::{self, Keyed};
 use super::report::{Evidence, Handoff, Lines, Reason, Report};
 use super::{ATTEMPTS_MAX, Found, Tracer, judge, markers_kept};
+use crate::internal::is_failed_lookup;
 use crate::places::{Answer, QueryError, Sender, query};
 
 /// Maximum number of events traced per aggregate or key, newest first.
@@ -75,7 +76,7 @@ pub async fn by_id_or_key(tracer: Tracer<'_>, report: &mut Report, text: &str) {
         match &records.traced.event_id {
             None => keyed.report_marker(lines, "the key", ", but the marker does not store the event id"),
             Some(push) if keyed.is_of_handler => {
-                keyed.report_marker(lines, text, &format!(" by the push {push}"))
+                keyed.report_marker(lines, text, &format!(" by the push {push}"));
             }
             Some(_) => {}
         }
@@ -83,11 +84,12 @@ pub async fn by_id_or_key(tracer: Tracer<'_>, report: &mut Report, text: &str) {
     let mut notes = search_notes;
     not_found(&mut notes, text, &results);
     let is_found = !events.is_empty() || results.iter().any(|keyed| keyed.marker().is_some());
+    let is_complete = is_id_absent && !notes.unknown.iter().any(is_failed_lookup);
     if events.is_empty() {
         tracer.report_unreadable_configs(&mut Lines::of(text, &mut notes));
     }
-    // If the text may be an event's id, it means nothing that no row and no marker has it as a key.
-    if is_id_absent && !is_found {
+    // After a failed lookup, the event may exist although the other tables lack this text.
+    if is_complete && !is_found {
         report.add(notes);
     } else {
         report.add_failures(notes);

@@ -132,7 +132,8 @@ pub fn doctor_finding(config: &Path, code: &str) -> Option<Value> {
 /// Waits until `status` shows a problem of a running process with this code, and returns its text.
 pub async fn until_problem(config: &Path, code: &str) -> String {
     let find = async || {
-        let status = run_json(&["status"], config, 0);
+        // The cause of the problem may also fail a lookup of `status`, so its exit code does not matter.
+        let status = run_command(&["status", "--json"], config).json();
         let problem = status["problems"].as_array()?.iter().find(|problem| problem["code"] == code)?;
         Some(problem["error"].as_str()?.to_owned())
     };
@@ -143,6 +144,8 @@ pub async fn until_problem(config: &Path, code: &str) -> String {
 
 /// Waits until `status` shows no problem of a running process.
 pub async fn until_no_problem(config: &Path) {
-    let is_clear = async || run_json(&["status"], config, 0)["problems"].as_array()?.is_empty().then_some(());
+    let is_clear = async || {
+        run_command(&["status", "--json"], config).json()["problems"].as_array()?.is_empty().then_some(())
+    };
     poll(2 * WAIT_LIMIT, Duration::from_secs(1), is_clear).await.expect("status still shows a problem");
 }

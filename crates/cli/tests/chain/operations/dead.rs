@@ -337,7 +337,7 @@ async fn missing_tables_are_reported_and_the_rest_is_listed(deployment: Deployme
     deployment.run("DROP TABLE consign_dead_delivery").await;
     deployment.run("DROP TABLE consign_conflict").await;
 
-    let listed = run_json(&["dead", "list"], &deployment.config, 0);
+    let listed = run_json(&["dead", "list"], &deployment.config, 1);
     assert_eq!(listed["dead"][0]["id"], "outbox:e-1", "{listed}");
     let note = listed["notes"][0].as_str().unwrap_or_else(|| panic!("{listed}"));
     assert_contains(note, &["inbox", "consign migrate"]);

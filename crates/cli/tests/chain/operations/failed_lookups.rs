@@ -133,12 +133,12 @@ async fn every_failed_read_of_a_command_or_a_page_is_reported() {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_overview_is_not_quiet_while_a_number_cannot_be_read() {
     let deployment = Deployment::on_sqlite_and_embedded().await;
-    deployment.run("ALTER TABLE consign_conflict RENAME COLUMN consumer_name TO other").await;
+    deployment.run("DROP TABLE consign_conflict").await;
     let program = Child::monitored("dashboard", &deployment.config, &[]);
 
     let page = Client::of(&program).await.until("/", "some numbers cannot be read").await;
 
-    assert_contains(&page, &["consumer_name"]);
+    assert_contains(&page, &["consign_conflict"]);
     assert!(!page.contains("Nothing needs attention"), "{page}");
 }
 
@@ -151,7 +151,7 @@ async fn a_forbidden_table_is_not_shown_as_empty(database: Database) {
         format!(
             "[store]\nurl = '{url}'\n[destination.main]\ntype = 'embedded'\npath = 'queue.db'\n\
              queue = [{{ name = 'bills', bindings = ['*'] }}]\n[[route]]\nevent_type = '*'\ndestination = 'main'\n\
-             [[consumer]]\nname = 'billing'\nsource = 'main'\nqueue = 'bills'\nstatements = 'none'\n"
+             [[consumer]]\nname = 'billing'\nsource = 'main'\nqueue = 'bills'\nexternal = true\n"
         )
     };
     deployment.write_config(&with_store(&store));

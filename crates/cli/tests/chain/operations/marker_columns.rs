@@ -13,9 +13,9 @@ const TABLE: &str = "CREATE TABLE consumed_operation (
 
 const CONSUMERS: &str =
     "[destination.main]\ntype = 'embedded'\npath = 'queue.db'\nqueue = [{ name = 'a' }, { name = 'b' }]
-[[consumer]]\nname = 'points'\nsource = 'main'\nqueue = 'a'\nstatements = 'none'\ncompare = ['user_id']
+[[consumer]]\nname = 'points'\nsource = 'main'\nqueue = 'a'\nstatements = 'none'\nkey = '{event_id}'\ncompare = ['user_id']
 bind.user_id = { pointer = '/userId', type = 'integer' }
-[[consumer]]\nname = 'sms'\nsource = 'main'\nqueue = 'b'\nstatements = 'none'\ncompare = []\n";
+[[consumer]]\nname = 'sms'\nsource = 'main'\nqueue = 'b'\nstatements = 'none'\nkey = '{event_id}'\ncompare = []\n";
 
 async fn a_required_column_is_reported_until_it_allows_null(database: Database) {
     let deployment = Deployment::new(database, Broker::Embedded).await;

@@ -111,7 +111,7 @@ async fn a_variable_in_the_config_of_another_service_is_not_taken_for_this_datab
     let [ours, theirs] = [(); 2].map(|()| Deployment::new(Database::Postgres, Broker::Embedded));
     let (ours, theirs) = tokio::join!(ours, theirs);
     let bus = "[destination.bus]\ntype = 'embedded'\npath = 'queue.db'\nqueue = [{ name = 'a', bindings = ['*'] }]\n";
-    let consumer = "[[consumer]]\nname = 'sync'\nsource = 'bus'\nqueue = 'a'\nstatements = 'none'\n";
+    let consumer = "[[consumer]]\nname = 'sync'\nsource = 'bus'\nqueue = 'a'\nexternal = true\n";
     theirs.write_config(&[&base_config(&theirs.store_url()), bus, consumer].concat());
     set_up(&theirs.config);
     ours.write_file("erp.toml", &[&base_config("${DATABASE_URL}"), bus, consumer].concat());

@@ -381,11 +381,11 @@ async fn a_replay_reaches_the_handler_or_names_the_skipped_pushes(database: Data
         0,
         &["replayed: 1", "`consign dead requeue --consumer billing`", "delete their markers"],
     );
-    let webhook_id =
-        |head: &str| head.lines().find(|line| line.starts_with("webhook-id")).unwrap().to_owned();
+    let push_id =
+        |head: &str| head.lines().find(|line| line.starts_with("idempotency-key")).unwrap().to_owned();
     let first = before.iter().find(|exchange| exchange.1 == br#"["refund"]"#).unwrap();
-    let again: Vec<String> = handler.exchanges()[before.len()..].iter().map(|it| webhook_id(&it.0)).collect();
-    assert_eq!(again, [webhook_id(&first.0)]);
+    let again: Vec<String> = handler.exchanges()[before.len()..].iter().map(|it| push_id(&it.0)).collect();
+    assert_eq!(again, [push_id(&first.0)]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -407,7 +407,7 @@ async fn status_counts_the_rows_of_a_source_table_beside_the_pushes() {
     let table =
         "CREATE TABLE outbox (id INTEGER PRIMARY KEY, account TEXT, type TEXT, body TEXT, sent_at TEXT);";
     deployment.run(&[table, &insert(1), &insert(2)].concat()).await;
-    let source = "ordered = true\n[[outbox]]\nname = 'orders'\n[outbox.source]\ntable = 'outbox'\n\
+    let source = "ordered = true\n[[outbox]]\nname = 'orders'\nid_prefix = 'o-'\n[outbox.source]\ntable = 'outbox'\n\
         columns = { event_id = 'id', sequence = 'id', aggregate_id = 'account', event_type = 'type', payload = 'body' }\n\
         pending = { sent_at = 'NULL' }\nsent = { sent_at = 'NOW' }\n";
     deployment.write_config(&push_config(&deployment.store_url(), &handler, &[source, ROUTE].concat()));
