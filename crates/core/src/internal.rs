@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use crate::answer::uuid_of;
-use crate::delivery::Message;
 use crate::declared::{DeclaredChange, DeclaredConsumer};
+use crate::delivery::Message;
 use crate::event::Event;
 pub use crate::forwarded::forwarded_json;
 use crate::lease::Claim;

@@ -8,13 +8,14 @@ use std::time::Duration;
 
 use consign_broker::envelope;
 pub use consign_config::QueueInfo;
-use consign_config::{Config, ConsumerConfig, OutboxConfig, parts};
+use consign_config::{Config, ConnectionUrl, ConsumerConfig, Database, Environment, OutboxConfig, parts};
 use consign_core::declared::MessageFormat;
 use consign_core::delivery::{Message, Position};
 use consign_core::event::Event;
 use consign_core::operation::{Comparison, Operation};
 use consign_core::ports::StoreError;
-use consign_store::trace::{TracedDelivery, TracedKey};
+use consign_store::internal::{KeyRecords, read_key};
+use consign_store::trace::TracedDelivery;
 use consign_store::{Inbox, Outbox};
 use futures_util::future::join_all;
 
@@ -36,6 +37,7 @@ pub struct QueryError {
 pub struct Places {
     pub(crate) senders: Vec<Sender>,
     pub(crate) receivers: Vec<Receiver>,
+    pub(crate) handlers: Vec<Handler>,
     /// The config of each neighbour that has one.
     pub(crate) neighbours: BTreeMap<String, Answer<Arc<Config>>>,
 }
@@ -59,6 +61,25 @@ pub(crate) struct Receiver {
     pub config: Arc<Config>,
     pub consumer: ConsumerConfig,
     pub inbox: Answer<Inbox>,
+}
+
+/// The handler of a consumer with `push_to`. A client package writes its markers to the same table as consign.
+#[derive(Clone)]
+pub(crate) struct Handler {
+    /// The consumer's name, qualified like [`Receiver::name`].
+    pub name: String,
+    /// The consumer name in the handler's markers.
+    pub marker_name: String,
+    pub config: Arc<Config>,
+    /// Whether the consumer has no queue, and so no [`Receiver`].
+    pub is_direct: bool,
+    pub inbox: Answer<Inbox>,
+}
+
+impl Handler {
+    pub async fn key(&self, key: &str) -> Answer<KeyRecords> {
+        query(read_key(&self.inbox.clone()?, &self.marker_name, key)).await
+    }
 }
 
 impl Places {
@@ -89,11 +110,27 @@ impl Places {
                     consumer: consumer.clone(),
                     inbox: inbox.clone(),
                 });
-                receivers.collect::<Vec<_>>()
+                let of_queues = config.push_consumers().map(|consumer| (consumer.consumer.name(), false));
+                let pushing =
+                    of_queues.chain(config.direct_consumers().map(|(consumer, _)| (consumer, true)));
+                let handlers = pushing.map(|(consumer, is_direct)| Handler {
+                    name: name(neighbour, consumer),
+                    marker_name: format!("{consumer}:pushed"),
+                    config: Arc::clone(config),
+                    is_direct,
+                    inbox: inbox.clone(),
+                });
+                (receivers.collect::<Vec<_>>(), handlers.collect::<Vec<_>>())
             });
         }
         let (senders, receivers) = tokio::join!(join_all(senders), join_all(receivers));
-        Self { senders, receivers: receivers.concat(), neighbours }
+        let (receivers, handlers): (Vec<_>, Vec<_>) = receivers.into_iter().unzip();
+        Self { senders, receivers: receivers.concat(), handlers: handlers.concat(), neighbours }
+    }
+
+    /// Returns the handler of the consumer with this qualified name, if it has `push_to`.
+    pub(crate) fn handler(&self, name: &str) -> Option<&Handler> {
+        self.handlers.iter().find(|handler| handler.name == name)
     }
 
     /// Returns the outboxes that were opened, with their names.
@@ -114,6 +151,7 @@ impl Places {
     pub fn are_open(&self) -> bool {
         self.senders.iter().all(|sender| sender.store.is_ok())
             && self.receivers.iter().all(|receiver| receiver.inbox.is_ok())
+            && self.handlers.iter().all(|handler| handler.inbox.is_ok())
             && self.neighbours.values().all(Result::is_ok)
     }
 }
@@ -124,9 +162,36 @@ pub(crate) fn load_other_services(config: &Config) -> BTreeMap<String, Answer<Ar
             reason: Reason::BadSchema,
             text: format!("database.{name}.config: {error:#}"),
         };
-        Some((name.clone(), neighbour.config().transpose()?.map(Arc::new).map_err(unfit)))
+        let theirs = neighbour.config().transpose()?.map_err(unfit).and_then(|theirs| {
+            let is_ours = neighbour.store.is_none() && theirs.store.database == config.store.database;
+            match is_ours.then(|| variable_holding(&theirs.store.database)).flatten() {
+                None => Ok(Arc::new(theirs)),
+                Some(variable) => Err(QueryError {
+                    reason: Reason::Unavailable,
+                    text: format!(
+                        "database.{name}.config leads to this service's own database, which the variable {variable} \
+                         names here: add the other service's `url` to [database.{name}], even if it is the same"
+                    ),
+                }),
+            }
+        });
+        Some((name.clone(), theirs))
     });
     read.collect()
+}
+
+/// Returns an environment variable whose value is the URL of `database`. Another service's config is expanded with our
+/// variables, so its `${DATABASE_URL}` would silently name our database.
+fn variable_holding(database: &Database) -> Option<String> {
+    let is_its_url = |value: &str| match database {
+        Database::MySql { url, .. } => ConnectionUrl::parse(value, |_| None).is_ok_and(|it| {
+            (&it.scheme, &it.host, it.port, &it.path) == (&url.scheme, &url.host, url.port, &url.path)
+        }),
+        Database::Sqlite { path } => value
+            .strip_prefix("sqlite:")
+            .is_some_and(|file| path.ends_with(file.trim_start_matches(['.', '/']))),
+    };
+    Environment::of_process().variables.into_iter().find(|(_, value)| is_its_url(value)).map(|(name, _)| name)
 }
 
 /// Qualifies an outbox or consumer name with its neighbour's name.
@@ -176,8 +241,8 @@ impl Receiver {
     }
 
     /// Looks up a business key in the consumer's tables.
-    pub async fn key(&self, key: &str) -> Answer<TracedKey> {
-        query(self.inbox.clone()?.trace_key(self.consumer.consumer.name(), key)).await
+    pub async fn key(&self, key: &str) -> Answer<KeyRecords> {
+        query(read_key(&self.inbox.clone()?, self.consumer.consumer.name(), key)).await
     }
 
     /// Looks up whether the consumer's group has passed a record.

@@ -5,7 +5,7 @@
 //! id, key or aggregate ─► rows of the outboxes ─► attempts ─► for each consumer: its key and content ─► its database ─► its queue
 //! ```
 //!
-//! `search` finds the events, `judge`, `provider` and `push` interpret the query results, and [`report`] formats
+//! `search` and `keys` find the events, `judge`, `provider` and `push` interpret the query results, and [`report`] formats
 //! them.
 
 use std::time::{Duration, SystemTime};
@@ -13,6 +13,7 @@ use std::time::{Duration, SystemTime};
 use consign_config::Config;
 use consign_core::delivery::Position;
 use consign_core::event::{Event, EventId};
+use consign_core::internal::REPROCESSED_HEADER;
 use consign_core::route::Route;
 use consign_store::Outbox;
 use consign_store::trace::TracedEvent;
@@ -22,6 +23,7 @@ use crate::places::{Places, Receiver, Sender, TIMEOUT, query, query_within};
 use crate::reach::{self, Reach};
 
 pub(crate) mod judge;
+mod keys;
 mod provider;
 mod push;
 pub mod report;
@@ -218,7 +220,7 @@ async fn effect(
     journey: Journey<'_>,
     position: Option<Position>,
 ) -> (Report, Option<String>) {
-    let (message, operation) = receiver.read(event);
+    let (mut message, operation) = receiver.read(event);
     let to = Addressee {
         name: &receiver.name,
         queue: &receiver.consumer.queue,
@@ -227,6 +229,11 @@ async fn effect(
         operation: &operation,
     };
     let answer = receiver.delivery(&message, operation.as_ref().ok()).await;
+    // A conflict that an operator has reprocessed was pushed under an id of its own.
+    let conflict = answer.as_ref().ok().and_then(|found| found.conflict.as_ref());
+    if conflict.is_some_and(|conflict| conflict.resolution.as_deref() == Some("reprocessed")) {
+        message.headers.push((REPROCESSED_HEADER.into(), "1".into()));
+    }
     let mut report = Report::default();
     let mut lines = Lines::of(journey.event_id, &mut report);
     if let (Ok(found), Ok(operation), Some(id)) = (&answer, &operation, receiver.pushed_id(&message))

@@ -38,8 +38,9 @@ pub(crate) mod progress;
 mod purge;
 mod record;
 pub(crate) mod skip;
-mod trace;
+pub(crate) mod trace;
 pub(crate) mod transaction;
+pub(crate) mod unfilled;
 
 pub use transaction::Transaction;
 

@@ -1,7 +1,10 @@
 //! Plumbing between consign's own crates. It is not part of the API, and may change in any release.
 
+pub use crate::driver::failure::is_missing;
 pub use crate::inbox::content::content_findings;
 pub use crate::inbox::skip::skip_parked;
+pub use crate::inbox::trace::{KeyRecords, is_provisional, read_key};
+pub use crate::inbox::unfilled::unfilled_column_findings;
 pub use crate::operators::source::contradictions::{
     Contradiction, ContradictionKind, contradiction_findings, find_contradictions,
 };
@@ -9,3 +12,5 @@ pub use crate::operators::source::spellings::{
     PENDING_VALUES, SENT_VALUES, TRUTHS, is_boolean, is_version, truth,
 };
 pub use crate::outbox::source::latest::{LatestEvents, LatestRow, latest_events};
+pub use crate::outbox::source::trace::has_ignored_row;
+pub use crate::table::introspection::catalog::check_not_hidden;

@@ -6,7 +6,8 @@ use std::sync::Arc;
 use anyhow::Context;
 use consign_core::event::{Event, EventId};
 use consign_core::route::DestinationName;
-use consign_store::walk::{Cell, OutboxRow};
+use consign_store::internal::is_provisional;
+use consign_store::walk::{Cell, OutboxRow, Rows, TypedRow};
 use tokio::time::Instant;
 
 use super::folder::Folder;
@@ -16,6 +17,7 @@ use super::walk::{Segment, Window};
 use super::{Reconciler, effects, key};
 use crate::dead::LetterId;
 use crate::places::Receiver;
+use crate::trace::judge::PARTLY_APPLIED;
 
 /// Checks the markers against the sent events, if any outbox is known, and then reports each push that is past
 /// the grace period and neither accepted nor discarded.
@@ -76,7 +78,7 @@ fn segment(
     Ok(Segment::Events(outbox, Arc::new(entry)))
 }
 
-/// Adds each push that is due and still not accepted. With `counts_totals`, also counts all pushes (left) and the accepted
+/// Adds each push that is due and still not accepted, or partly applied. With `counts_totals`, also counts all pushes (left) and the accepted
 /// ones (right).
 async fn add_unaccepted(
     run: &Reconciler<'_>,
@@ -113,6 +115,58 @@ async fn add_unaccepted(
                 )
             };
             outcome.add(Discrepancy { kind: Kind::Missing, key, place: Some(place), detail, origin });
+        }
+    }
+    check_handler(run, name, folder, outcome).await
+}
+
+/// Reports the provisional markers that a client package has left under the handler's name.
+async fn check_handler(
+    run: &Reconciler<'_>,
+    name: &str,
+    folder: &Folder,
+    outcome: &mut Outcome,
+) -> anyhow::Result<()> {
+    let handler = run.places.handler(name).context("the consumer has no handler")?;
+    let inbox = handler.inbox.clone()?;
+    if !inbox.keeps("fingerprint").await? {
+        return Ok(());
+    }
+    let table = &handler.config.inbox;
+    let actual = |column| table.actual(column).to_owned();
+    let mut columns = vec![actual("business_key"), actual("fingerprint")];
+    columns.extend(inbox.keeps("event_id").await?.then(|| actual("event_id")));
+    let rows = Rows {
+        table: table.table.clone(),
+        only: Some((actual("consumer_name"), handler.marker_name.clone())),
+        columns,
+        at: inbox.keeps("applied_at").await?.then(|| actual("applied_at")),
+        ..Rows::default()
+    };
+    let window = Window { grace: run.options.grace, kept: None };
+    let entry = move |TypedRow { cells, age, .. }| {
+        is_provisional(cells[1].text()).then(|| Entry {
+            key: key::plain(key::text(&cells[0]).to_owned()),
+            parts: Vec::new(),
+            value: Ok(Cell::Null),
+            weight: window.weigh(age),
+            origin: cells
+                .get(2)
+                .and_then(Cell::text)
+                .map_or(Origin::Unknown, |push| Origin::Marker(push.into())),
+        })
+    };
+    let segment = [Segment::Rows(Box::new(inbox.database().walk(rows).await?), Box::new(entry))];
+    let subject = format!("{name}, markers of the handler");
+    let mut markers = run.walk(&subject, &segment, folder.inner("handler")?).await?;
+    while let Some(key) = markers.next_key(&markers) {
+        while let Some(Entry { key, weight, origin, .. }) = markers.next_of(&key).await? {
+            if weight == Weight::Due {
+                let detail = format!("the key was {PARTLY_APPLIED}");
+                outcome.add(Discrepancy { kind: Kind::Different, key, place: None, detail, origin });
+            } else {
+                outcome.counts.unjudged += 1;
+            }
         }
     }
     Ok(())

@@ -58,12 +58,15 @@ static DEFINITION: Definition = Definition {
     read_value: |text, _| text,
     stores_exactly: |_, _| false,
     marker_time_type: "DATETIME(6)",
+    make_exact: findings::make_exact,
+    make_nullable: findings::make_nullable,
     execute_each: |open, statement, values| Box::pin(each::in_sets(open, statement, values)),
     is_lock_wait: failure::is_lock_wait,
     // After a statement was cancelled, its connection cannot roll back any more.
     survives_cancellation: false,
 
     // Operator commands.
+    denial_codes: &["(1142)", "(1143)"],
     is_unfit_value: |_| false,
     scanning: walk::SCANNING,
 

@@ -59,11 +59,14 @@ static DEFINITION: Definition = Definition {
     read_value: value::read_value,
     stores_exactly: value::stores_exactly,
     marker_time_type: "TIMESTAMPTZ",
+    make_exact: findings::make_exact,
+    make_nullable: findings::make_nullable,
     execute_each: |open, statement, values| Box::pin(each::in_one_block(open, statement, values)),
     is_lock_wait: failure::is_lock_wait,
     survives_cancellation: false,
 
     // Operator commands.
+    denial_codes: &["(42501)"],
     is_unfit_value: failure::is_unfit_value,
     scanning: walk::SCANNING,
 

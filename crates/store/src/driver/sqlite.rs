@@ -54,11 +54,14 @@ static DEFINITION: Definition = Definition {
     read_value: |text, _| text,
     stores_exactly: |_, _| false,
     marker_time_type: "DATETIME(6)",
+    make_exact: findings::make_exact,
+    make_nullable: findings::make_nullable,
     execute_each: |open, statement, values| Box::pin(execute::in_runs(open, statement, values)),
     is_lock_wait: |answer| answer.message().contains("is locked"),
     survives_cancellation: true,
 
     // Operator commands.
+    denial_codes: &[],
     is_unfit_value: |_| false,
     scanning: walk::SCANNING,
 

@@ -79,18 +79,27 @@ pub fn run_command(arguments: &[&str], config: &Path) -> CommandOutput {
 pub fn run_without_config(arguments: &[&str]) -> CommandOutput {
     const REPEATS_MAX: usize = 3;
     let is_repeatable = matches!(arguments.first(), Some(&("topology" | "doctor")));
-    let mut output = run_once(arguments);
+    let mut output = run_once(arguments, &[]);
     for _ in 0..REPEATS_MAX {
         if is_repeatable && output.mentions("did not answer the request") {
-            output = run_once(arguments);
+            output = run_once(arguments, &[]);
         }
     }
     output
 }
 
-fn run_once(arguments: &[&str]) -> CommandOutput {
-    let output =
-        Command::new(PROGRAM).args(arguments).stdin(Stdio::null()).output().expect("cannot run consign");
+/// Like [`run_command`], with further environment variables.
+pub fn run_with_variables(arguments: &[&str], config: &Path, variables: &[(&str, &str)]) -> CommandOutput {
+    run_once(&[arguments, &["--config", path_text(config)]].concat(), variables)
+}
+
+fn run_once(arguments: &[&str], variables: &[(&str, &str)]) -> CommandOutput {
+    let output = Command::new(PROGRAM)
+        .args(arguments)
+        .envs(variables.iter().copied())
+        .stdin(Stdio::null())
+        .output()
+        .expect("cannot run consign");
     CommandOutput {
         command: arguments.join(" "),
         code: output.status.code().expect("the command was killed by a signal"),
@@ -123,7 +132,8 @@ pub fn doctor_finding(config: &Path, code: &str) -> Option<Value> {
 /// Waits until `status` shows a problem of a running process with this code, and returns its text.
 pub async fn until_problem(config: &Path, code: &str) -> String {
     let find = async || {
-        let status = run_json(&["status"], config, 0);
+        // The cause of the problem may also fail a lookup of `status`, so its exit code does not matter.
+        let status = run_command(&["status", "--json"], config).json();
         let problem = status["problems"].as_array()?.iter().find(|problem| problem["code"] == code)?;
         Some(problem["error"].as_str()?.to_owned())
     };
@@ -134,6 +144,8 @@ pub async fn until_problem(config: &Path, code: &str) -> String {
 
 /// Waits until `status` shows no problem of a running process.
 pub async fn until_no_problem(config: &Path) {
-    let is_clear = async || run_json(&["status"], config, 0)["problems"].as_array()?.is_empty().then_some(());
+    let is_clear = async || {
+        run_command(&["status", "--json"], config).json()["problems"].as_array()?.is_empty().then_some(())
+    };
     poll(2 * WAIT_LIMIT, Duration::from_secs(1), is_clear).await.expect("status still shows a problem");
 }

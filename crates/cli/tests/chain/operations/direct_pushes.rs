@@ -91,6 +91,23 @@ async fn a_rejected_event_is_a_dead_letter_of_its_consumer() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn the_markers_of_a_client_package_are_traced_and_reconciled() {
+    let deployment = pushing(&Handler::start().await, "");
+    let config = &deployment.config;
+    deployment
+        .run(
+            "INSERT INTO consumed_operation (consumer_name, business_key, event_id, fingerprint, applied_at) VALUES \
+             ('billing:pushed', 'sale:1', 'p-1', NULL, '2020-01-01 00:00:00'), \
+             ('billing:pushed', 'sale:2', 'p-2', 'partial:00', '2020-01-01 00:00:00')",
+        )
+        .await;
+
+    run_trace(&["sale:1"], config, 0).assert_stdout(0, &["sale:1 was applied by the push p-1"]);
+    run_trace(&["sale:2"], config, 0).assert_stdout(3, &["sale:2 was partly applied"]);
+    run_command(&["reconcile", "--check", "billing"], config).assert_stdout(3, &["sale:2", "partly applied"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_replay_reaches_the_handler_with_the_same_id() {
     let handler = Handler::start().await;
     let deployment = pushing(&handler, "");

@@ -15,7 +15,7 @@ use crate::harness::config::base_config;
 use crate::harness::{Broker, Child, Database, Deployment, WAIT_LIMIT, assert_contains};
 use crate::web::Client;
 
-const SENT_PUSHES: &str =
+pub const SENT_PUSHES: &str =
     "SELECT COUNT(*) FROM outbox_event WHERE status = 'SENT' AND destination = 'billing'";
 
 /// The head and the body of a request, and the status of its response.
@@ -119,7 +119,7 @@ fn push_config(store: &str, handler: &Handler, rest: &str) -> String {
     )
 }
 
-async fn pushing(database: Database, handler: &Handler, keys: &str) -> Deployment {
+pub async fn pushing(database: Database, handler: &Handler, keys: &str) -> Deployment {
     let deployment = Deployment::new(database, Broker::Embedded).await;
     deployment.write_config(&push_config(&deployment.store_url(), handler, &format!("{keys}\n{ROUTE}")));
     set_up(&deployment.config);
@@ -360,6 +360,75 @@ async fn with_order_a_message_waits_for_the_previous_one_of_its_aggregate() {
     let mut accepted = handler.bodies(200);
     accepted.dedup();
     assert_eq!(accepted, [&br#""other""#[..], br#""fail""#, br#""second""#]);
+}
+
+async fn a_replay_reaches_the_handler_or_names_the_skipped_pushes(database: Database) {
+    let handler = Handler::start().await;
+    let deployment = pushing(database, &handler, "").await;
+    let config = &deployment.config;
+    for (id, event_type) in
+        [("refund", "Refunded"), ("reject", "Refunded"), ("gone", "Refunded"), ("sale", "Sold")]
+    {
+        deployment.insert_event(id, event_type, &format!("[{id:?}]")).await;
+    }
+    let program = Child::start("run", config, &[]);
+    deployment.until_sent(WAIT_LIMIT, 4 + 3).await;
+    deployment.until_status(WAIT_LIMIT, "DEAD", 1).await;
+    drain(program).await;
+    deployment.run("DELETE FROM outbox_event WHERE business_key = 'gone'").await;
+    let before = handler.exchanges();
+
+    let replay = ["replay", "--type", "Refunded", "--since", "1h"];
+    let plan = run_json(&[&replay[..], &["--dry-run"]].concat(), config, 0);
+    let output = run_command(&replay, config);
+    let _program = Child::start("run", config, &[]);
+    deployment.until_sent(WAIT_LIMIT, 4 + 2).await;
+
+    assert_eq!([&plan["events"], &plan["pushes"], &plan["pushes_skipped"]], [3, 1, 2], "{plan}");
+    output.assert_stderr(
+        0,
+        &["replayed: 1", "`consign dead requeue --consumer billing`", "delete their markers"],
+    );
+    let push_id =
+        |head: &str| head.lines().find(|line| line.starts_with("idempotency-key")).unwrap().to_owned();
+    let first = before.iter().find(|exchange| exchange.1 == br#"["refund"]"#).unwrap();
+    let again: Vec<String> = handler.exchanges()[before.len()..].iter().map(|it| push_id(&it.0)).collect();
+    assert_eq!(again, [push_id(&first.0)]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_replay_reaches_the_handler_or_names_the_skipped_pushes_on_sqlite() {
+    a_replay_reaches_the_handler_or_names_the_skipped_pushes(Database::Sqlite).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL"]
+async fn a_replay_reaches_the_handler_or_names_the_skipped_pushes_on_postgres() {
+    a_replay_reaches_the_handler_or_names_the_skipped_pushes(Database::Postgres).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn status_counts_the_rows_of_a_source_table_beside_the_pushes() {
+    let handler = Handler::start().await;
+    let deployment = Deployment::on_sqlite(Broker::Embedded);
+    let insert = |id: u32| format!("INSERT INTO outbox VALUES ({id}, 'a', 'Billed', '{{}}', NULL);");
+    let table =
+        "CREATE TABLE outbox (id INTEGER PRIMARY KEY, account TEXT, type TEXT, body TEXT, sent_at TEXT);";
+    deployment.run(&[table, &insert(1), &insert(2)].concat()).await;
+    let source = "ordered = true\n[[outbox]]\nname = 'orders'\nid_prefix = 'o-'\n[outbox.source]\ntable = 'outbox'\n\
+        columns = { event_id = 'id', sequence = 'id', aggregate_id = 'account', event_type = 'type', payload = 'body' }\n\
+        pending = { sent_at = 'NULL' }\nsent = { sent_at = 'NOW' }\n";
+    deployment.write_config(&push_config(&deployment.store_url(), &handler, &[source, ROUTE].concat()));
+    set_up(&deployment.config);
+    let program = Child::start("run", &deployment.config, &[]);
+    deployment.until(WAIT_LIMIT, SENT_PUSHES, 2).await;
+    drain(program).await;
+    deployment.run(&insert(3)).await;
+
+    let status = run_json(&["status"], &deployment.config, 0);
+
+    let outbox = &status["outbox"][0];
+    assert_eq!([&outbox["new"], &outbox["sent"], &status["pushes"][0]["applied"]], [1, 2, 2], "{status}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
