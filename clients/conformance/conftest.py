@@ -6,9 +6,10 @@ from uuid import uuid4
 
 import pytest
 
-from projects import PROGRAMS, plain_url
+from projects import plain_url
 from servers import Database, Link, Processes, variable
-from service import VARIANTS, Service
+from service import Service
+from variants import VARIANTS
 
 CONFIG = """
 store = {{ url = "{url}"{schema} }}
@@ -47,13 +48,17 @@ def databases(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Callable[[st
 
 @pytest.fixture(
     scope="session",
-    params=[(variant, kind) for variant in VARIANTS for kind in variant.databases],
+    params=[
+        pytest.param((variant, kind), marks=[pytest.mark.full] if variant.full else [])
+        for variant in VARIANTS
+        for kind in variant.databases
+    ],
     ids=lambda each: f"{each[0].language}-{each[0].library}-{each[1]}",
 )
 def service(request: pytest.FixtureRequest, databases: Callable[[str], Database]) -> Iterator[Service]:
     """The tests of a variant share its process, because starting the programs takes most of the time."""
     variant, kind = request.param
-    PROGRAMS[variant.language].prepare()
+    variant.program.prepare()
     database = databases(kind)
     server = (str(database.url.host), database.url.port or (3306 if database.is_mysql else 5432))
     with closing(Link(*server)) as link, ExitStack() as cleanup:

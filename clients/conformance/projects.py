@@ -6,7 +6,7 @@ import shlex
 import shutil
 import subprocess
 import sys
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor
 from dataclasses import dataclass
 from pathlib import Path
@@ -92,6 +92,21 @@ class Project:
             self.run(command)
 
 
+@dataclass(frozen=True)
+class Variant:
+    """A library for transactions, and the HTTP adapters that its program serves, each under its own path."""
+
+    language: str
+    library: str
+    adapters: tuple[str, ...]
+    program: Project
+    # Gets the database's URL after the build. Returns the program's command and its DATABASE_URL.
+    launch: Callable[["Variant", URL], tuple[Command, str]]
+    databases: tuple[str, ...] = ("postgres", "mysql")
+    # Built and tested only by `cargo xtask test --full`.
+    full: bool = False
+
+
 def check_in_parallel(chains: Iterable[Sequence[Project]]) -> dict[str, Future[None]]:
     """Checks each language's projects in order, and the languages side by side. The key is the last path."""
 
@@ -115,16 +130,6 @@ def lint_python(*paths: str) -> list[Command]:
     return [*run_ruff(*paths), [*mypy, "--strict", f"--cache-dir={WORK / 'mypy'}", *sources]]
 
 
-def lint_node(path: str) -> list[Command]:
-    """All TypeScript is linted with the package's ESLint and its settings. The build has run tsc."""
-    eslint = [
-        str(NODE.folder / "node_modules/.bin/eslint"),
-        "--config",
-        str(NODE.folder / "eslint.config.js"),
-    ]
-    return [["env", "-C", str(WORK), *eslint, "--max-warnings=0", f"{path}/src"]]
-
-
 def lint_go(*others: str) -> list[Command]:
     return [
         ["sh", "-c", 'gofmt -d "$@" && test -z "$(gofmt -l "$@")"', "sh", ".", *others],
@@ -132,59 +137,10 @@ def lint_go(*others: str) -> list[Command]:
     ]
 
 
-UV = [sys.executable, "-m", "uv", "--quiet"]
-WHEEL = f"dist/consign_outbox-{VERSION}-py3-none-any.whl"
 NPM_FLAGS = ["--ignore-scripts", "--no-audit", "--no-fund", "--prefer-offline", "--loglevel=error"]
-NPM_INSTALL = [
-    "npm",
-    "install",
-    "--no-save",
-    *NPM_FLAGS,
-    str(WORK / f"clients/node/consign-outbox-{VERSION}.tgz"),
-]
 # Each pom.xml turns on all of the compiler's warnings, as errors.
 MAVEN = ["mvn", "--batch-mode", "--no-transfer-progress", "--quiet"]
 GO_BUILD = ["go", "build", UNOPTIMIZED, "-ldflags=-s -w"]
-
-PYTHON = Project(
-    "clients/python",
-    build=[
-        [*UV, "build", "--python", sys.executable, "--no-build-isolation"],
-        [*UV, "pip", "install", "--python", sys.executable, "--reinstall", WHEEL],
-    ],
-    lint=[
-        *lint_python("clients/python/src"),
-        # Without site-packages, to show that every framework is optional.
-        ["env", f"PYTHONPATH={WHEEL}", sys.executable, "-S", "-c", "import consign_outbox.testing"],
-    ],
-)
-NODE = Project("clients/node", build=[["npm", "ci", *NPM_FLAGS], ["npm", "pack", "--loglevel=warn"]])
-JAVA = Project(
-    "clients/java",
-    build=[[*MAVEN, "install"]],
-    # One run covers the conformance program and the examples too, because Maven starts slowly.
-    lint=[[*MAVEN, "checkstyle:check", f"-Dcheckstyle.repository={ROOT}"]],
-)
-# The artifact of a Go module is its source.
-GO = Project("clients/go", lint=lint_go())
-
-PROGRAMS = {
-    "python": Project("clients/conformance/python", lint=lint_python("clients/conformance"), package=PYTHON),
-    "node": Project(
-        "clients/conformance/node",
-        build=[NPM_INSTALL, ["npm", "run", "build"]],
-        lint=[[*lint_node("clients/conformance/node")[0], "clients/node/src"]],
-        package=NODE,
-    ),
-    "java": Project("clients/conformance/java", build=[[*MAVEN, "compile"]], package=JAVA),
-    # Only this module has the driver that order.go needs.
-    "go": Project(
-        "clients/conformance/go",
-        build=[GO_BUILD],
-        lint=lint_go(str(ROOT / "examples/idempotency/order.go")),
-        package=GO,
-    ),
-}
 
 
 def plain_url(url: URL) -> str:
@@ -195,15 +151,3 @@ def plain_url(url: URL) -> str:
 
 def sqlalchemy_url(url: URL) -> str:
     return url.render_as_string(hide_password=False)
-
-
-def jdbc_url(url: URL) -> str:
-    """Turns off TLS, which is slow in a new JVM, and the short timeouts of PostgreSQL's driver."""
-    options = {
-        "mysql": {"sslMode": "DISABLED", "allowPublicKeyRetrieval": "true"},
-        # A prepared COMMIT would be invisible to `Link.lose_commit`.
-        "postgresql": {"sslmode": "disable", "connectTimeout": "60", "prepareThreshold": "0"},
-    }[url.get_backend_name()]
-    login = {"user": url.username or "", "password": url.password or ""}
-    bare = URL.create(url.get_backend_name(), None, None, url.host, url.port, url.database, options | login)
-    return f"jdbc:{bare}"

@@ -4,9 +4,7 @@ import base64
 import json
 import os
 import select
-import sys
 from contextlib import closing
-from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 from http.client import HTTPConnection
 from typing import Any
@@ -14,36 +12,12 @@ from uuid import uuid4
 
 from standardwebhooks.webhooks import Webhook
 
-from projects import JVM, PROGRAMS, jdbc_url, plain_url, sqlalchemy_url
+from projects import Variant
 from servers import DEADLINE_SECONDS, Database, Link, Processes
 
 # The event type needs percent-encoding in HTTP.
 TYPE = "Order paid+é"
 ENCODED_TYPE = "Order%20paid%2B%C3%A9"
-
-
-@dataclass(frozen=True)
-class Variant:
-    """A library for transactions, and the HTTP adapters that its program serves, each under its own path."""
-
-    language: str
-    library: str
-    adapters: tuple[str, ...]
-    databases: tuple[str, ...] = ("postgres", "mysql")
-
-
-VARIANTS = [
-    Variant("python", "sqlalchemy", ("wsgi", "asgi")),
-    Variant("python", "asyncio", ("asgi",)),
-    Variant("python", "django", ("view",)),
-    Variant("node", "pg", ("express", "fetch"), ("postgres",)),
-    Variant("node", "mysql2", ("express", "fetch"), ("mysql",)),
-    Variant("node", "prisma", ("express", "fetch")),
-    Variant("java", "jdbc", ("servlet",)),
-    Variant("java", "spring", ("mvc",)),
-    Variant("go", "sql", ("handler",)),
-    Variant("go", "pgx", ("handler",), ("postgres",)),
-]
 
 
 def new_secret() -> str:
@@ -65,35 +39,12 @@ class Service:
         self.secret = new_secret()
 
     def start(self) -> None:
-        project = PROGRAMS[self.variant.language]
-        command, url = self._command()
+        linked = self.database.url.set(host="127.0.0.1", port=self.link.port)
+        command, url = self.variant.launch(self.variant, linked)
         variables = {"NAME": self.name, "DATABASE_URL": url, "SCHEMA": self.schema, "SECRET": self.secret}
-        command.append(self.variant.library)
-        self.process = self.processes.start(command, project.folder, variables, piped=True)
+        self.process = self.processes.start(command, self.variant.program.folder, variables, piped=True)
         self.ports: dict[str, int] = self._read()
         assert self.ask("register", type=TYPE, key="order:{id}:paid", fingerprint=["amount"], bind={}) == {}
-
-    def _command(self) -> tuple[list[str], str]:
-        url = self.database.url.set(host="127.0.0.1", port=self.link.port)
-        is_mysql, library = self.database.is_mysql, self.variant.library
-        match self.variant.language:
-            case "python":
-                return [sys.executable, "program.py"], sqlalchemy_url(url)
-            case "node":
-                # Prisma's MySQL driver waits only a second for a connection, too short on a busy machine.
-                patient = (
-                    "?connectTimeout=60000&acquireTimeout=90000" if is_mysql and library == "prisma" else ""
-                )
-                return ["node", "dist/program.js"], plain_url(url) + patient
-            case "java":
-                # The variant on plain JDBC runs without Spring's classes, to show that they are optional.
-                jars = (PROGRAMS["java"].folder / "target/dependency").iterdir()
-                needed = (str(jar) for jar in jars if library == "spring" or "spring" not in jar.name)
-                classpath = os.pathsep.join(["target/classes", *needed])
-                return ["java", *JVM, "-cp", classpath, "conformance.Program"], jdbc_url(url)
-            case _:
-                dsn = f"{url.username}:{url.password or ''}@tcp({url.host}:{url.port})/{url.database}"
-                return ["./conformance"], dsn if is_mysql else f"{plain_url(url)}?sslmode=disable"
 
     def _read(self) -> Any:
         assert self.process.stdout

@@ -5,20 +5,29 @@ from concurrent.futures import Future
 
 import pytest
 
-from projects import PROGRAMS, ROOT, VERSION, WORK, check_in_parallel
+from projects import ROOT, VERSION, WORK, Project, check_in_parallel
+from selection import IS_FULL, selected_values
+from variants import VARIANTS
+
+
+def projects_of(language: str) -> list[Project]:
+    """Returns the language's package, and then its programs."""
+    programs = [each.program for each in VARIANTS if each.language == language and (IS_FULL or not each.full)]
+    packages = [program.package for program in programs if program.package]
+    return list({project.path: project for project in (*packages, *programs)}.values())
 
 
 @pytest.fixture(scope="module")
-def checks() -> dict[str, Future[None]]:
+def checks(request: pytest.FixtureRequest) -> dict[str, Future[None]]:
     assert not WORK.is_relative_to(ROOT)
-    return check_in_parallel([program.package, program] for program in PROGRAMS.values() if program.package)
+    return check_in_parallel(projects_of(language) for language in selected_values(request, "language"))
 
 
-@pytest.mark.parametrize("language", PROGRAMS)
+@pytest.mark.parametrize("language", dict.fromkeys(variant.language for variant in VARIANTS))
 def test_package_builds_installs_and_passes_its_linters(
     language: str, checks: dict[str, Future[None]]
 ) -> None:
-    checks[PROGRAMS[language].path].result()
+    checks[projects_of(language)[-1].path].result()
 
 
 def test_packages_have_the_version_of_consign() -> None:

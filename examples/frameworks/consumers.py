@@ -5,6 +5,7 @@ from dataclasses import dataclass
 from typing import Literal
 
 import projects
+import variants_node
 from projects import GO_BUILD, JVM, MAVEN, NPM_FLAGS, Command, Project
 
 
@@ -23,8 +24,8 @@ class Consumer:
 NESTJS = Project(
     "examples/frameworks/nestjs",
     build=[["npm", "ci", *NPM_FLAGS], ["npm", "run", "build"]],
-    lint=projects.lint_node("examples/frameworks/nestjs"),
-    package=projects.NODE,  # only for its ESLint
+    lint=variants_node.lint_node("examples/frameworks/nestjs"),
+    package=variants_node.PACKAGE,  # only for its ESLint
 )
 # The step `clients` runs Checkstyle.
 SPRING = Project("examples/frameworks/spring", build=[[*MAVEN, "compile"]])

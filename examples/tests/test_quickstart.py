@@ -8,10 +8,11 @@ from pathlib import Path
 
 import pytest
 
-from languages import EXAMPLES, PYTHON
 from projects import ROOT, sqlalchemy_url
 from servers import DRIVERS, Broker, Database, Processes, reserved_port, variable
 from service import new_secret
+from shop_python import PYTHON
+from shops import EXAMPLES
 
 FILES = [file for file in (EXAMPLES / "python/quickstart").iterdir() if file.is_file()]
 

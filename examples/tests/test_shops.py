@@ -10,10 +10,12 @@ from pathlib import Path
 
 import pytest
 
-from languages import DJANGO, EXAMPLES, LANGUAGES, Language
+from languages import LANGUAGES
 from projects import Command, plain_url
 from servers import DEADLINE_SECONDS, Broker, Database, Processes, reserved_port, variable
 from service import new_secret
+from shop_python import DJANGO
+from shops import EXAMPLES, Language
 
 pytestmark = pytest.mark.servers
 

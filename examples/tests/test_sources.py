@@ -6,8 +6,10 @@ from concurrent.futures import Future
 
 import pytest
 
-from languages import LANGUAGES, Language
+from languages import LANGUAGES
 from projects import ROOT, check_in_parallel
+from selection import selected_values
+from shops import Language
 
 BLOCK = re.compile(
     r"^(?:<!-- (?P<quote>file|excerpt): (?P<path>\S+) -->\n+)?```(?P<syntax>\w*)\n(?P<code>.*?)^```$",
@@ -18,8 +20,8 @@ GUIDES = [*(language.name for language in LANGUAGES), "own-consumers", "testing"
 
 
 @pytest.fixture(scope="module")
-def checks() -> dict[str, Future[None]]:
-    return check_in_parallel([language.project] for language in LANGUAGES)
+def checks(request: pytest.FixtureRequest) -> dict[str, Future[None]]:
+    return check_in_parallel([language.project] for language in selected_values(request, "language"))
 
 
 @pytest.mark.parametrize("language", LANGUAGES, ids=lambda language: language.name)

@@ -1,0 +1,41 @@
+"""How to build, lint and start the Java package and its conformance program."""
+
+import os
+
+from sqlalchemy import URL
+
+from projects import JVM, MAVEN, ROOT, Command, Project, Variant
+
+PACKAGE = Project(
+    "clients/java",
+    build=[[*MAVEN, "install"]],
+    # One run covers the conformance program and the examples too, because Maven starts slowly.
+    lint=[[*MAVEN, "checkstyle:check", f"-Dcheckstyle.repository={ROOT}"]],
+)
+PROGRAM = Project("clients/conformance/java", build=[[*MAVEN, "compile"]], package=PACKAGE)
+
+
+def jdbc_url(url: URL) -> str:
+    """Turns off TLS, which is slow in a new JVM, and the short timeouts of PostgreSQL's driver."""
+    options = {
+        "mysql": {"sslMode": "DISABLED", "allowPublicKeyRetrieval": "true"},
+        # A prepared COMMIT would be invisible to `Link.lose_commit`.
+        "postgresql": {"sslmode": "disable", "connectTimeout": "60", "prepareThreshold": "0"},
+    }[url.get_backend_name()]
+    login = {"user": url.username or "", "password": url.password or ""}
+    bare = URL.create(url.get_backend_name(), None, None, url.host, url.port, url.database, options | login)
+    return f"jdbc:{bare}"
+
+
+def launch(variant: Variant, url: URL) -> tuple[Command, str]:
+    # The variant on plain JDBC runs without Spring's classes, to show that they are optional.
+    jars = (variant.program.folder / "target/dependency").iterdir()
+    needed = (str(jar) for jar in jars if variant.library == "spring" or "spring" not in jar.name)
+    classpath = os.pathsep.join(["target/classes", *needed])
+    return ["java", *JVM, "-cp", classpath, "conformance.Program", variant.library], jdbc_url(url)
+
+
+VARIANTS = [
+    Variant("java", "jdbc", ("servlet",), PROGRAM, launch),
+    Variant("java", "spring", ("mvc",), PROGRAM, launch),
+]

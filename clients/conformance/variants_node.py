@@ -1,0 +1,46 @@
+"""How to build, lint and start the Node package and its conformance program."""
+
+from sqlalchemy import URL
+
+from projects import NPM_FLAGS, VERSION, WORK, Command, Project, Variant, plain_url
+
+NPM_INSTALL = [
+    "npm",
+    "install",
+    "--no-save",
+    *NPM_FLAGS,
+    str(WORK / f"clients/node/consign-outbox-{VERSION}.tgz"),
+]
+PACKAGE = Project("clients/node", build=[["npm", "ci", *NPM_FLAGS], ["npm", "pack", "--loglevel=warn"]])
+
+
+def lint_node(path: str) -> list[Command]:
+    """All TypeScript is linted with the package's ESLint and its settings. The build has run tsc."""
+    eslint = [
+        str(PACKAGE.folder / "node_modules/.bin/eslint"),
+        "--config",
+        str(PACKAGE.folder / "eslint.config.js"),
+    ]
+    return [["env", "-C", str(WORK), *eslint, "--max-warnings=0", f"{path}/src"]]
+
+
+PROGRAM = Project(
+    "clients/conformance/node",
+    build=[NPM_INSTALL, ["npm", "run", "build"]],
+    lint=[[*lint_node("clients/conformance/node")[0], "clients/node/src"]],
+    package=PACKAGE,
+)
+
+
+def launch(variant: Variant, url: URL) -> tuple[Command, str]:
+    # Prisma's MySQL driver waits only a second for a connection, too short on a busy machine.
+    is_impatient = url.get_backend_name() == "mysql" and variant.library == "prisma"
+    timeouts = "?connectTimeout=60000&acquireTimeout=90000" if is_impatient else ""
+    return ["node", "dist/program.js", variant.library], plain_url(url) + timeouts
+
+
+VARIANTS = [
+    Variant("node", "pg", ("express", "fetch"), PROGRAM, launch, ("postgres",)),
+    Variant("node", "mysql2", ("express", "fetch"), PROGRAM, launch, ("mysql",)),
+    Variant("node", "prisma", ("express", "fetch"), PROGRAM, launch),
+]

@@ -1,0 +1,35 @@
+"""How to build, lint and start the Python package and its conformance program."""
+
+import sys
+
+from sqlalchemy import URL
+
+from projects import VERSION, Command, Project, Variant, lint_python, sqlalchemy_url
+
+UV = [sys.executable, "-m", "uv", "--quiet"]
+WHEEL = f"dist/consign_outbox-{VERSION}-py3-none-any.whl"
+
+PACKAGE = Project(
+    "clients/python",
+    build=[
+        [*UV, "build", "--python", sys.executable, "--no-build-isolation"],
+        [*UV, "pip", "install", "--python", sys.executable, "--reinstall", WHEEL],
+    ],
+    lint=[
+        *lint_python("clients/python/src"),
+        # Without site-packages, to show that every framework is optional.
+        ["env", f"PYTHONPATH={WHEEL}", sys.executable, "-S", "-c", "import consign_outbox.testing"],
+    ],
+)
+PROGRAM = Project("clients/conformance/python", lint=lint_python("clients/conformance"), package=PACKAGE)
+
+
+def launch(variant: Variant, url: URL) -> tuple[Command, str]:
+    return [sys.executable, "program.py", variant.library], sqlalchemy_url(url)
+
+
+VARIANTS = [
+    Variant("python", "sqlalchemy", ("wsgi", "asgi"), PROGRAM, launch),
+    Variant("python", "asyncio", ("asgi",), PROGRAM, launch),
+    Variant("python", "django", ("view",), PROGRAM, launch),
+]

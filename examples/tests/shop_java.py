@@ -1,0 +1,1 @@
+"""How to build, lint, test and start the Java shop."""
