@@ -1,14 +1,15 @@
 import subprocess
 from collections.abc import Callable, Iterator
-from contextlib import ExitStack, closing
+from contextlib import ExitStack
 from functools import cache
+from typing import cast
 from uuid import uuid4
 
 import pytest
 
-from projects import plain_url
-from servers import Database, Link, Processes, variable
-from service import Service
+from projects import Variant, plain_url
+from servers import Database, variable
+from service import Service, running
 from variants import VARIANTS
 
 CONFIG = """
@@ -22,9 +23,27 @@ TABLES = [
     "CREATE TABLE effect (order_id VARCHAR(32) NOT NULL)",
     "CREATE TABLE account (id INT PRIMARY KEY, points INT NOT NULL CHECK (points <= 1000))",
     "CREATE TABLE card (account_id INT NOT NULL, FOREIGN KEY (account_id) REFERENCES account (id))",
+    "CREATE TABLE note (order_id VARCHAR(32) NOT NULL, content VARCHAR(255))",
+    "CREATE TABLE scratch (id INT)",
     "INSERT INTO account VALUES (1, 0)",
 ]
 POSTGRES_TABLES = ["CREATE TABLE seat (id INT UNIQUE DEFERRABLE INITIALLY DEFERRED)"]
+
+
+def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
+    """Deselects the variants of `service` that a marker such as `only(database="mysql")` excludes."""
+
+    def applies(item: pytest.Item) -> bool:
+        for marker in item.iter_markers("only"):
+            assert isinstance(item, pytest.Function)
+            variant, kind = cast(tuple[Variant, str], item.callspec.params["service"])
+            actual = {"language": variant.language, "library": variant.library, "database": kind}
+            if any(actual[name] not in allowed.split() for name, allowed in marker.kwargs.items()):
+                return False
+        return True
+
+    config.hook.pytest_deselected(items=[item for item in items if not applies(item)])
+    items[:] = filter(applies, items)
 
 
 @pytest.fixture(scope="session")
@@ -59,10 +78,12 @@ def service(request: pytest.FixtureRequest, databases: Callable[[str], Database]
     """The tests of a variant share its process, because starting the programs takes most of the time."""
     variant, kind = request.param
     variant.program.prepare()
-    database = databases(kind)
-    server = (str(database.url.host), database.url.port or (3306 if database.is_mysql else 5432))
-    with closing(Link(*server)) as link, ExitStack() as cleanup:
-        service = Service(variant, database, link, Processes())
-        cleanup.callback(service.processes.kill_all)
-        service.start()
+    with running(variant, databases(kind)) as service:
         yield service
+
+
+@pytest.fixture(autouse=True)
+def new_inbox(request: pytest.FixtureRequest) -> None:
+    """An inbox remembers failures and warnings, so each test gets its own."""
+    if "service" in request.fixturenames:
+        request.getfixturevalue("service").create()

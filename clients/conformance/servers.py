@@ -10,11 +10,12 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any, Literal
+from uuid import uuid4
 
 import pika
 from pika.adapters.blocking_connection import BlockingChannel
 from pika.exceptions import ChannelClosedByBroker
-from sqlalchemy import NullPool, create_engine, make_url, text
+from sqlalchemy import URL, NullPool, create_engine, make_url, text
 
 DEADLINE_SECONDS = 120
 DRIVERS = {"mysql": "mysql+pymysql", "postgres": "postgresql+psycopg"}
@@ -70,6 +71,22 @@ class Database:
                 yield
             finally:
                 connection.execute(text(f"ALTER DATABASE {self.url.database} {setting.format(0)}"))
+
+    @contextmanager
+    def account(self, grants: Mapping[str, str], schema: str) -> Iterator[URL]:
+        """Creates an account with the given privileges on each table, and gives its URL."""
+        name, password = f"user_{uuid4().hex[:12]}", self.url.password or ""
+        if self.is_mysql:
+            self.execute(f"CREATE USER {name} IDENTIFIED BY '{password}'")
+        else:
+            self.execute(
+                f"CREATE USER {name} PASSWORD '{password}'", f"GRANT USAGE ON SCHEMA {schema} TO {name}"
+            )
+        try:
+            self.execute(*(f"GRANT {rights} ON {table} TO {name}" for table, rights in grants.items()))
+            yield self.url.set(username=name)
+        finally:
+            self.execute(*([] if self.is_mysql else [f"DROP OWNED BY {name}"]), f"DROP USER {name}")
 
     @contextmanager
     def holding(self, lock: str) -> Iterator[None]:
@@ -160,6 +177,10 @@ class Processes:
         assert process.poll() is None, f"{process.args!r} exited before the kill"
         process.kill()
         process.wait()
+
+    def wait_for_exit(self, process: subprocess.Popen[bytes]) -> int:
+        self._services.remove(process)
+        return process.wait(DEADLINE_SECONDS)
 
     def kill_all(self) -> None:
         for process in self._started:

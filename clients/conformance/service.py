@@ -4,12 +4,15 @@ import base64
 import json
 import os
 import select
-from contextlib import closing
+import time
+from collections.abc import Iterator
+from contextlib import ExitStack, closing, contextmanager
 from datetime import UTC, datetime, timedelta
-from http.client import HTTPConnection
+from http.client import HTTPConnection, HTTPMessage
 from typing import Any
 from uuid import uuid4
 
+from sqlalchemy import URL
 from standardwebhooks.webhooks import Webhook
 
 from projects import Variant
@@ -18,6 +21,9 @@ from servers import DEADLINE_SECONDS, Database, Link, Processes
 # The event type needs percent-encoding in HTTP.
 TYPE = "Order paid+é"
 ENCODED_TYPE = "Order%20paid%2B%C3%A9"
+KEY = "order:{id}:paid"
+# The numbers of an order's effects and markers.
+NOTHING, ONCE = (0, 0), (1, 1)
 
 
 def new_secret() -> str:
@@ -37,14 +43,32 @@ class Service:
         self.schema = "" if database.is_mysql else "consign"
         self.prefix = self.schema and f"{self.schema}."
         self.secret = new_secret()
+        self.url = database.url
 
     def start(self) -> None:
-        linked = self.database.url.set(host="127.0.0.1", port=self.link.port)
+        linked = self.url.set(host="127.0.0.1", port=self.link.port)
         command, url = self.variant.launch(self.variant, linked)
         variables = {"NAME": self.name, "DATABASE_URL": url, "SCHEMA": self.schema, "SECRET": self.secret}
         self.process = self.processes.start(command, self.variant.program.folder, variables, piped=True)
         self.ports: dict[str, int] = self._read()
-        assert self.ask("register", type=TYPE, key="order:{id}:paid", fingerprint=["amount"], bind={}) == {}
+        self.register(TYPE)
+
+    def create(self, **options: object) -> None:
+        """Replaces the inbox with one that has these options, and the handler for TYPE."""
+        assert self.ask("create", name=self.name, schema=self.schema, secret=self.secret, **options) == {}
+        self.register(TYPE)
+        self.warnings()
+
+    def create_impatient(self, **options: object) -> None:
+        self.create(retry_delay_ms=1, retry_delay_max_ms=1, **options)
+
+    def register(self, event_type: str, **options: object) -> None:
+        defaults = {"key": KEY, "fingerprint": ["amount"], "bind": {}}
+        assert self.ask("register", type=event_type, **{**defaults, **options}) == {}
+
+    def warnings(self, *words: str) -> list[str]:
+        """Returns the warnings since the last call that contain all the words."""
+        return [text for text in self.ask("warnings")["warnings"] if all(word in text for word in words)]
 
     def _read(self) -> Any:
         assert self.process.stdout
@@ -72,6 +96,12 @@ class Service:
         """Returns the action and the outcome, such as "ack applied"."""
         return "{action} {outcome}".format_map(self.result(payload, message_id, event_type))
 
+    def attempt(self, payload: object, message_id: str = "", event_type: str = TYPE) -> str:
+        """Calls `handle`, and waits as long as the result asks, so that the next failure counts."""
+        result = self.result(payload, message_id, event_type)
+        time.sleep(((result["retry_after_ms"] or 0) + 2) / 1000)
+        return "{action} {outcome}".format_map(result)
+
     def sign(self, body: bytes, secret: str = "", age: timedelta = timedelta()) -> dict[str, str]:
         """Returns the headers of a pushed message, signed by the official library."""
         key, sent = str(uuid4()), datetime.now(UTC) - age
@@ -87,13 +117,18 @@ class Service:
     def push(
         self, adapter: str, payload: object, headers: dict[str, str] | None = None, method: str = "POST"
     ) -> tuple[int, str]:
+        return self.request(adapter, payload, headers, method)[:2]
+
+    def request(
+        self, adapter: str, payload: object, headers: dict[str, str] | None = None, method: str = "POST"
+    ) -> tuple[int, str, HTTPMessage]:
         body = encode(payload)
         with closing(
             HTTPConnection("127.0.0.1", self.ports[adapter], timeout=DEADLINE_SECONDS)
         ) as connection:
             connection.request(method, f"/{adapter}", body, self.sign(body) if headers is None else headers)
             response = connection.getresponse()
-            return response.status, response.read().decode()
+            return response.status, response.read().decode(), response.headers
 
     def reconnect(self) -> None:
         """Closes the program's connections to the database."""
@@ -114,6 +149,29 @@ class Service:
         """Returns the order's numbers of effects and of markers."""
         effects = self.database.rows(f"SELECT 1 FROM effect WHERE order_id = '{order['id']}'")
         return len(effects), len(self.markers(order.key))
+
+    def notes(self, order: "Order") -> list[str]:
+        return [
+            row[0] for row in self.database.rows(f"SELECT content FROM note WHERE order_id = '{order['id']}'")
+        ]
+
+    def insert_provisional_marker(self, key: str, suffix: str = "") -> None:
+        """Writes the marker that a failed attempt leaves if its handler committed."""
+        table = f"{self.prefix}consumed_operation (consumer_name, business_key, fingerprint)"
+        self.database.execute(
+            f"INSERT INTO {table} VALUES ('{self.name}{suffix}', '{key}', 'partial:{'a' * 56}')"
+        )
+
+
+@contextmanager
+def running(variant: Variant, database: Database, account: URL | None = None) -> Iterator[Service]:
+    server = (str(database.url.host), database.url.port or (3306 if database.is_mysql else 5432))
+    with closing(Link(*server)) as link, ExitStack() as cleanup:
+        service = Service(variant, database, link, Processes())
+        service.url = account or database.url
+        cleanup.callback(service.processes.kill_all)
+        service.start()
+        yield service
 
 
 class Order(dict[str, Any]):

@@ -1,21 +1,19 @@
 """The marker protocol, through `handle`."""
 
+import base64
 import json
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
-from typing import Literal
 
 import pytest
 
-from service import TYPE, Order, Service, encode
+from service import NOTHING, ONCE, TYPE, Order, Service, encode
 
 pytestmark = pytest.mark.servers
 
 VECTORS = json.loads(Path(__file__).with_name("vectors.json").read_text())
-FAILURES_MAX = 5
 LOCK_ACCOUNT = "SELECT 1 FROM account WHERE id = 1 FOR UPDATE"
 UPDATE_ACCOUNT = "UPDATE account SET points = 1 WHERE id = 1"
-NOTHING, ONCE = (0, 0), (1, 1)
 
 
 def test_duplicates_have_no_effect(service: Service) -> None:
@@ -51,65 +49,17 @@ def test_other_content_under_an_applied_key_is_a_conflict(service: Service) -> N
 def test_unique_violation_in_the_handlers_table_is_no_duplicate(service: Service) -> None:
     order = Order("INSERT INTO account VALUES (1, 0)")
 
-    assert service.handle(order) == "reject rejected"
+    assert service.handle(order) == "retry failed"
     assert service.stored(order) == NOTHING
-
-
-def test_change_that_the_database_refuses_is_rejected_without_its_values(service: Service) -> None:
-    statements = [
-        "UPDATE account SET points = 77777",
-        "UPDATE account SET points = NULL",
-        "UPDATE account SET points = 777777777777",
-        "INSERT INTO card VALUES (77777)",
-        f"INSERT INTO effect VALUES ('{'7' * 33}')",
-    ]
-    if not service.database.is_mysql:
-        statements.append("INSERT INTO seat VALUES (77777), (77777)")  # fails at COMMIT
-    for statement in statements:
-        order = Order(statement)
-        result = service.result(order)
-
-        assert result["action"] == "reject", statement
-        assert "77777" not in result["reason"]
-        assert service.stored(order) == NOTHING
 
 
 def test_handler_can_reject_a_message(service: Service) -> None:
     order = Order(then="reject")
 
-    assert service.result(order) == {"action": "reject", "outcome": "rejected", "reason": "no account"}
+    expected = {"action": "reject", "outcome": "rejected", "reason": "no account", "retry_after_ms": None}
+    assert service.result(order) == expected
     assert service.stored(order) == NOTHING
     assert service.handle(order | {"then": None}) == "ack applied"
-
-
-def test_poison_message_is_rejected_after_five_failures(service: Service) -> None:
-    poison = Order(then="fail")
-
-    for _ in range(FAILURES_MAX - 1):
-        assert service.handle(poison) == "retry failed"
-        assert service.handle(Order()) == "ack applied"
-    assert service.handle(poison) == "reject rejected"
-    assert service.stored(poison) == NOTHING
-    assert service.handle(poison) == "retry failed", "a requeued message starts with no failures"
-
-
-def test_missing_table_is_retried_without_limit(service: Service) -> None:
-    order = Order("DELETE FROM not_migrated_yet")
-
-    assert {service.handle(order) for _ in range(FAILURES_MAX + 1)} == {"retry failed"}
-
-
-def test_transaction_that_ended_inside_the_handler_is_not_acknowledged(service: Service) -> None:
-    # PostgreSQL aborts a transaction at any error. ROLLBACK does what a deadlock does on MySQL.
-    order = Order(ignore="ROLLBACK" if service.database.is_mysql else "INSERT INTO account VALUES (1, 0)")
-    # Only the Python package can keep a handler from committing.
-    committing = [Order(then="commit")] if service.variant.language == "python" else []
-
-    for each in (order, *committing):
-        results = [service.handle(each) for _ in range(FAILURES_MAX)]
-
-        assert results == ["retry failed"] * (FAILURES_MAX - 1) + ["reject rejected"]
-        assert service.stored(each) == NOTHING
 
 
 def test_invalid_messages_are_rejected(service: Service) -> None:
@@ -128,8 +78,6 @@ def test_invalid_messages_are_rejected(service: Service) -> None:
         assert service.handle(payload) == "reject rejected", payload
     for message_id in ("é" * 128, "a\0b"):
         assert service.handle(order, message_id) == "reject rejected"
-    for event_type in ("Unknown", None):
-        assert service.handle(order, event_type=event_type) == "reject rejected"
     assert service.handle(order, "i" * 255) == "ack applied"
 
 
@@ -169,6 +117,21 @@ def test_keys_and_fingerprints_are_those_of_consign(service: Service) -> None:
         assert (result, markers) == expected, vector["name"]
 
 
+def test_handler_gets_the_id_the_type_and_the_headers(service: Service) -> None:
+    for adapter in (None, *service.variant.adapters):
+        order = Order()
+        order["record"] = f"INSERT INTO note VALUES ('{order['id']}', '{{id}}, {{type}}, {{tenant}}')"
+        headers = service.sign(encode(order)) | {"Tenant": "acme"}
+
+        if adapter:
+            service.push(adapter, order, headers)
+        else:
+            body = base64.b64encode(encode(order)).decode()
+            service.ask("handle", id=headers["webhook-id"], type=TYPE, body=body, headers={"Tenant": "acme"})
+
+        assert service.notes(order) == [f"{headers['webhook-id']}, {TYPE}, acme"], adapter
+
+
 def test_invalid_settings_are_refused(service: Service) -> None:
     valid = {"name": "n" * 57, "schema": "s" * 63, "secret": f"whsec_{'A' * 32}\n"}
     invalid = {
@@ -179,6 +142,8 @@ def test_invalid_settings_are_refused(service: Service) -> None:
     for setting, values in invalid.items():
         for value in values:
             assert setting in service.ask("create", **{**valid, setting: value})["error"], value
+    for change in ({"attempts_max": -1}, {"retry_delay_ms": -1}, {"retry_delay_max_ms": -1}):
+        assert "error" in service.ask("create", **valid, **change), change
     assert service.ask("create", **valid) == {}
 
 
@@ -190,46 +155,32 @@ def test_invalid_handlers_are_refused(service: Service) -> None:
     assert service.ask("register", **valid) == {}
 
 
-def test_read_only_database_is_retried_without_limit(service: Service) -> None:
-    order = Order()
-    code = "3989" if service.database.is_mysql else "25006"
-    refusals = []
+def test_lost_commit_request_is_retried(service: Service) -> None:
+    order, lost_before = Order(), service.link.lost_commits
+    assert service.handle(Order()) == "ack applied"
 
-    def count_refusals() -> int:
-        result = service.result(order)
-        assert result["action"] == "retry"
-        if code in result["reason"]:
-            refusals.append(result)
-        return len(refusals)
+    service.link.lose_commit("request")
 
-    with service.database.read_only():
-        service.reconnect()
-        service.until("errors about the read-only database", count_refusals, FAILURES_MAX + 1)
-        assert service.push(service.variant.adapters[0], order)[0] == 500
-    service.reconnect()
+    assert service.handle(order) == "retry failed"
+    assert service.link.lost_commits == lost_before + 1
+    assert service.stored(order) == NOTHING
     service.until_healthy()
-
     assert service.handle(order) == "ack applied"
     assert service.stored(order) == ONCE
 
 
-@pytest.mark.parametrize(
-    ("lost", "stored", "then"), [("request", NOTHING, "applied"), ("reply", ONCE, "duplicate")]
-)
-def test_lost_commit_is_retried(
-    service: Service, lost: Literal["request", "reply"], stored: tuple[int, int], then: str
-) -> None:
+def test_lost_commit_reply_never_rejects_the_applied_message(service: Service) -> None:
     order, lost_before = Order(), service.link.lost_commits
-    for _ in range(FAILURES_MAX - 1):  # one more counted failure would reject the message
-        assert service.handle(order | {"then": "fail"}) == "retry failed"
+    service.create(attempts_max=1)
+    assert service.handle(Order()) == "ack applied"
 
-    service.link.lose_commit(lost)
+    service.link.lose_commit("reply")
 
-    assert service.handle(order) == "retry failed"
+    # The probe after the failure may already find the final marker.
+    assert service.handle(order) in ("retry failed", "ack duplicate")
     assert service.link.lost_commits == lost_before + 1
-    assert service.stored(order) == stored
     service.until_healthy()
-    assert service.handle(order) == f"ack {then}"
+    assert service.handle(order) == "ack duplicate"
     assert service.stored(order) == ONCE
 
 

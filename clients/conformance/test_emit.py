@@ -1,6 +1,7 @@
 """`emit`, and the test helpers."""
 
 import json
+from datetime import timedelta
 from typing import Any
 from uuid import UUID, uuid4
 
@@ -68,6 +69,40 @@ def test_event_has_the_given_columns_and_the_trace_context(service: Service) -> 
     assert (reply, events(service, order["id"])) == ({"id": order["id"]}, [expected])
 
 
+def test_event_has_a_delay_a_routing_key_and_a_business_key(service: Service) -> None:
+    order = Order()
+
+    emit(
+        service, order, delay_ms=3_600_000, routing_key="eu.orders", business_key=order.key, aggregate_id=None
+    )
+
+    columns = "available_at, created_at, route_key, business_key, aggregate_id"
+    ((available_at, created_at, *keys),) = service.database.rows(
+        f"SELECT {columns} FROM {service.prefix}outbox_event WHERE event_type = '{order['id']}'"
+    )
+    assert abs(available_at - created_at - timedelta(hours=1)) < timedelta(minutes=1)
+    assert keys == ["eu.orders", order.key, None]
+
+
+def test_serialized_json_is_not_encoded_again(service: Service) -> None:
+    order, text = Order(), '{"b": 12345678901234567890, "a": "é"}'
+
+    service.ask("emit", sql=order["sql"][0], end="commit", type=order["id"], payload_json=text)
+
+    assert [event["payload"] for event in events(service, order["id"])] == [json.loads(text)]
+
+
+def test_invalid_json_and_invalid_delays_are_refused(service: Service) -> None:
+    order = Order()
+
+    for text in ("", '{"a": 1', "{} {}", "NaN"):
+        reply = service.ask("emit", sql=order["sql"][0], end="commit", type=order["id"], payload_json=text)
+        assert "JSON" in reply["error"], text
+    for delay_ms in (-1, 200 * 365 * 86_400_000):
+        assert "delay" in emit(service, order, delay_ms=delay_ms)["error"]
+    assert events(service, order["id"]) == []
+
+
 def test_explicit_trace_context_is_kept(service: Service) -> None:
     order, headers = Order(), {"Traceparent": TRACEPARENT.replace("0af7", "1111")}
 
@@ -82,7 +117,9 @@ def test_event_beyond_a_limit_is_refused_before_the_database_sees_it(service: Se
         ({"type": "t" * 65}, "65 characters"),
         ({"aggregate_type": "t" * 65, "aggregate_id": "1"}, "65 characters"),
         ({"aggregate_id": "a" * 129}, "129 characters"),
-        ({"payload": "p" * (2**20 - 1)}, "1048577 bytes"),
+        ({"routing_key": "r" * 256}, "256 characters"),
+        ({"business_key": "b" * 129}, "129 characters"),
+        ({"payload": ["p" * (2**20 - 3)]}, "1048577 bytes"),
         ({"headers": {"h": "v" * 8185}}, "8193 bytes"),
     ]
     for event, reason in excesses:
@@ -131,3 +168,14 @@ def test_helpers_deliver_twice_find_events_and_commit_nothing(service: Service) 
         is_result = expected in ("applied", "duplicate", "passed")
         assert result == expected if is_result else result.startswith("error: ") and expected in result, step
     assert (service.stored(order), events(service, follow_up)) == ((0, 0), [])
+
+
+@pytest.mark.only(database="postgres")
+def test_helpers_fail_where_the_commit_would(service: Service) -> None:
+    for order in (
+        Order("INSERT INTO seat VALUES (1), (1)"),
+        Order(ignore="INSERT INTO account VALUES (1, 0)"),
+    ):
+        (result,) = service.ask("test", steps=[{"deliver": TYPE, "payload": order}])
+
+        assert result.startswith("error: "), order

@@ -24,7 +24,7 @@ def test_each_result_has_its_status(service: Service) -> None:
 def test_failing_handler_leaves_the_count_of_attempts_to_consign(service: Service) -> None:
     order = Order(then="fail")
 
-    assert {service.push(service.variant.adapters[0], order)[0] for _ in range(6)} == {500}
+    assert {service.push(service.variant.adapters[0], order)[0] for _ in range(9)} == {500}
 
 
 def test_consigns_own_marker_does_not_hide_a_pushed_message(service: Service) -> None:

@@ -27,7 +27,6 @@ def payload(order: object, amount: object, user: object = 7) -> bytes:
 BAD_PAYLOADS = [
     payload(2, 999),  # a conflict
     payload(90, 1, user=8),  # has no account
-    payload(91, 2_000_000),  # violates the account's CHECK constraint
     b"not JSON",
 ]
 

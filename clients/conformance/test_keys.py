@@ -1,0 +1,57 @@
+"""The warnings about mistakes in keys and fingerprints."""
+
+import pytest
+
+from service import Order, Service
+
+pytestmark = pytest.mark.servers
+
+
+def warnings_about_two_types(service: Service, **options: object) -> list[str]:
+    for event_type in ("Sold", "Refunded"):
+        service.register(event_type, **options)
+    for event_type in ("Sold", "Refunded") * 2:
+        assert service.handle(Order(), event_type=event_type) == "ack applied"
+    return service.warnings("Sold", "Refunded")
+
+
+def test_one_key_template_for_two_types_is_reported_once(service: Service) -> None:
+    (warning,) = warnings_about_two_types(service, key="sale:{id}")
+
+    assert service.name in warning
+
+
+def test_shared_key_can_be_declared(service: Service) -> None:
+    assert warnings_about_two_types(service, key="sale:{id}", shared_key=True) == []
+
+
+def test_key_with_the_events_id_or_type_is_not_shared(service: Service) -> None:
+    for key in ("{event_id}", "{event_type}:{id}"):
+        service.create()
+
+        assert warnings_about_two_types(service, key=key) == []
+
+
+def warnings_about_a_fingerprint(service: Service, **options: object) -> list[str]:
+    service.register("Sold", key="sale:{id}:sold", **options)
+    for _ in range(2):
+        assert service.handle(Order(userId=7), event_type="Sold") == "ack applied"
+    return service.warnings("Sold", "fingerprint")
+
+
+def test_fingerprint_whose_names_match_nothing_is_reported_once(service: Service) -> None:
+    (warning,) = warnings_about_a_fingerprint(service, fingerprint=["user_id"])
+
+    assert service.name in warning
+    assert "user_id" in warning
+
+
+def test_optional_fingerprint_can_be_declared(service: Service) -> None:
+    assert warnings_about_a_fingerprint(service, fingerprint=["user_id"], optional_fingerprint=True) == []
+
+
+def test_fingerprint_that_matches_a_name_or_lists_none_is_not_reported(service: Service) -> None:
+    for names in (["coupon", "userId"], [], None):
+        service.create()
+
+        assert warnings_about_a_fingerprint(service, fingerprint=names) == []

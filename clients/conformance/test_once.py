@@ -1,0 +1,94 @@
+"""`once`, which makes existing code idempotent."""
+
+import hashlib
+from typing import Any
+
+import pytest
+
+from service import NOTHING, ONCE, Order, Service
+
+pytestmark = pytest.mark.servers
+
+RAN, DUPLICATE = {"ran": True}, {"ran": False}
+
+
+def once(service: Service, order: Order, join: bool = False, **arguments: object) -> Any:
+    return service.ask("once", **{"key": order.key, "payload": order, "join": join, "after": [], **arguments})
+
+
+def test_work_runs_once(service: Service) -> None:
+    order = Order()
+
+    assert [once(service, order) for _ in range(2)] == [RAN, DUPLICATE]
+    assert service.stored(order) == ONCE
+    assert service.markers(order.key) == [(service.name, None, None)]
+
+
+def test_only_the_given_values_are_compared(service: Service) -> None:
+    order = Order()
+
+    assert once(service, order, values={"user": "é", "amount": 100}) == RAN
+    assert once(service, order, values={"amount": 100, "user": "é"}) == DUPLICATE
+    assert once(service, order) == DUPLICATE
+    assert "conflict" in once(service, order, values={"user": "é", "amount": 101})["error"]
+    assert service.stored(order) == ONCE
+    assert (
+        service.markers(order.key)[0][2] == hashlib.sha256('{"amount":100,"user":"é"}'.encode()).hexdigest()
+    )
+
+
+def test_handler_and_once_share_their_markers(service: Service) -> None:
+    order = Order()
+
+    assert service.handle(order) == "ack applied"
+    assert once(service, order, values={"amount": 100}) == DUPLICATE
+
+
+def test_failure_is_thrown_and_never_counted(service: Service) -> None:
+    service.create_impatient(attempts_max=1)
+    order = Order(then="fail")
+
+    for _ in range(2):
+        assert "failed on request" in once(service, order)["error"]
+    assert service.stored(order) == NOTHING
+    assert once(service, order, payload=order | {"then": None}) == RAN
+
+
+def test_invalid_key_is_refused(service: Service) -> None:
+    order = Order()
+
+    for key in ("", order.key.ljust(129, "k"), "a\0b"):
+        assert "key" in once(service, order, key=key)["error"]
+    assert service.stored(order) == NOTHING
+
+
+def test_provisional_marker_is_thrown_as_partly_applied(service: Service) -> None:
+    order = Order()
+    service.insert_provisional_marker(order.key)
+
+    assert "partly applied" in once(service, order)["error"]
+    assert service.stored(order) == (0, 1)
+
+
+def test_work_commits_and_rolls_back_with_a_joined_transaction(service: Service) -> None:
+    order = Order()
+
+    assert "error" in once(service, order, join=True, after=["DELETE FROM not_migrated_yet"])
+    assert service.stored(order) == NOTHING
+    assert once(service, order, join=True) == RAN
+    assert service.stored(order) == ONCE
+
+
+def test_duplicate_leaves_a_joined_transaction_usable(service: Service) -> None:
+    order, later = Order(), Order()
+    assert once(service, order) == RAN
+
+    assert once(service, order, join=True, after=later["sql"]) == DUPLICATE
+    assert (service.stored(order), service.stored(later)) == (ONCE, (1, 0))
+
+
+def test_caught_failure_commits_neither_the_marker_nor_the_work(service: Service) -> None:
+    order = Order(then="fail")
+
+    assert "error" in once(service, order, join=True, after=Order()["sql"])
+    assert service.stored(order) == NOTHING

@@ -1,0 +1,153 @@
+"""The marker and the effect commit together, or the message is not acknowledged."""
+
+import re
+
+import pytest
+
+from service import NOTHING, ONCE, Order, Service, running
+
+pytestmark = pytest.mark.servers
+
+# MySQL commits before this statement, and no guard can prevent that.
+IMPLICIT_COMMIT = "TRUNCATE TABLE scratch"
+
+
+def is_partly_applied(result: dict[str, str]) -> bool:
+    is_rejected = (result["action"], result["outcome"]) == ("reject", "rejected")
+    return is_rejected and result["reason"].startswith("partly applied")
+
+
+def marker_of(service: Service, order: Order) -> str:
+    return f"{service.prefix}consumed_operation WHERE business_key = '{order.key}'"
+
+
+def test_marker_is_provisional_while_the_handler_runs(service: Service) -> None:
+    order = Order()
+    order["sql"].append(
+        f"INSERT INTO note SELECT '{order['id']}', fingerprint FROM {marker_of(service, order)}"
+    )
+
+    assert service.handle(order) == "ack applied"
+    assert re.fullmatch("partial:[0-9a-f]{56}", service.notes(order)[0])
+    assert re.fullmatch("[0-9a-f]{64}", service.markers(order.key)[0][2])
+
+
+def test_provisional_marker_rejects_the_message_until_it_is_deleted(service: Service) -> None:
+    service.register("Uncompared", fingerprint=[], shared_key=True)
+    order = Order()
+    service.insert_provisional_marker(order.key)
+    service.insert_provisional_marker(order.key, ":pushed")
+
+    assert is_partly_applied(service.result(order))
+    assert is_partly_applied(service.result(order, event_type="Uncompared"))
+    status, text = service.push(service.variant.adapters[0], order)
+    assert (status, text[:14]) == (422, "partly applied")
+    assert service.stored(order) == (0, 2)
+
+    service.database.execute(f"DELETE FROM {marker_of(service, order)}")
+    assert service.handle(order) == "ack applied"
+
+
+def test_handler_cannot_commit(service: Service) -> None:
+    order = Order(then="commit")
+
+    assert service.handle(order) == "retry failed"
+    assert service.stored(order) == NOTHING
+
+
+def test_commit_as_sql_text_never_makes_a_failed_attempt_a_duplicate(service: Service) -> None:
+    order = Order("COMMIT", then="fail")
+
+    for _ in range(2):
+        result = service.result(order)
+
+        # Some frameworks run SQL that the package cannot see.
+        if is_partly_applied(result):
+            assert service.stored(order) == ONCE
+        else:
+            assert (result["action"], service.stored(order)) == ("retry", NOTHING)
+
+
+def test_rollback_as_sql_text_never_acknowledges_a_missing_effect(service: Service) -> None:
+    order = Order(ignore="ROLLBACK")
+
+    result = service.handle(order)
+
+    assert (result, service.stored(order)) in [("retry failed", NOTHING), ("ack applied", ONCE)]
+
+
+@pytest.mark.only(database="postgres")
+def test_hidden_error_that_aborted_the_transaction_is_a_counted_failure(service: Service) -> None:
+    service.create_impatient(attempts_max=2)
+    order = Order(ignore="INSERT INTO account VALUES (1, 0)")
+
+    assert [service.attempt(order) for _ in range(2)] == ["retry failed", "reject rejected"]
+    assert service.stored(order) == NOTHING
+
+
+def test_attempt_whose_marker_is_gone_is_not_committed(service: Service) -> None:
+    order = Order()
+    order["sql"].append(f"DELETE FROM {marker_of(service, order)}")
+
+    assert service.handle(order) == "retry failed"
+    assert service.stored(order) == NOTHING
+
+
+@pytest.mark.only(database="mysql")
+def test_failure_after_an_implicit_commit_is_partly_applied(service: Service) -> None:
+    order, pushed = Order(IMPLICIT_COMMIT, then="fail"), Order(IMPLICIT_COMMIT, then="fail")
+
+    assert is_partly_applied(service.result(order))
+    assert is_partly_applied(service.result(order | {"then": None}))
+    assert service.push(service.variant.adapters[0], pushed)[0] == 422
+    assert service.stored(order) == service.stored(pushed) == ONCE
+
+
+@pytest.mark.only(database="mysql")
+def test_success_after_an_implicit_commit_is_applied(service: Service) -> None:
+    order = Order(IMPLICIT_COMMIT)
+
+    assert [service.handle(order) for _ in range(2)] == ["ack applied", "ack duplicate"]
+    assert service.stored(order) == ONCE
+
+
+@pytest.mark.only(database="mysql")
+def test_exit_after_an_implicit_commit_is_partly_applied_for_the_next_process(service: Service) -> None:
+    order = Order(IMPLICIT_COMMIT, then="exit")
+
+    with pytest.raises(AssertionError, match="the program has exited"):
+        service.handle(order)
+    assert service.processes.wait_for_exit(service.process) == 9
+    service.start()
+
+    assert is_partly_applied(service.result(order | {"then": None}))
+    assert service.stored(order) == ONCE
+
+
+@pytest.mark.only(database="postgres")
+def test_inbox_sets_the_isolation_level(service: Service) -> None:
+    service.create(isolation="serializable")
+    order = Order()
+    order["sql"].append(
+        f"INSERT INTO note VALUES ('{order['id']}', current_setting('transaction_isolation'))"
+    )
+
+    assert service.handle(order) == "ack applied"
+    assert service.notes(order) == ["serializable"]
+
+
+@pytest.mark.full
+def test_account_without_the_update_privilege_keeps_working_and_gets_one_warning(service: Service) -> None:
+    grants = {f"{service.prefix}consumed_operation": "SELECT, INSERT", "effect": "INSERT"}
+    with (
+        service.database.account(grants, service.schema) as account,
+        running(service.variant, service.database, account) as limited,
+    ):
+        order = Order()
+
+        assert limited.handle(order | {"then": "fail"}) == "retry failed"
+        assert [limited.handle(order) for _ in range(2)] == ["ack applied", "ack duplicate"]
+        assert limited.handle(order | {"amount": 101}) == "reject conflict"
+        assert len(limited.warnings("GRANT UPDATE")) == 1
+    assert service.handle(order) == "ack duplicate"
+    assert service.stored(order) == ONCE
