@@ -105,6 +105,8 @@ class Variant:
     databases: tuple[str, ...] = ("postgres", "mysql")
     # Built and tested only by `cargo xtask test --full`.
     full: bool = False
+    # False if handlers get the library's own transaction, so that the package cannot refuse a COMMIT.
+    guarded: bool = True
 
 
 def check_in_parallel(chains: Iterable[Sequence[Project]]) -> dict[str, Future[None]]:

@@ -48,11 +48,15 @@ def test_provisional_marker_rejects_the_message_until_it_is_deleted(service: Ser
     assert service.handle(order) == "ack applied"
 
 
-def test_handler_cannot_commit(service: Service) -> None:
+def test_handlers_commit_is_refused_or_reported(service: Service) -> None:
     order = Order(then="commit")
 
-    assert service.handle(order) == "retry failed"
-    assert service.stored(order) == NOTHING
+    result = service.result(order)
+
+    if service.variant.guarded:
+        assert (result["action"], service.stored(order)) == ("retry", NOTHING)
+    else:
+        assert (is_partly_applied(result), service.stored(order)) == (True, ONCE)
 
 
 def test_commit_as_sql_text_never_makes_a_failed_attempt_a_duplicate(service: Service) -> None:
@@ -71,9 +75,12 @@ def test_commit_as_sql_text_never_makes_a_failed_attempt_a_duplicate(service: Se
 def test_rollback_as_sql_text_never_acknowledges_a_missing_effect(service: Service) -> None:
     order = Order(ignore="ROLLBACK")
 
-    result = service.handle(order)
+    result = service.result(order)
 
-    assert (result, service.stored(order)) in [("retry failed", NOTHING), ("ack applied", ONCE)]
+    if service.variant.guarded:
+        assert (result["outcome"], service.stored(order)) in [("failed", NOTHING), ("applied", ONCE)]
+    else:  # any later statement of the handler has committed by itself
+        assert (is_partly_applied(result), service.stored(order)) == (True, (0, 1))
 
 
 @pytest.mark.only(database="postgres")
