@@ -1,8 +1,10 @@
-"""How to build, lint and start the Go package and its conformance program."""
+"""How to build, lint and start the Go package and its conformance programs."""
 
 from sqlalchemy import URL
 
-from projects import GO_BUILD, ROOT, Command, Project, Variant, lint_go, plain_url
+from projects import GO_BUILD, ROOT, UNOPTIMIZED, Command, Project, Variant, lint_go, plain_url
+
+GO_TEST = ["go", "test", "-count=1", "-vet=off", UNOPTIMIZED, "-ldflags=-s -w"]
 
 # The artifact of a Go module is its source.
 PACKAGE = Project("clients/go", lint=lint_go())
@@ -13,15 +15,26 @@ PROGRAM = Project(
     lint=lint_go(str(ROOT / "examples/idempotency/order.go")),
     package=PACKAGE,
 )
+GORM_PROGRAM = Project(
+    "clients/conformance/go/gorm",
+    build=[[*GO_BUILD, "-o", "conformance"]],
+    lint=[*lint_go(), ["go", "vet", "-C", "../../../go/gormstore", UNOPTIMIZED]],
+    package=PROGRAM,
+)
+
+
+def database_url(url: URL) -> str:
+    dsn = f"{url.username}:{url.password or ''}@tcp({url.host}:{url.port or 3306})/{url.database}"
+    return dsn if url.get_backend_name() == "mysql" else f"{plain_url(url)}?sslmode=disable"
 
 
 def launch(variant: Variant, url: URL) -> tuple[Command, str]:
-    dsn = f"{url.username}:{url.password or ''}@tcp({url.host}:{url.port})/{url.database}"
-    is_mysql = url.get_backend_name() == "mysql"
-    return ["./conformance", variant.library], dsn if is_mysql else f"{plain_url(url)}?sslmode=disable"
+    return ["./conformance", variant.library], database_url(url)
 
 
 VARIANTS = [
-    Variant("go", "sql", ("handler",), PROGRAM, launch),
+    Variant("go", "sql", ("handler",), PROGRAM, launch, guarded=False),
     Variant("go", "pgx", ("handler",), PROGRAM, launch, ("postgres",)),
+    Variant("go", "gorm", ("handler",), GORM_PROGRAM, launch, full=True),
+    Variant("go", "gorm-prepared", ("handler",), GORM_PROGRAM, launch, full=True),
 ]

@@ -1,25 +1,30 @@
 package consign
 
 import (
+	"bytes"
 	"context"
 	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"log/slog"
 	"strings"
+	"time"
 	"unicode/utf8"
 )
 
 const (
 	maxPayloadBytes = 1 << 20
 	maxHeaderBytes  = 8192
+	maxDelayDays    = 365
 )
 
 // Event is a row of the outbox. Only Type is required.
 type Event struct {
 	// Type has up to 64 characters.
 	Type string
-	// Payload is written with [json.Marshal], and has up to 1 MiB.
+	// Payload is written with [json.Marshal], and has up to 1 MiB. Pass JSON that is already serialized as a
+	// [json.RawMessage], which is validated and stored as it is.
 	Payload any
 	// AggregateID names the entity that the event is about, in up to 128 characters. Ordered mode keeps the
 	// order of each aggregate's events.
@@ -31,6 +36,12 @@ type Event struct {
 	ID string
 	// Headers become message headers. Their JSON has up to 8 KiB.
 	Headers map[string]string
+	// Delay postpones publishing by up to 365 days, on the database's clock.
+	Delay time.Duration
+	// RoutingKey replaces the routing key or topic of the event's route. It has up to 255 characters.
+	RoutingKey string
+	// BusinessKey is sent as the header consign-business-key. It has up to 128 characters.
+	BusinessKey string
 }
 
 // Emit writes an event in the transaction tx, and returns the event's id.
@@ -51,49 +62,100 @@ func (s *Store[Tx]) Emit(ctx context.Context, tx Tx, event Event) (string, error
 	if inject != nil {
 		inject(ctx, headers)
 	}
-	var row row
-	row.addText("ID", event.ID, 64)
-	row.addText("Type", event.Type, 64)
-	row.addText("AggregateType", event.AggregateType, 64)
-	row.addText("AggregateID", event.AggregateID, 128)
-	row.values = append(row.values, event.AggregateVersion)
-	row.addJSON("Payload", event.Payload, maxPayloadBytes)
-	if len(headers) > 0 {
-		row.addJSON("Headers", headers, maxHeaderBytes)
-	} else {
-		row.values = append(row.values, nil)
-	}
-	const insert = `INSERT INTO @outbox_event
-		(event_id, event_type, aggregate_type, aggregate_id, aggregate_version, payload, headers)
-		VALUES (?, ?, ?, ?, ?, ?, ?)`
+	row := s.newRow(event, headers)
 	if row.err == nil {
+		insert := fmt.Sprintf("INSERT INTO @outbox_event (%s) VALUES (%s)",
+			strings.Join(row.columns, ", "), strings.Join(row.expressions, ", "))
 		row.err = s.driver.Exec(ctx, tx, s.render(insert), row.values...)
 	}
 	if row.err != nil {
 		return "", fmt.Errorf("consign: cannot write the event: %w", row.err)
 	}
+	if isSerialized(event.Payload) && s.warnings.isFirst("payload", event.Type) {
+		slog.WarnContext(ctx, "the payload is already JSON and was encoded twice, as a JSON string: pass it as "+
+			"json.RawMessage to store it as it is", "type", event.Type, "payload", fmt.Sprintf("%T", event.Payload))
+	}
 	return event.ID, nil
+}
+
+// isSerialized reports whether the payload is a string or a byte slice that holds a JSON object or array.
+func isSerialized(payload any) bool {
+	var text []byte
+	switch payload := payload.(type) {
+	case string:
+		text = []byte(payload)
+	case []byte:
+		text = payload
+	}
+	text = bytes.TrimSpace(text)
+	return len(text) > 0 && (text[0] == '{' || text[0] == '[') && json.Valid(text)
 }
 
 // row checks the length of each value, because MySQL without strict mode would truncate it.
 type row struct {
-	values []any
-	err    error
+	columns, expressions []string
+	values               []any
+	err                  error
 }
 
-func (r *row) addText(field, text string, limit int) {
-	if n := utf8.RuneCountInString(text); n > limit {
-		r.err = errors.Join(r.err, fmt.Errorf("%s has %d characters, but the limit is %d", field, n, limit))
+func (s *Store[Tx]) newRow(event Event, headers map[string]string) (r row) {
+	r.add("event_id", "?", r.text("ID", event.ID, 64))
+	r.add("event_type", "?", r.text("Type", event.Type, 64))
+	r.add("aggregate_type", "?", r.text("AggregateType", event.AggregateType, 64))
+	r.add("aggregate_id", "?", r.text("AggregateID", event.AggregateID, 128))
+	r.add("aggregate_version", "?", event.AggregateVersion)
+	r.add("payload", "?", r.json("Payload", event.Payload, maxPayloadBytes))
+	if len(headers) > 0 {
+		r.add("headers", "?", r.json("Headers", headers, maxHeaderBytes))
+	} else {
+		r.add("headers", "?", nil)
 	}
-	r.values = append(r.values, nullIfEmpty(text))
+	// A table may lack the next two columns.
+	if event.RoutingKey != "" {
+		r.add("route_key", "?", r.text("RoutingKey", event.RoutingKey, 255))
+	}
+	if event.BusinessKey != "" {
+		r.add("business_key", "?", r.text("BusinessKey", event.BusinessKey, maxKeyCharacters))
+	}
+	switch delay := event.Delay; {
+	case delay < 0 || delay > maxDelayDays*24*time.Hour:
+		r.err = errors.Join(r.err, fmt.Errorf("the delay is %s, but must be 0 to %d days", delay, maxDelayDays))
+	case delay > 0 && s.dialect == Postgres:
+		r.add("available_at", "statement_timestamp() + CAST(? AS BIGINT) * INTERVAL '1 microsecond'", delay.Microseconds())
+	case delay > 0:
+		r.add("available_at", "NOW(6) + INTERVAL ? MICROSECOND", delay.Microseconds())
+	}
+	return r
 }
 
-func (r *row) addJSON(field string, value any, limit int) {
-	text, err := json.Marshal(value)
-	if len(text) > limit {
-		err = fmt.Errorf("%s has %d bytes, but the limit is %d", field, len(text), limit)
+func (r *row) add(column, expression string, value any) {
+	r.columns = append(r.columns, column)
+	r.expressions = append(r.expressions, expression)
+	r.values = append(r.values, value)
+}
+
+func (r *row) text(field, text string, limit int) any {
+	r.checkSize(field, utf8.RuneCountInString(text), "characters", limit)
+	return nullIfEmpty(text)
+}
+
+func (r *row) json(field string, value any, limit int) string {
+	text, isRaw := value.(json.RawMessage)
+	if !isRaw || text == nil {
+		var err error
+		text, err = json.Marshal(value)
+		r.err = errors.Join(r.err, err)
+	} else if !utf8.Valid(text) || !json.Valid(text) {
+		r.err = errors.Join(r.err, fmt.Errorf("%s is not valid JSON in UTF-8", field))
 	}
-	r.values, r.err = append(r.values, string(text)), errors.Join(r.err, err)
+	r.checkSize(field, len(text), "bytes", limit)
+	return string(text)
+}
+
+func (r *row) checkSize(field string, size int, unit string, limit int) {
+	if size > limit {
+		r.err = errors.Join(r.err, fmt.Errorf("%s has %d %s, but the limit is %d", field, size, unit, limit))
+	}
 }
 
 func nullIfEmpty(text string) any {

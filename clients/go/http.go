@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"net/http"
 	"net/url"
 	"slices"
@@ -46,13 +47,21 @@ func (in *Inbox[Tx]) HTTPHandler(secret string) (http.Handler, error) {
 		}
 		eventType, _ := url.PathUnescape(r.Header.Get("Consign-Event-Type")) // no handler has the empty type
 		// Idempotency-Key has the same value as webhook-id, but the signature does not cover it.
-		result := in.receive(r.Context(), Message{r.Header.Get("webhook-id"), eventType, body}, true)
+		message := Message{r.Header.Get("webhook-id"), eventType, body}
+		headers := make(map[string]string, len(r.Header))
+		for name, values := range r.Header {
+			headers[name] = strings.Join(values, ", ")
+		}
+		result := in.receive(r.Context(), message, headers, true)
 		switch result.Action() {
 		case Ack:
 			w.WriteHeader(http.StatusNoContent)
 		case Reject:
 			http.Error(w, result.Reason, http.StatusUnprocessableEntity)
 		case Retry:
+			if later := (*RetryLaterError)(nil); errors.As(result.Err, &later) {
+				w.Header().Set("Retry-After", fmt.Sprintf("%.0f", math.Ceil(result.RetryAfter.Seconds())))
+			}
 			http.Error(w, result.Reason, http.StatusInternalServerError)
 		}
 	}), nil

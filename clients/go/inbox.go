@@ -4,13 +4,16 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"database/sql"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
-	"runtime/debug"
+	"maps"
+	"slices"
 	"strings"
-	"sync"
+	"sync/atomic"
+	"time"
 	"unicode/utf8"
 )
 
@@ -20,13 +23,6 @@ const (
 	pushedSuffix      = ":pushed"
 	maxNameCharacters = 64 - len(pushedSuffix)
 	maxMessageIDBytes = 255
-	maxFailures       = 5
-	maxFailingKeys    = 1000
-
-	insertMarker = `INSERT INTO @consumed_operation (consumer_name, business_key, event_id, fingerprint)
-		VALUES (?, ?, ?, ?)`
-	selectMarker = `SELECT COALESCE(fingerprint, '') FROM @consumed_operation
-		WHERE consumer_name = ? AND business_key = ?`
 )
 
 // Message is a message from a broker. Its body is JSON of up to 1 MiB.
@@ -36,180 +32,237 @@ type Message struct {
 	Body []byte
 }
 
+// Metadata describes the message that a handler is applying.
+type Metadata struct {
+	ID   string
+	Type string
+	// Headers have lower-case names. For a pushed message, they are those of the HTTP request.
+	Headers map[string]string
+}
+
+type metadataKey struct{}
+
+// MetadataFrom returns the message's metadata from a handler's context. It is empty for any other context.
+func MetadataFrom(ctx context.Context) Metadata {
+	metadata, _ := ctx.Value(metadataKey{}).(Metadata)
+	return metadata
+}
+
 // Inbox is an idempotent consumer. It is safe for concurrent use once its handlers are registered.
 type Inbox[Tx any] struct {
-	// Logger gets a warning for each message that is not acknowledged. The default is [slog.Default].
+	// Logger gets a warning for each message that is not acknowledged, and for likely mistakes in handlers.
+	// The default is [slog.Default].
 	Logger *slog.Logger
 
 	name     string
 	store    *Store[Tx]
 	handlers map[string]handler[Tx]
-	mu       sync.Mutex
-	failures map[string]int
+	updates  atomic.Pointer[bool] // whether the account may update markers, once that is known
+	warnings warnings
+	inboxOptions
 }
 
 type handler[Tx any] struct {
-	key    Key
-	decode func(body []byte) (run func(context.Context, Tx) error, err error)
+	key     Key
+	options []HandlerOption
+	decode  func(body []byte) (run func(context.Context, Tx) error, err error)
 }
 
-// delivery is a valid message, and how far its transaction has come.
-type delivery[Tx any] struct {
-	name, key, id, fingerprint string
-	run                        func(context.Context, Tx) error
-	started, finished          bool // the handler
-}
+func (h handler[Tx]) has(option HandlerOption) bool { return slices.Contains(h.options, option) }
 
 // NewInbox returns the consumer that consign's config calls name. It panics unless the name has 1 to 57
 // characters.
-func NewInbox[Tx any](name string, store *Store[Tx]) *Inbox[Tx] {
+func NewInbox[Tx any](name string, store *Store[Tx], opts ...InboxOption) *Inbox[Tx] {
 	if name == "" || utf8.RuneCountInString(name) > maxNameCharacters {
 		panic(fmt.Sprintf("consign: the consumer's name must have 1 to %d characters", maxNameCharacters))
 	}
-	return &Inbox[Tx]{name: name, store: store, handlers: map[string]handler[Tx]{}, failures: map[string]int{}}
+	in := &Inbox[Tx]{name: name, store: store, handlers: map[string]handler[Tx]{}}
+	in.failures = failures{attemptsMax: 8, delay: time.Second, delayMax: 30 * time.Second}
+	for _, opt := range opts {
+		opt(&in.inboxOptions)
+	}
+	if in.txOptions != (sql.TxOptions{}) {
+		if _, ok := store.driver.(OptionsDriver[Tx]); !ok {
+			panic(errNoOptions.Error())
+		}
+	}
+	return in
 }
 
 // On registers the handler of one event type. The handler makes its change in the transaction, and must not
 // commit or roll back. A message is rejected if [json.Unmarshal] cannot read it into a Payload.
 //
 // Like [net/http.Handle], On panics if the key is invalid or the type already has a handler.
-func On[Tx, Payload any](inbox *Inbox[Tx], eventType string, key Key, fn func(context.Context, Tx, Payload) error) {
+func On[Tx, Payload any](
+	inbox *Inbox[Tx], eventType string, key Key, fn func(context.Context, Tx, Payload) error, opts ...HandlerOption,
+) {
 	if err := key.validate(); err != nil {
 		panic("consign: " + err.Error())
 	}
 	if _, ok := inbox.handlers[eventType]; ok {
 		panic(fmt.Sprintf("consign: consumer %q already has a handler for %q", inbox.name, eventType))
 	}
-	inbox.handlers[eventType] = handler[Tx]{key, func(body []byte) (func(context.Context, Tx) error, error) {
+	added := handler[Tx]{key, opts, func(body []byte) (func(context.Context, Tx) error, error) {
 		var payload Payload
-		err := json.Unmarshal(body, &payload)
-		return func(ctx context.Context, tx Tx) error { return fn(ctx, tx, payload) }, err
+		if err := json.Unmarshal(body, &payload); err != nil {
+			return nil, &RejectError{"the payload is invalid for the handler", err}
+		}
+		return func(ctx context.Context, tx Tx) error { return fn(ctx, tx, payload) }, nil
 	}}
-}
-
-// Handle applies a message from your own broker loop. [Result.Action] says what to do with the message.
-func (in *Inbox[Tx]) Handle(ctx context.Context, message Message) Result {
-	return in.receive(ctx, message, false)
-}
-
-func (in *Inbox[Tx]) receive(ctx context.Context, message Message, pushed bool) Result {
-	var result Result
-	d, err := in.prepare(message, pushed)
-	if err == nil {
-		result, err = in.apply(ctx, &d, in.store.Transact)
+	for _, otherType := range slices.Sorted(maps.Keys(inbox.handlers)) {
+		other := inbox.handlers[otherType]
+		if key.collidesWith(other.key) && !added.has(SharedKey) && !other.has(SharedKey) {
+			inbox.warn(context.Background(), "two event types have the same key template, so a message of one type "+
+				"is taken for a duplicate of the other: name the operation in each key, or pass consign.SharedKey",
+				"type", eventType, "other_type", otherType, "key", key.Template)
+			break
+		}
 	}
-	if err != nil {
+	inbox.handlers[eventType] = added
+}
+
+// Handle applies a message from your own broker loop. [Result.Action] says what to do with the message. Handle
+// does not sleep: wait for [Result.RetryAfter] before a retry.
+func (in *Inbox[Tx]) Handle(ctx context.Context, message Message) Result {
+	return in.receive(ctx, message, nil, false)
+}
+
+// HandleWithHeaders is [Inbox.Handle] with the message's headers, which the handler gets from [MetadataFrom].
+func (in *Inbox[Tx]) HandleWithHeaders(ctx context.Context, message Message, headers map[string]string) Result {
+	return in.receive(ctx, message, headers, false)
+}
+
+func (in *Inbox[Tx]) receive(ctx context.Context, message Message, headers map[string]string, pushed bool) Result {
+	if _, known := in.handlers[message.Type]; !known && in.skipUnknown {
+		return Result{Outcome: Applied, Reason: "skipped: " + unknownTypeError(message.Type).Error()}
+	}
+	op := operation[Tx]{consumer: in.name}
+	if pushed {
+		op.consumer += pushedSuffix
+	}
+	expired := ctx.Err() != nil
+	b := in.store.transactions(in.txOptions)
+	result := in.deliver(ctx, &op, b, message, headers)
+	ref := messageRef{fmt.Sprintf("%.255s", message.Type), op.key}
+	if ref.key == "" {
+		ref.key = digest([]byte(cmp.Or(message.ID, string(message.Body))))
+	}
+	if later := (*RetryLaterError)(nil); result.Outcome == Failed && errors.As(result.Err, &later) {
+		result.Reason, result.RetryAfter = later.Error(), max(later.Delay, 0)
+	} else if result.Outcome == Failed {
+		result.RetryAfter = min(in.failures.delay, in.failures.delayMax)
 		// consign counts the attempts of a pushed message, and a shutdown is not the message's fault.
-		result = in.judge(&d, err, !pushed && !errors.Is(ctx.Err(), context.Canceled))
+		counts := !pushed && !op.inDoubt && !expired && !errors.Is(ctx.Err(), context.Canceled)
+		if counts && in.probeInsert(ctx, b) == nil {
+			result = in.countFailure(ref, result)
+		}
 	}
 	if result.Action() != Retry {
-		in.mu.Lock()
-		delete(in.failures, d.key)
-		in.mu.Unlock()
+		in.failures.settle(ref, result.Outcome == Applied)
 	}
 	if result.Action() != Ack {
-		cmp.Or(in.Logger, slog.Default()).WarnContext(ctx, "message not applied", "consumer", in.name,
-			"id", fmt.Sprintf("%.80s", message.ID), "action", result.Action(), "reason", result.Reason, "err", result.Err)
+		in.warn(ctx, "message not applied", "id", fmt.Sprintf("%.80s", message.ID), "action", result.Action(),
+			"reason", result.Reason, "err", result.Err)
 	}
 	return result
 }
 
-func (in *Inbox[Tx]) prepare(message Message, pushed bool) (d delivery[Tx], err error) {
-	handler, ok := in.handlers[message.Type]
-	switch id := message.ID; {
-	case !ok:
-		return d, Rejectf("there is no handler for the event type %.80q", message.Type)
-	case len(message.Body) > maxPayloadBytes:
-		return d, Rejectf("the payload has %d bytes, but the limit is %d", len(message.Body), maxPayloadBytes)
-	case len(id) > maxMessageIDBytes || !utf8.ValidString(id) || strings.Contains(id, "\x00"):
-		return d, Rejectf("the message id is not text of up to %d bytes without NUL", maxMessageIDBytes)
+// deliver makes one attempt, and counts no failure.
+func (in *Inbox[Tx]) deliver(
+	ctx context.Context, op *operation[Tx], b boundary[Tx], message Message, headers map[string]string,
+) Result {
+	outcome := Failed
+	err := catch(func() error { return in.prepare(ctx, op, message) }) // UnmarshalJSON is application code
+	if err == nil {
+		metadata := Metadata{ID: message.ID, Type: message.Type, Headers: make(map[string]string, len(headers))}
+		for name, value := range headers {
+			metadata.Headers[strings.ToLower(name)] = value
+		}
+		outcome, err = in.apply(context.WithValue(ctx, metadataKey{}, metadata), op, b)
 	}
-	d.name, d.id = in.name, message.ID
-	if pushed {
-		d.name += pushedSuffix
+	if outcome == Applied && op.unused && !in.handlers[message.Type].has(OptionalTransaction) &&
+		in.warnings.isFirst("unused", message.Type) {
+		in.warn(ctx, "the handler did not use its transaction, so a retry can repeat its changes: write through "+
+			"the transaction, or pass consign.OptionalTransaction", "type", message.Type)
 	}
-	message.Body = bytes.TrimPrefix(message.Body, []byte("\ufeff"))
-	if d.key, d.fingerprint, err = handler.key.identify(message); err != nil {
-		return d, err
+	result := Result{Outcome: outcome, Err: err}
+	var reject *RejectError
+	var unknown unknownTypeError
+	switch {
+	case err == nil:
+	case errors.As(err, &reject):
+		result.Reason = reject.Reason
+		if outcome == Failed {
+			result.Outcome = Rejected
+		}
+	case errors.As(err, &unknown):
+		result.Reason = unknown.Error()
+	case op.run == nil:
+		result.Reason = "decoding the payload caused a panic"
+	case op.started && !op.returned:
+		result.Reason = "the handler failed"
+		if code := databaseCode(err); code != "" {
+			result.Reason += " (" + code + ")"
+		}
+	default:
+		result.Reason = "the transaction failed (" + cmp.Or(databaseCode(err), "no error code") + ")"
 	}
-	if d.run, err = handler.decode(message.Body); err != nil {
-		return d, &RejectError{"the payload is invalid for the handler", err}
-	}
-	return d, nil
+	return result
 }
 
-// apply follows the marker protocol. transact opens a transaction, or a savepoint in a test.
-func (in *Inbox[Tx]) apply(
-	ctx context.Context, d *delivery[Tx], transact func(context.Context, func(Tx) error) error,
-) (Result, error) {
-	var markers []string
-	readMarker := func(tx Tx) (err error) {
-		markers, err = in.store.driver.Strings(ctx, tx, in.store.render(selectMarker), d.name, d.key)
+func (in *Inbox[Tx]) prepare(ctx context.Context, op *operation[Tx], message Message) (err error) {
+	if len(message.Body) > maxPayloadBytes {
+		return Rejectf("the payload has %d bytes, but the limit is %d", len(message.Body), maxPayloadBytes)
+	}
+	if err := checkMessageID(message.ID); err != nil {
 		return err
 	}
-	err := transact(ctx, func(tx Tx) (err error) {
-		defer func() {
-			if cause := recover(); cause != nil { // a poison message must not stop the process
-				err = fmt.Errorf("panic: %v\n%s", cause, debug.Stack())
-			}
-		}()
-		args := []any{d.name, d.key, nullIfEmpty(d.id), nullIfEmpty(d.fingerprint)}
-		if err := in.store.driver.Exec(ctx, tx, in.store.render(insertMarker), args...); err != nil {
-			return err
-		}
-		d.started = true
-		if err := d.run(ctx, tx); err != nil {
-			return err
-		}
-		// After an error that the handler ignored, COMMIT can report success for a rolled-back transaction.
-		if readMarker(tx) != nil || len(markers) == 0 {
-			return errors.New("the transaction ended inside the handler: do not roll back or hide a database error")
-		}
-		d.finished = true
-		return nil
-	})
-	if err == nil {
-		return Result{Outcome: Applied}, nil
+	handler, ok := in.handlers[message.Type]
+	if !ok {
+		return unknownTypeError(message.Type)
 	}
-	if code := databaseCode(err); d.started || (code != "23505" && code != "1062") {
-		return Result{}, err
+	op.messageID = message.ID
+	message.Body = bytes.TrimPrefix(message.Body, []byte("\ufeff"))
+	if op.identity, err = handler.key.identify(message); err != nil {
+		return err
 	}
-	switch err := transact(ctx, readMarker); {
-	case err != nil:
-		return Result{}, err
-	case len(markers) == 0:
-		return Result{}, errors.New("the marker was deleted while it was being read")
-	case d.fingerprint == "" || d.fingerprint == markers[0]:
-		return Result{Outcome: Duplicate}, nil
+	if op.lacksNames && !handler.has(OptionalFingerprint) && in.warnings.isFirst("fingerprint", message.Type) {
+		in.warn(ctx, "the payload has none of the fingerprint's names, so a conflict is taken for a duplicate: "+
+			"correct the names, or pass consign.OptionalFingerprint",
+			"type", message.Type, "fingerprint", handler.key.Fingerprint)
 	}
-	const reason = "the business key was already applied with other content"
-	return Result{Conflict, reason, &RejectError{Reason: reason}}, nil
+	op.run, err = handler.decode(message.Body)
+	return err
 }
 
-func (in *Inbox[Tx]) judge(d *delivery[Tx], err error, counts bool) Result {
-	var reject *RejectError
-	switch code := databaseCode(err); {
-	case errors.As(err, &reject):
-		return Result{Rejected, reject.Reason, err}
-	case d.started && refusal.MatchString(code):
-		return Result{Rejected, "the database refused the change (error " + code + ")", err}
-	case code != "" || !d.started || d.finished:
-		return Result{Failed, "the transaction failed (" + cmp.Or(code, "no error code") + ")", err}
-	case counts && in.countFailure(d.key) >= maxFailures:
-		return Result{Rejected, fmt.Sprintf("the handler failed %d times", maxFailures), err}
+func (in *Inbox[Tx]) countFailure(ref messageRef, result Result) Result {
+	verdict := in.failures.count(ref, result.Err, time.Now())
+	result.RetryAfter = verdict.retryAfter
+	switch {
+	case verdict.exhausted && verdict.shared:
+		result.Reason += "; the failure is shared with another message of this type, so this message keeps waiting"
+	case verdict.exhausted:
+		result.Reason += fmt.Sprintf("; all %d attempts are used", in.failures.attemptsMax)
+		result.Outcome, result.RetryAfter = Rejected, 0
 	}
-	return Result{Failed, "the handler failed", err}
+	return result
 }
 
-func (in *Inbox[Tx]) countFailure(key string) int {
-	in.mu.Lock()
-	defer in.mu.Unlock()
-	if in.failures[key] == 0 && len(in.failures) >= maxFailingKeys {
-		for other := range in.failures {
-			delete(in.failures, other)
-			break
-		}
+func (in *Inbox[Tx]) warn(ctx context.Context, text string, args ...any) {
+	cmp.Or(in.Logger, slog.Default()).With("consumer", in.name).WarnContext(ctx, text, args...)
+}
+
+func checkMessageID(id string) error {
+	if len(id) > maxMessageIDBytes || !utf8.ValidString(id) || strings.Contains(id, "\x00") {
+		return Rejectf("the message id is not text of up to %d bytes without NUL", maxMessageIDBytes)
 	}
-	in.failures[key]++
-	return in.failures[key]
+	return nil
+}
+
+// unknownTypeError is an event type without a handler. It is no rejection, because the handler may be deployed
+// a moment after the producer.
+type unknownTypeError string
+
+func (e unknownTypeError) Error() string {
+	return fmt.Sprintf("there is no handler for the event type %.80q", string(e))
 }

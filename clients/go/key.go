@@ -55,44 +55,75 @@ func (k Key) validate() error {
 	return nil
 }
 
-// identify returns the business key and the fingerprint, which is empty if nothing is compared.
-func (k Key) identify(message Message) (key, fingerprint string, err error) {
-	var payload any
-	decoder := json.NewDecoder(bytes.NewReader(message.Body))
-	decoder.UseNumber()
-	isLone := func(match [][]byte) bool { return match[1] != nil }
-	if !utf8.Valid(message.Body) || !json.Valid(message.Body) || decoder.Decode(&payload) != nil ||
-		slices.ContainsFunc(jsonEscape.FindAllSubmatch(message.Body, -1), isLone) {
-		return "", "", Rejectf("the payload is not valid JSON in UTF-8")
-	}
-	content, err := appendCanonical(nil, payload, 0)
+// collidesWith reports whether messages of two event types get the same key from the same values.
+func (k Key) collidesWith(other Key) bool {
+	return k.Template == other.Template && k.Template != "" &&
+		!strings.Contains(k.Template, "{event_id}") && !strings.Contains(k.Template, "{event_type}")
+}
+
+// identity is what a marker stores about a message.
+type identity struct {
+	key string
+	// fingerprint is empty if nothing is compared.
+	fingerprint string
+	// lacksNames means that the fingerprint lists payload fields, and that the payload has none of them.
+	lacksNames bool
+}
+
+func (k Key) identify(message Message) (id identity, err error) {
+	payload, content, err := parse(message.Body)
 	if err != nil {
-		return "", "", err
+		return id, err
 	}
-	value := func(name string) any {
+	lookUp := func(name string) (any, bool) {
 		if text, ok := map[string]string{"event_id": message.ID, "event_type": message.Type}[name]; ok {
-			return text
+			return text, true
 		}
 		if pointer, ok := k.Bind[name]; ok {
 			return find(payload, pointer)
 		}
 		return find(payload, "/"+name)
 	}
-	if key, err = renderKey(cmp.Or(k.Template, "{event_id}"), value); err != nil {
-		return "", "", err
+	value := func(name string) any {
+		value, _ := lookUp(name)
+		return value
+	}
+	if id.key, err = renderKey(cmp.Or(k.Template, "{event_id}"), value); err != nil {
+		return id, err
 	}
 	if k.Fingerprint != nil {
 		if len(k.Fingerprint) == 0 {
-			return key, "", nil
+			return id, nil
 		}
-		fields := map[string]any{}
+		fields, listed, present := map[string]any{}, false, false
 		for _, name := range k.Fingerprint {
-			fields[name] = value(name)
+			value, found := lookUp(name)
+			fields[name] = value
+			if name != "event_type" {
+				listed, present = true, present || found
+			}
 		}
+		id.lacksNames = listed && !present
 		content, err = appendCanonical(nil, fields, -1)
 	}
-	return key, fmt.Sprintf("%x", sha256.Sum256(content)), err
+	id.fingerprint = digest(content)
+	return id, err
 }
+
+// parse returns the value of a JSON text, and its canonical form.
+func parse(body []byte) (value any, canonical []byte, err error) {
+	decoder := json.NewDecoder(bytes.NewReader(body))
+	decoder.UseNumber()
+	isLone := func(match [][]byte) bool { return match[1] != nil }
+	if !utf8.Valid(body) || !json.Valid(body) || decoder.Decode(&value) != nil ||
+		slices.ContainsFunc(jsonEscape.FindAllSubmatch(body, -1), isLone) {
+		return nil, nil, Rejectf("the payload is not valid JSON in UTF-8")
+	}
+	canonical, err = appendCanonical(nil, value, 0)
+	return value, canonical, err
+}
+
+func digest(content []byte) string { return fmt.Sprintf("%x", sha256.Sum256(content)) }
 
 func renderKey(template string, value func(name string) any) (string, error) {
 	parts := strings.Split(template, "{")
@@ -122,22 +153,24 @@ func renderKey(template string, value func(name string) any) (string, error) {
 	return key, nil
 }
 
-func find(value any, pointer string) any {
+func find(value any, pointer string) (_ any, found bool) {
 	for _, token := range strings.Split(pointer, "/")[1:] {
 		switch parent := value.(type) {
 		case map[string]any:
-			value = parent[strings.NewReplacer("~1", "/", "~0", "~").Replace(token)]
+			if value, found = parent[strings.NewReplacer("~1", "/", "~0", "~").Replace(token)]; !found {
+				return nil, false
+			}
 		case []any:
 			i, _ := strconv.Atoi(token)
 			if strconv.Itoa(i) != token || i < 0 || i >= len(parent) {
-				return nil
+				return nil, false
 			}
 			value = parent[i]
 		default:
-			return nil
+			return nil, false
 		}
 	}
-	return value
+	return value, true
 }
 
 // plainNumber returns the shortest exact form without an exponent, or "" if that has too many digits.

@@ -4,8 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
-	"regexp"
 	"strconv"
+	"time"
 )
 
 // Action is what a broker loop must do with a message.
@@ -23,10 +23,10 @@ type Outcome string
 
 // The outcomes.
 const (
-	Applied   Outcome = "applied"   // the handler's transaction committed
+	Applied   Outcome = "applied"   // the handler's transaction committed, or the type is skipped
 	Duplicate Outcome = "duplicate" // the business key was applied before, with the same content
 	Conflict  Outcome = "conflict"  // the business key was applied before, with other content
-	Rejected  Outcome = "rejected"  // the message can never succeed
+	Rejected  Outcome = "rejected"  // the message can never succeed, or has used its attempts
 	Failed    Outcome = "failed"    // it may succeed later; after a lost COMMIT, it may have been applied
 )
 
@@ -37,6 +37,8 @@ type Result struct {
 	Reason string
 	// Err is nil if the action is Ack.
 	Err error
+	// RetryAfter is how long to wait before the next attempt, if the action is Retry.
+	RetryAfter time.Duration
 }
 
 // Action returns what a broker loop must do with the message.
@@ -66,11 +68,26 @@ func Rejectf(format string, args ...any) error {
 func (e *RejectError) Error() string { return e.Reason }
 func (e *RejectError) Unwrap() error { return e.Err }
 
-// refusal matches the errors for which the message's data is the cause: a value or a constraint (SQLSTATE
-// classes 22 and 23), an index row that is too large, or a trigger's error. MySQL and MariaDB are matched by
-// number, because their SQLSTATE is often the general HY000.
-var refusal = regexp.MustCompile(
-	`^(22...|23...|54000|P0001|1048|1062|1264|1265|1292|1366|1406|1451|1452|1644|1690|3140|3819|4025)$`)
+// RetryLaterError asks for another attempt after a delay. It does not count as a failure of the message.
+type RetryLaterError struct {
+	Delay time.Duration
+}
+
+// RetryLater returns an error with which a handler rolls back and gets the message again after the delay.
+func RetryLater(delay time.Duration) error { return &RetryLaterError{Delay: delay} }
+
+func (e *RetryLaterError) Error() string {
+	return "the handler asked for a retry after " + e.Delay.String()
+}
+
+// Test for these errors with [errors.Is], in the result of [Inbox.Once] or in [Result.Err].
+var (
+	// ErrConflict means that the business key was applied before, with other content.
+	ErrConflict = errors.New("the business key was already applied with other content")
+	// ErrPartlyApplied means that an attempt committed its marker, and perhaps some effects, but did not finish.
+	ErrPartlyApplied = errors.New("partly applied: an attempt committed its marker but did not finish; check " +
+		"the effects, then delete the row in consumed_operation and requeue the message, or discard it")
+)
 
 // databaseCode returns PostgreSQL's SQLSTATE or MySQL's error number from the error's tree, or "".
 func databaseCode(err error) string {

@@ -5,6 +5,7 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
+	"reflect"
 	"regexp"
 	"strconv"
 	"strings"
@@ -19,14 +20,28 @@ const (
 	MySQL
 )
 
-// Driver is what a [Store] needs from a database library, whose transactions have the type Tx.
+// Driver is what a [Store] needs from a database library, whose transactions have the type Tx. Queries have
+// the placeholders of the dialect: $1 or ?. Errors should wrap those of the database driver. If a Tx can be
+// something other than an open transaction, Exec and Strings must return an error for it.
 type Driver[Tx any] interface {
 	// Transact returns nil only after a successful COMMIT. It rolls back if work fails or panics.
 	Transact(ctx context.Context, work func(Tx) error) error
 	// Exec runs a statement that returns no rows.
 	Exec(ctx context.Context, tx Tx, query string, args ...any) error
-	// Strings runs a query that returns one column of text without NULL.
+	// Strings runs a statement that returns one column of text without NULL.
 	Strings(ctx context.Context, tx Tx, query string, args ...any) ([]string, error)
+}
+
+// OptionsDriver is the optional part of a [Driver] that [WithIsolation] and [Store.TransactWith] need.
+type OptionsDriver[Tx any] interface {
+	// TransactWith is Transact with options.
+	TransactWith(ctx context.Context, options sql.TxOptions, work func(Tx) error) error
+}
+
+// CountingDriver is an optional part of a [Driver]. It saves one query for each message.
+type CountingDriver[Tx any] interface {
+	// ExecCount is Exec that also returns the number of affected rows.
+	ExecCount(ctx context.Context, tx Tx, query string, args ...any) (int64, error)
 }
 
 // Store gives access to consign's tables in your database. It is safe for concurrent use.
@@ -34,6 +49,8 @@ type Store[Tx any] struct {
 	driver  Driver[Tx]
 	dialect Dialect
 	options
+	scopeKey scopeKey
+	warnings warnings
 }
 
 type options struct {
@@ -73,15 +90,14 @@ func NewStore(db *sql.DB, dialect Dialect, opts ...Option) *Store[*sql.Tx] {
 // NewDriverStore returns a store on another database library.
 func NewDriverStore[Tx any](driver Driver[Tx], dialect Dialect, opts ...Option) *Store[Tx] {
 	store := &Store[Tx]{driver: driver, dialect: dialect}
+	store.scopeKey = scopeKey{store}
+	if reflect.ValueOf(driver).Comparable() { // stores on one pool join each other's transactions
+		store.scopeKey = scopeKey{driver}
+	}
 	for _, opt := range opts {
 		opt(&store.options)
 	}
 	return store
-}
-
-// Transact runs work in a transaction, and commits if work returns nil.
-func (s *Store[Tx]) Transact(ctx context.Context, work func(Tx) error) error {
-	return s.driver.Transact(ctx, work)
 }
 
 // render replaces the @ before the table with the schema, and each ? with the dialect's placeholder.
@@ -95,7 +111,11 @@ func (s *Store[Tx]) render(query string) string {
 type sqlDriver struct{ db *sql.DB }
 
 func (d sqlDriver) Transact(ctx context.Context, work func(*sql.Tx) error) error {
-	tx, err := d.db.BeginTx(ctx, nil)
+	return d.TransactWith(ctx, sql.TxOptions{}, work)
+}
+
+func (d sqlDriver) TransactWith(ctx context.Context, options sql.TxOptions, work func(*sql.Tx) error) error {
+	tx, err := d.db.BeginTx(ctx, &options)
 	if err != nil {
 		return err
 	}
@@ -109,6 +129,14 @@ func (d sqlDriver) Transact(ctx context.Context, work func(*sql.Tx) error) error
 func (sqlDriver) Exec(ctx context.Context, tx *sql.Tx, query string, args ...any) error {
 	_, err := tx.ExecContext(ctx, query, args...)
 	return err
+}
+
+func (sqlDriver) ExecCount(ctx context.Context, tx *sql.Tx, query string, args ...any) (int64, error) {
+	result, err := tx.ExecContext(ctx, query, args...)
+	if err != nil {
+		return 0, err
+	}
+	return result.RowsAffected()
 }
 
 func (sqlDriver) Strings(ctx context.Context, tx *sql.Tx, query string, args ...any) ([]string, error) {

@@ -2,29 +2,28 @@ package consign
 
 import (
 	"context"
-	"errors"
 
 	"consign-outbox/internal/testhook"
 )
 
 // DeliverIn implements consigntest.Deliver. Other modules cannot call it.
-func (in *Inbox[Tx]) DeliverIn(ctx context.Context, _ testhook.Token, tx Tx, message Message) (Outcome, error) {
-	d, err := in.prepare(message, false)
-	if err != nil {
-		return Rejected, err
+func (in *Inbox[Tx]) DeliverIn(
+	ctx context.Context, _ testhook.Token, tx Tx, message Message, headers map[string]string,
+) (Outcome, error) {
+	savepoints := in.store.savepointsIn(tx, in.txOptions)
+	committing := savepoints
+	committing.run = func(ctx context.Context, work func(Tx) error) error {
+		return savepoints.run(ctx, func(tx Tx) error {
+			if err := work(tx); err != nil || in.store.dialect != Postgres {
+				return err
+			}
+			// This runs the checks of COMMIT. The rollback defers the constraints again for the rest of the test.
+			return rollBack(ctx, savepoints, func(tx Tx) error {
+				return in.store.driver.Exec(ctx, tx, "SET CONSTRAINTS ALL IMMEDIATE")
+			})
+		})
 	}
-	result, err := in.apply(ctx, &d, func(ctx context.Context, work func(Tx) error) error {
-		if err := in.store.driver.Exec(ctx, tx, "SAVEPOINT consign_delivery"); err != nil {
-			return err
-		}
-		if err := work(tx); err != nil {
-			return errors.Join(err, in.store.driver.Exec(ctx, tx, "ROLLBACK TO SAVEPOINT consign_delivery"))
-		}
-		return nil
-	})
-	if err != nil {
-		result = in.judge(&d, err, false)
-	}
+	result := in.deliver(ctx, &operation[Tx]{consumer: in.name}, committing, message, headers)
 	return result.Outcome, result.Err
 }
 

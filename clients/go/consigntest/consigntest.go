@@ -22,15 +22,25 @@ type T interface {
 }
 
 // Deliver delivers a new message twice, as a broker may, and returns the first outcome. The error is the
-// handler's, or a [consign.RejectError] for an invalid message or a conflict.
+// handler's, that of a deferred constraint, or a [consign.RejectError] for an invalid message or a conflict. A
+// type without a handler is an error, even if the inbox skips such types.
 func Deliver[Tx any](t T, inbox *consign.Inbox[Tx], tx Tx, eventType string, payload any) (consign.Outcome, error) {
 	t.Helper()
+	return DeliverWithHeaders(t, inbox, tx, eventType, payload, nil)
+}
+
+// DeliverWithHeaders is [Deliver] for a message with headers.
+func DeliverWithHeaders[Tx any](
+	t T, inbox *consign.Inbox[Tx], tx Tx, eventType string, payload any, headers map[string]string,
+) (consign.Outcome, error) {
+	t.Helper()
 	message := consign.Message{ID: rand.Text(), Type: eventType, Body: encode(t, payload)}
-	first, err := inbox.DeliverIn(t.Context(), testhook.Token{}, tx, message)
+	first, err := inbox.DeliverIn(t.Context(), testhook.Token{}, tx, message, headers)
 	if err != nil {
 		return first, err
 	}
-	if second, err := inbox.DeliverIn(t.Context(), testhook.Token{}, tx, message); second != consign.Duplicate {
+	second, err := inbox.DeliverIn(t.Context(), testhook.Token{}, tx, message, headers)
+	if second != consign.Duplicate {
 		return second, fmt.Errorf("the second delivery was not a duplicate, but %s: %v", second, err)
 	}
 	return first, nil

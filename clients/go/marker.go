@@ -1,0 +1,242 @@
+package consign
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"runtime/debug"
+	"slices"
+	"strings"
+	"time"
+)
+
+const (
+	// A marker has a provisional fingerprint until its handler has returned. If the handler commits early and
+	// then fails, the stored marker therefore shows that the operation did not finish.
+	provisionalPrefix = "partial:"
+	probeTimeout      = 30 * time.Second
+
+	insertMarker = `INSERT INTO @consumed_operation (consumer_name, business_key, event_id, fingerprint)
+		VALUES (?, ?, ?, ?)`
+	selectMarker = `SELECT COALESCE(fingerprint, '') FROM @consumed_operation
+		WHERE consumer_name = ? AND business_key = ?`
+	updateMarker = `UPDATE @consumed_operation SET fingerprint = ?
+		WHERE consumer_name = ? AND business_key = ? AND fingerprint = ?`
+)
+
+var (
+	errMarkerExists = errors.New("the business key has a marker, but the marker could not be read")
+	errMarkerGone   = errors.New("the transaction ended inside the handler: do not roll back or hide a database error")
+	errRollBack     = errors.New("rolled back on purpose")
+
+	// The codes of a missing privilege on PostgreSQL, and of one on a table or on a column on MySQL.
+	deniedCodes = []string{"42501", "1142", "1143"}
+)
+
+// operation is one attempt to apply a business key.
+type operation[Tx any] struct {
+	identity
+	consumer, messageID string
+	run                 func(context.Context, Tx) error
+
+	started  bool // run was called
+	returned bool // run returned nil
+	unused   bool // run did not use its transaction
+	inDoubt  bool // the key may be applied although the attempt failed, as after a lost reply to COMMIT
+}
+
+// apply follows the marker protocol. The outcome is Failed for every error of the handler or the database,
+// unless the marker shows something else.
+func (in *Inbox[Tx]) apply(ctx context.Context, op *operation[Tx], b boundary[Tx]) (Outcome, error) {
+	canUpdate, err := in.canUpdate(ctx, b)
+	if err != nil {
+		return Failed, err
+	}
+	err = b.run(ctx, func(tx Tx) error { return in.attempt(ctx, op, tx, b, canUpdate) })
+	if err == nil {
+		return Applied, nil
+	}
+	if errors.Is(ctx.Err(), context.Canceled) { // a shutdown must not wait; the next delivery reads the marker
+		return Failed, err
+	}
+	// The marker decides, and not the error's code, which a library may hide.
+	var fingerprints []string
+	readErr := probe(ctx, b, func(ctx context.Context, tx Tx) (err error) {
+		// A joined transaction's snapshot may be older than the marker.
+		fingerprints, err = in.readMarker(ctx, op, tx, b.joined && !op.started)
+		return err
+	})
+	switch {
+	case len(fingerprints) == 0:
+		op.inDoubt = op.returned && readErr != nil
+		if errors.Is(err, errMarkerExists) {
+			err = errors.Join(readErr, err)
+		}
+		return Failed, err
+	case strings.HasPrefix(fingerprints[0], provisionalPrefix):
+		partly := &RejectError{ErrPartlyApplied.Error(), ErrPartlyApplied}
+		if !op.started {
+			return Rejected, partly
+		}
+		return Rejected, errors.Join(partly, err)
+	case op.started || readErr != nil || errors.Is(err, errEnded):
+		op.inDoubt = true
+		return Failed, errors.Join(err, readErr)
+	case op.fingerprint == "" || op.fingerprint == fingerprints[0]:
+		return Duplicate, nil
+	}
+	return Conflict, &RejectError{ErrConflict.Error(), ErrConflict}
+}
+
+func (in *Inbox[Tx]) attempt(ctx context.Context, op *operation[Tx], tx Tx, b boundary[Tx], canUpdate bool) error {
+	provisional := provisionalPrefix + randomHex(28)
+	initial := provisional
+	if !canUpdate {
+		initial = op.fingerprint
+	}
+	if err := in.insertMarker(ctx, op, tx, initial); err != nil {
+		return err
+	}
+	op.started = true
+	err := catch(func() (err error) {
+		op.unused, err = in.store.lend(ctx, tx, b.options, op.run)
+		return err
+	})
+	if err == nil {
+		op.returned = true
+		err = in.finishMarker(ctx, op, tx, initial, canUpdate)
+	}
+	// After a rollback inside the handler, the connection commits each statement by itself. This INSERT then
+	// has the same fate as the handler's later statements, and in any other case it fails or is rolled back.
+	// On MySQL, it must not follow a handler's error, because an ordinary deadlock also ends the transaction.
+	if errors.Is(err, errMarkerGone) || (err != nil && !op.returned && in.store.dialect == Postgres) {
+		_ = in.insertMarker(ctx, op, tx, provisional)
+	}
+	return err
+}
+
+func (in *Inbox[Tx]) insertMarker(ctx context.Context, op *operation[Tx], tx Tx, fingerprint string) error {
+	args := []any{op.consumer, op.key, nullIfEmpty(op.messageID), nullIfEmpty(fingerprint)}
+	if in.store.dialect != Postgres {
+		return in.store.driver.Exec(ctx, tx, in.store.render(insertMarker), args...)
+	}
+	const insert = insertMarker + " ON CONFLICT (consumer_name, business_key) DO NOTHING RETURNING business_key"
+	inserted, err := in.store.driver.Strings(ctx, tx, in.store.render(insert), args...)
+	if err == nil && len(inserted) == 0 {
+		return errMarkerExists
+	}
+	return err
+}
+
+func (in *Inbox[Tx]) readMarker(ctx context.Context, op *operation[Tx], tx Tx, latest bool) ([]string, error) {
+	query := selectMarker
+	if latest && in.store.dialect == MySQL {
+		query += " LOCK IN SHARE MODE"
+	}
+	return in.store.driver.Strings(ctx, tx, in.store.render(query), op.consumer, op.key)
+}
+
+// finishMarker checks that the transaction still has the attempt's marker, and writes the final fingerprint.
+// COMMIT alone proves nothing: after an error that the handler hid, it can succeed and store nothing.
+func (in *Inbox[Tx]) finishMarker(ctx context.Context, op *operation[Tx], tx Tx, initial string, canUpdate bool) error {
+	update, args := in.store.render(updateMarker), []any{nullIfEmpty(op.fingerprint), op.consumer, op.key, initial}
+	var found bool
+	var err error
+	if driver, counts := in.store.driver.(CountingDriver[Tx]); counts && canUpdate {
+		var rows int64
+		rows, err = driver.ExecCount(ctx, tx, update, args...)
+		found = rows == 1
+	} else {
+		var fingerprints []string
+		fingerprints, err = in.readMarker(ctx, op, tx, false)
+		found = slices.Contains(fingerprints, initial)
+		if err == nil && found && canUpdate {
+			err = in.store.driver.Exec(ctx, tx, update, args...)
+		}
+	}
+	switch {
+	case err != nil:
+		return fmt.Errorf("cannot finish the marker; check that the handler does not commit, roll back or hide "+
+			"a database error: %w", err)
+	case !found:
+		return errMarkerGone
+	}
+	return nil
+}
+
+// canUpdate reports whether the account may update markers. It asks the database until it has an answer.
+func (in *Inbox[Tx]) canUpdate(ctx context.Context, b boundary[Tx]) (bool, error) {
+	if known := in.updates.Load(); known != nil {
+		return *known, nil
+	}
+	err := rollBack(ctx, b, func(tx Tx) error {
+		return in.store.driver.Exec(ctx, tx, in.store.render(updateMarker+" AND 1 = 0"), "", in.name, "", "")
+	})
+	allowed := err == nil
+	if slices.Contains(deniedCodes, databaseCode(err)) {
+		// An account that cannot insert either is still waiting for its privileges, which may include UPDATE.
+		err = in.probeInsert(ctx, b)
+	}
+	if err != nil {
+		return false, err
+	}
+	if in.updates.CompareAndSwap(nil, &allowed) && !allowed {
+		in.warn(ctx, "the account cannot update markers, so a handler that commits early and then fails is taken "+
+			"for applied: run "+in.store.render("GRANT UPDATE ON @consumed_operation")+" TO the account, and restart")
+	}
+	return allowed, nil
+}
+
+// probeInsert returns an error if the database refuses a marker that has nothing to do with any message.
+func (in *Inbox[Tx]) probeInsert(ctx context.Context, b boundary[Tx]) error {
+	throwaway := operation[Tx]{consumer: in.name, identity: identity{key: "probe:" + randomHex(16)}}
+	return probe(ctx, b, func(ctx context.Context, tx Tx) error { return in.insertMarker(ctx, &throwaway, tx, "") })
+}
+
+// probe is rollBack with a deadline of its own, because the message's deadline may be what failed the attempt.
+func probe[Tx any](ctx context.Context, b boundary[Tx], work func(context.Context, Tx) error) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), probeTimeout)
+	defer cancel()
+	return rollBack(ctx, b, func(tx Tx) error { return work(ctx, tx) })
+}
+
+// rollBack runs work, and undoes it.
+func rollBack[Tx any](ctx context.Context, b boundary[Tx], work func(Tx) error) error {
+	succeeded := false
+	err := b.run(ctx, func(tx Tx) error {
+		if err := work(tx); err != nil {
+			return err
+		}
+		succeeded = true
+		return errRollBack
+	})
+	if succeeded && !errors.Is(err, errEnded) {
+		return nil
+	}
+	return err
+}
+
+// panicError is a recovered panic.
+type panicError struct {
+	value any
+	stack []byte
+}
+
+func (e *panicError) Error() string { return fmt.Sprintf("panic: %v\n%s", e.value, e.stack) }
+
+// catch turns a panic into an error, because a poison message must not stop the process.
+func catch(work func() error) (err error) {
+	defer func() {
+		if value := recover(); value != nil {
+			err = &panicError{value, debug.Stack()}
+		}
+	}()
+	return work()
+}
+
+func randomHex(bytes int) string {
+	random := make([]byte, bytes)
+	_, _ = rand.Read(random) // never fails
+	return fmt.Sprintf("%x", random)
+}
