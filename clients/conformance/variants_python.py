@@ -32,4 +32,6 @@ VARIANTS = [
     Variant("python", "sqlalchemy", ("wsgi", "asgi"), PROGRAM, launch),
     Variant("python", "asyncio", ("asgi",), PROGRAM, launch),
     Variant("python", "django", ("view",), PROGRAM, launch),
+    Variant("python", "flask", ("wsgi",), PROGRAM, launch, full=True),
+    Variant("python", "psycopg", ("wsgi",), PROGRAM, launch, ("postgres",), full=True),
 ]

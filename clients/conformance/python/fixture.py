@@ -1,15 +1,15 @@
-"""The settings, the payload and the HTTP servers that the three variants share."""
+"""The settings, the payload and the HTTP servers that the variants share."""
 
 import json
 import os
 import socket
 import threading
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, contextmanager
 from typing import Any
 from wsgiref.types import WSGIApplication
 
-from consign_outbox import Reject
+from consign_outbox import Reject, RetryLater, current_message
 
 NAME, SECRET, URL = os.environ["NAME"], os.environ["SECRET"], os.environ["DATABASE_URL"]
 SCHEMA = os.environ["SCHEMA"] or None
@@ -26,11 +26,23 @@ def parse(body: bytes) -> Order:
     return order | {"sql": list(order.get("sql", []))}
 
 
+def record(order: Order) -> str:
+    message = current_message()
+    return str(order["record"]).format(id=message.id, type=message.type, tenant=message.headers["tenant"])
+
+
 def finish_handler(order: Order) -> None:
-    if order.get("then") == "reject":
-        raise Reject("no account")
-    if order.get("then") == "fail":
-        raise KeyError("failed on request")
+    match order.get("then"):
+        case "reject":
+            raise Reject("no account")
+        case "retry_later":
+            raise RetryLater(7)
+        case "fail" | "commit":
+            raise KeyError("failed on request")
+        case "fail_otherwise":
+            raise ArithmeticError("failed otherwise on request")
+        case "exit":
+            os._exit(9)
 
 
 def finish_producer(end: str) -> None:
@@ -44,6 +56,23 @@ def recording_errors(results: list[str]) -> Iterator[None]:
         yield
     except Exception as error:
         results.append(f"error: {error}")
+
+
+@contextmanager
+def deferring_errors() -> Iterator[AbstractContextManager[None]]:
+    """Gives a context that catches an error, and raises that error at the end of this one."""
+    errors: list[Exception] = []
+
+    @contextmanager
+    def catching() -> Iterator[None]:
+        try:
+            yield
+        except Exception as error:
+            errors.append(error)
+
+    yield catching()
+    if errors:
+        raise errors[0]
 
 
 def serve_wsgi(app: WSGIApplication) -> int:

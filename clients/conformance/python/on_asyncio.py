@@ -3,6 +3,7 @@ from collections.abc import Callable, Coroutine
 from contextlib import suppress
 from typing import Any
 
+from consign_outbox import Result
 from consign_outbox.sqlalchemy_asyncio import Inbox, emit
 from consign_outbox.testing import assert_emitted, deliver_async
 from sqlalchemy import text
@@ -23,11 +24,28 @@ def blocking(function: Callable[..., Coroutine[Any, Any, object]]) -> Callable[.
     return lambda *arguments: asyncio.run_coroutine_threadsafe(function(*arguments), loop).result()
 
 
-handle = blocking(inbox.handle)
+def create(name: str, secret: str, **options: Any) -> Inbox:
+    created = Inbox(name, engine, **options)
+    created.asgi(secret)
+    return created
 
 
-def create(name: str, schema: str, secret: str) -> None:
-    Inbox(name, engine, schema=schema).asgi(secret)
+@blocking
+async def handle(*message: Any) -> Result:
+    return await inbox.handle(*message)
+
+
+@blocking
+async def once(key: str, values: Any, order: fixture.Order, after: list[str] | None) -> bool:
+    if after is None:
+        return await inbox.once(key, lambda db: handler(db, order), values=values)
+    with fixture.deferring_errors() as catching:
+        async with AsyncSession(engine) as session, session.begin():
+            with catching:
+                has_run = await inbox.once(key, lambda db: handler(db, order), values=values, within=session)
+            for statement in after:
+                await session.execute(text(statement))
+    return has_run
 
 
 async def handler(session: AsyncSession, order: fixture.Order) -> None:
@@ -38,6 +56,8 @@ async def handler(session: AsyncSession, order: fixture.Order) -> None:
             await session.execute(text(order["ignore"]))
     if "emit" in order:
         await emit(session, order["emit"], fixture.FOLLOW_UP, schema=SCHEMA)
+    if "record" in order:
+        await session.execute(text(fixture.record(order)))
     if order.get("then") == "commit":
         await session.commit()
     fixture.finish_handler(order)

@@ -3,6 +3,7 @@ from typing import Any
 from urllib.parse import unquote, urlsplit
 
 import pymysql
+from consign_outbox import Result
 from consign_outbox.django import Inbox, emit
 from consign_outbox.testing import assert_emitted, deliver
 from django.conf import settings
@@ -34,12 +35,26 @@ settings.configure(
 
 inbox = Inbox(fixture.NAME, schema=SCHEMA)
 urlpatterns = [path("view", inbox.as_view(fixture.SECRET))]
-handle = inbox.handle
 ports = {"view": fixture.serve_wsgi(get_wsgi_application())}
 
 
-def create(name: str, schema: str, secret: str) -> None:
-    Inbox(name, schema=schema).as_view(secret)
+def create(name: str, secret: str, **options: Any) -> Inbox:
+    created = Inbox(name, **options)
+    created.as_view(secret)
+    return created
+
+
+def handle(*message: Any) -> Result:
+    return inbox.handle(*message)
+
+
+def once(key: str, values: Any, order: fixture.Order, after: list[str] | None) -> bool:
+    with fixture.deferring_errors() as catching, nullcontext() if after is None else transaction.atomic():
+        with catching:
+            has_run = inbox.once(key, lambda: handler(order), values=values)
+        for statement in after or []:
+            execute(statement)
+    return has_run
 
 
 def execute(statement: str) -> None:
@@ -55,6 +70,8 @@ def handler(order: fixture.Order) -> None:
             execute(order["ignore"])
     if "emit" in order:
         emit(order["emit"], fixture.FOLLOW_UP, schema=SCHEMA)
+    if "record" in order:
+        execute(fixture.record(order))
     if order.get("then") == "commit":
         transaction.commit()
     fixture.finish_handler(order)

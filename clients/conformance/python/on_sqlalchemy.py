@@ -1,6 +1,7 @@
 from contextlib import suppress
 from typing import Any
 
+from consign_outbox import Result
 from consign_outbox.sqlalchemy import Inbox, emit
 from consign_outbox.testing import assert_emitted, deliver
 from sqlalchemy import create_engine, text
@@ -12,12 +13,28 @@ from fixture import SCHEMA, SECRET
 
 engine = create_engine(fixture.URL, connect_args=fixture.WITHOUT_TLS)
 inbox = Inbox(fixture.NAME, engine, schema=SCHEMA)
-handle = inbox.handle
 ports = {"wsgi": fixture.serve_flask(inbox.wsgi(SECRET)), "asgi": fixture.serve_asgi(inbox.asgi(SECRET))[0]}
 
 
-def create(name: str, schema: str, secret: str) -> None:
-    Inbox(name, engine, schema=schema).wsgi(secret)
+def create(name: str, secret: str, **options: Any) -> Inbox:
+    created = Inbox(name, engine, **options)
+    created.wsgi(secret)
+    return created
+
+
+def handle(*message: Any) -> Result:
+    return inbox.handle(*message)
+
+
+def once(key: str, values: Any, order: fixture.Order, after: list[str] | None) -> bool:
+    if after is None:
+        return inbox.once(key, lambda db: handler(db, order), values=values)
+    with fixture.deferring_errors() as catching, Session(engine) as session, session.begin():
+        with catching:
+            has_run = inbox.once(key, lambda db: handler(db, order), values=values, within=session)
+        for statement in after:
+            session.execute(text(statement))
+    return has_run
 
 
 def handler(session: Session, order: fixture.Order) -> None:
@@ -28,6 +45,8 @@ def handler(session: Session, order: fixture.Order) -> None:
             session.execute(text(order["ignore"]))
     if "emit" in order:
         emit(session, order["emit"], fixture.FOLLOW_UP, schema=SCHEMA)
+    if "record" in order:
+        session.execute(text(fixture.record(order)))
     if order.get("then") == "commit":
         session.commit()
     fixture.finish_handler(order)

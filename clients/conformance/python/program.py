@@ -1,37 +1,70 @@
-"""The conformance program for Python. Its argument is the library: sqlalchemy, asyncio or django."""
+"""The conformance program for Python. Its argument is the library: sqlalchemy, asyncio, django, flask or psycopg."""
 
 import base64
 import importlib
 import json
+import logging
 import os
 import sys
 from contextlib import nullcontext
 from typing import Any
 
+from consign_outbox import Json
 from opentelemetry import trace
 
 import fixture
 
 library = importlib.import_module(f"on_{sys.argv[1]}")
+warnings: list[str] = []
+
+
+class Recorder(logging.StreamHandler[Any]):
+    def emit(self, record: logging.LogRecord) -> None:
+        warnings.append(record.getMessage())
+        super().emit(record)
+
+
+logging.getLogger("consign_outbox").addHandler(Recorder())
+
+
+def in_seconds(request: dict[str, Any]) -> dict[str, Any]:
+    return {
+        name.removesuffix("_ms"): value / 1000 if name.endswith("_ms") else value
+        for name, value in request.items()
+    }
 
 
 def answer(request: dict[str, Any]) -> object:
     match request.pop("command"):
         case "create":
-            library.create(**request)
+            name, secret, schema = request.pop("name"), request.pop("secret"), request.pop("schema") or None
+            vars(library)["inbox"] = library.create(name, secret, schema=schema, **in_seconds(request))
             return {}
         case "register":
             library.inbox.handler(request.pop("type"), parse=fixture.parse, **request)(library.handler)
             return {}
         case "handle":
-            result = library.handle(request["id"], request["type"], base64.b64decode(request["body"]))
-            return {"action": result.action, "outcome": result.outcome, "reason": result.reason}
+            body = base64.b64decode(request["body"])
+            result = library.handle(request["id"], request["type"], body, request.get("headers"))
+            return {
+                "action": result.action,
+                "outcome": result.outcome,
+                "reason": result.reason,
+                "retry_after_ms": round(result.retry_after * 1000) if result.action == "retry" else None,
+            }
+        case "once":
+            after = request["after"] if request["join"] else None
+            return {"ran": library.once(request["key"], request.get("values"), request["payload"], after)}
+        case "warnings":
+            return {"warnings": [warnings.pop(0) for _ in range(len(warnings))]}
         case "emit":
             flags = trace.TraceFlags(1)
             span = trace.NonRecordingSpan(trace.SpanContext(fixture.TRACE_ID, fixture.SPAN_ID, False, flags))
             request |= {"event_type": request.pop("type"), "event_id": request.pop("id", None)}
+            if "payload_json" in request:
+                request["payload"] = Json(request.pop("payload_json"))
             with trace.use_span(span) if request.pop("traced", False) else nullcontext():
-                return {"id": library.produce(request.pop("sql"), request.pop("end"), request)}
+                return {"id": library.produce(request.pop("sql"), request.pop("end"), in_seconds(request))}
         case _:
             return library.run_steps(request["steps"])
 

@@ -1,9 +1,22 @@
 """Write events to consign's transactional outbox, and consume them idempotently.
 
 Import `emit` and `Inbox` from the module for your framework: `consign_outbox.sqlalchemy`,
-`consign_outbox.sqlalchemy_asyncio` or `consign_outbox.django`. `consign_outbox.testing` has the test helpers.
+`consign_outbox.sqlalchemy_asyncio`, `consign_outbox.django` or `consign_outbox.psycopg`. For another library,
+see `consign_outbox.driver`. `consign_outbox.testing` has the test helpers.
 """
 
-from ._result import Outcome, Reject, Result
+from ._event import Json
+from ._message import Message, current_message
+from ._result import Conflict, Outcome, PartlyApplied, Reject, Result, RetryLater
 
-__all__ = ["Outcome", "Reject", "Result"]
+__all__ = [
+    "Conflict",
+    "Json",
+    "Message",
+    "Outcome",
+    "PartlyApplied",
+    "Reject",
+    "Result",
+    "RetryLater",
+    "current_message",
+]

@@ -1,12 +1,18 @@
 """The outbox row of an event."""
 
+import dataclasses
 import json
 import re
 from collections.abc import Mapping
 from datetime import date, time
 from decimal import Decimal
-from typing import TypedDict, Unpack
+from enum import Enum
+from typing import NoReturn, TypedDict
 from uuid import UUID, uuid4
+
+from ._driver import Driver, Transaction, is_postgres
+from ._duration import Duration, seconds
+from ._log import Warnings
 
 try:
     from opentelemetry.trace.propagation.tracecontext import TraceContextTextMapPropagator
@@ -18,18 +24,48 @@ else:
 PAYLOAD_BYTES_MAX = 2**20
 HEADERS_BYTES_MAX = 8192
 # MySQL without strict mode would truncate a longer value.
-_CHARACTERS_MAX = {"event_id": 64, "event_type": 64, "aggregate_type": 64, "aggregate_id": 128}
+_CHARACTERS_MAX = {
+    "event_id": 64,
+    "event_type": 64,
+    "aggregate_type": 64,
+    "aggregate_id": 128,
+    "business_key": 128,
+    "routing_key": 255,
+}
+
+_warnings = Warnings()
+
+
+class Json:
+    """A payload that is already serialized. `emit` checks the text, and stores it without encoding it again."""
+
+    def __init__(self, text: str | bytes) -> None:
+        try:
+            self.text = text.decode() if isinstance(text, bytes) else text
+            json.loads(self.text, parse_int=str, parse_constant=_refuse_constant)
+        except (ValueError, RecursionError) as error:
+            raise ValueError(f"the payload is not valid JSON in UTF-8: {error}") from error
+
+
+def _refuse_constant(name: str) -> NoReturn:
+    raise ValueError(f"JSON has no {name}")
 
 
 class EventOptions(TypedDict, total=False):
-    aggregate_id: str | int | UUID
+    aggregate_id: str | int | UUID | None
     """The entity that the event is about. Ordered mode keeps the order of each aggregate's events."""
     aggregate_type: str
     aggregate_version: int
+    business_key: str
+    """Sent as a header, and available in the routing keys of consign's routes."""
+    delay: Duration
+    """How long the event waits before it is published, by the database's clock. A number counts seconds."""
     event_id: str
     """Default: a random UUID."""
     headers: Mapping[str, str]
     """Message headers. The current OpenTelemetry span is added, unless you pass `traceparent`."""
+    routing_key: str
+    """Overrides the routing key of the event's route."""
     schema: str | None
     """The schema of consign's tables, if it is not the connection's default."""
 
@@ -41,19 +77,54 @@ def qualify(schema: str | None, table: str) -> str:
 
 
 def encode(payload: object) -> str:
-    return json.dumps(payload, ensure_ascii=False, allow_nan=False, separators=(",", ":"), default=_as_text)
+    if isinstance(payload, Json):
+        return payload.text
+    return json.dumps(payload, ensure_ascii=False, allow_nan=False, separators=(",", ":"), default=_convert)
 
 
-def _as_text(value: object) -> str:
-    if not isinstance(value, date | time | Decimal | UUID):
-        raise TypeError(f"cannot write a {type(value).__name__} as JSON: convert it to a dict")
-    return value.isoformat() if isinstance(value, date | time) else str(value)
+def _convert(value: object) -> object:
+    if isinstance(value, date | time):
+        return value.isoformat()
+    if isinstance(value, Decimal | UUID):
+        return str(value)
+    if isinstance(value, Enum):
+        return value.value
+    if dataclasses.is_dataclass(value) and not isinstance(value, type):
+        return {field.name: getattr(value, field.name) for field in dataclasses.fields(value)}
+    if dump := getattr(value, "model_dump", None):
+        # By default, pydantic reads a field only under its alias.
+        return dump(mode="json", by_alias=True)
+    raise TypeError(
+        f"cannot write a {type(value).__name__} as JSON: convert it to a dict, "
+        "or pass serialized JSON as the whole payload with consign_outbox.Json(text)"
+    )
 
 
-def build_insert(
-    event_type: str, payload: object, **options: Unpack[EventOptions]
-) -> tuple[str, dict[str, object]]:
-    """Returns the INSERT with named parameters, and their values."""
+def insert_event(
+    driver: Driver[Transaction],
+    transaction: Transaction,
+    event_type: str,
+    payload: object,
+    options: EventOptions,
+) -> str:
+    """Writes the event's row, and returns its id."""
+    on_postgres = is_postgres(driver.dialect(transaction))
+    row = _build_row(event_type, payload, options)
+    columns = {"route_key" if name == "routing_key" else name: f"%({name})s" for name in row}
+    if (delay := options.get("delay")) is not None:
+        row["delay"] = round(seconds("delay", delay) * 1_000_000)
+        columns["available_at"] = (
+            "statement_timestamp() + CAST(%(delay)s AS BIGINT) * INTERVAL '1 microsecond'"
+            if on_postgres
+            else "NOW(6) + INTERVAL %(delay)s MICROSECOND"
+        )
+    table = qualify(options.get("schema"), "outbox_event")
+    sql = f"INSERT INTO {table} ({', '.join(columns)}) VALUES ({', '.join(columns.values())})"
+    driver.execute(transaction, sql, row)
+    return str(row["event_id"])
+
+
+def _build_row(event_type: str, payload: object, options: EventOptions) -> dict[str, object]:
     if unknown := options.keys() - EventOptions.__optional_keys__:
         raise TypeError(f"emit() got an unexpected keyword argument {min(unknown)!r}")
     given = {"event_id": uuid4(), "event_type": event_type} | {
@@ -73,8 +144,12 @@ def build_insert(
     row["payload"] = _encode_within("the payload", payload, PAYLOAD_BYTES_MAX)
     if headers:
         row["headers"] = _encode_within("the JSON of the headers", headers, HEADERS_BYTES_MAX)
-    table = qualify(options.get("schema"), "outbox_event")
-    return f"INSERT INTO {table} ({', '.join(row)}) VALUES (:{', :'.join(row)})", row
+    if isinstance(payload, str) and payload.lstrip().startswith(("{", "[")):
+        _warnings.warn(
+            f"the payload of {event_type!r} is a string, which is stored as one JSON string: "
+            "if it is serialized JSON, pass consign_outbox.Json(text)"
+        )
+    return row
 
 
 def _encode_within(what: str, value: object, bytes_max: int) -> str:

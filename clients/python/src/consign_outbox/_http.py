@@ -3,23 +3,36 @@
 import base64
 import hashlib
 import hmac
+import math
 import re
 import time
 from collections.abc import Awaitable, Callable, Iterable, Mapping, MutableMapping
 from http import HTTPStatus
-from typing import Any
+from typing import Any, NamedTuple
 from urllib.parse import unquote
 from wsgiref.types import StartResponse, WSGIEnvironment
 
 from ._event import PAYLOAD_BYTES_MAX
-from ._result import Result
+from ._result import Result, RetryLater
 
 SECRET_BYTES_MIN = 24
 CLOCK_SKEW_SECONDS_MAX = 300
 CONTENT_TYPE = "text/plain; charset=utf-8"
 
-Reply = tuple[HTTPStatus, bytes]
 AsgiMessage = MutableMapping[str, Any]
+Handle = Callable[[str, str, bytes, Mapping[str, str]], Result]
+AsyncHandle = Callable[[str, str, bytes, Mapping[str, str]], Awaitable[Result]]
+
+
+class Reply(NamedTuple):
+    status: HTTPStatus
+    text: bytes
+    retry_after: float | None = None
+
+    @property
+    def headers(self) -> dict[str, str]:
+        later = {} if self.retry_after is None else {"Retry-After": str(math.ceil(self.retry_after))}
+        return {"Content-Type": CONTENT_TYPE, **later}
 
 
 class Endpoint:
@@ -35,30 +48,30 @@ class Endpoint:
     def refuse(self, method: str | None, headers: Mapping[str, str], body: bytes) -> Reply | None:
         """Returns the reply to a request that must not reach a handler."""
         if method != "POST":
-            return HTTPStatus.METHOD_NOT_ALLOWED, b"use POST"
+            return Reply(HTTPStatus.METHOD_NOT_ALLOWED, b"use POST")
         if len(body) > PAYLOAD_BYTES_MAX:
-            return HTTPStatus.REQUEST_ENTITY_TOO_LARGE, b"the body is larger than 1 MiB"
+            return Reply(HTTPStatus.REQUEST_ENTITY_TOO_LARGE, b"the body is larger than 1 MiB")
         message_id, timestamp = headers.get("webhook-id", ""), headers.get("webhook-timestamp", "")
         digest = hmac.digest(self._key, f"{message_id}.{timestamp}.".encode() + body, hashlib.sha256)
         expected = b"v1," + base64.b64encode(digest)
         signatures = headers.get("webhook-signature", "").encode().split()
         if not message_id or not any(hmac.compare_digest(expected, each) for each in signatures):
-            return HTTPStatus.UNAUTHORIZED, b"the signature is missing or wrong"
+            return Reply(HTTPStatus.UNAUTHORIZED, b"the signature is missing or wrong")
         if (
             not re.fullmatch("[0-9]{1,12}", timestamp)
             or abs(time.time() - int(timestamp)) > CLOCK_SKEW_SECONDS_MAX
         ):
-            return HTTPStatus.UNAUTHORIZED, b"the timestamp is more than five minutes off"
+            return Reply(HTTPStatus.UNAUTHORIZED, b"the timestamp is more than five minutes off")
         return None
 
     def respond(
         self,
-        handle: Callable[[str, str, bytes], Result],
+        handle: Handle,
         method: str | None,
         headers: Mapping[str, str],
         body: bytes,
     ) -> Reply:
-        return self.refuse(method, headers, body) or _reply(handle(*_identify(headers), body))
+        return self.refuse(method, headers, body) or _reply(handle(*_identify(headers), body, headers))
 
 
 def _identify(headers: Mapping[str, str]) -> tuple[str, str]:
@@ -72,7 +85,10 @@ def _reply(result: Result) -> Reply:
         "reject": HTTPStatus.UNPROCESSABLE_ENTITY,
         "retry": HTTPStatus.INTERNAL_SERVER_ERROR,
     }
-    return statuses[result.action], result.reason.encode(errors="replace")
+    text = b"" if result.action == "ack" else result.reason.encode(errors="replace")
+    # The header can pause all of consign's pushes to this endpoint, so only a handler may ask for it.
+    is_requested = result.action == "retry" and isinstance(result.error, RetryLater)
+    return Reply(statuses[result.action], text, result.retry_after if is_requested else None)
 
 
 def read_body(read: Callable[[int], bytes], length: int = PAYLOAD_BYTES_MAX + 1) -> bytes:
@@ -84,12 +100,14 @@ def read_body(read: Callable[[int], bytes], length: int = PAYLOAD_BYTES_MAX + 1)
 
 
 class WsgiApp:
-    def __init__(self, secret: str, handle: Callable[[str, str, bytes], Result]) -> None:
+    def __init__(self, secret: str, handle: Handle) -> None:
         self._endpoint = Endpoint(secret)
         self._handle = handle
 
     def __call__(self, environ: WSGIEnvironment, start_response: StartResponse) -> Iterable[bytes]:
         headers = {k[5:].lower().replace("_", "-"): v for k, v in environ.items() if k.startswith("HTTP_")}
+        if content_type := environ.get("CONTENT_TYPE"):
+            headers["content-type"] = content_type
         length = environ.get("CONTENT_LENGTH") or ""
         if environ.get("wsgi.input_terminated"):
             body = read_body(environ["wsgi.input"].read)
@@ -97,13 +115,13 @@ class WsgiApp:
             body = read_body(
                 environ["wsgi.input"].read, int(length) if re.fullmatch("[0-9]{1,18}", length) else 0
             )
-        status, text = self._endpoint.respond(self._handle, environ["REQUEST_METHOD"], headers, body)
-        start_response(f"{status.value} {status.phrase}", [("Content-Type", CONTENT_TYPE)])
-        return [text]
+        reply = self._endpoint.respond(self._handle, environ["REQUEST_METHOD"], headers, body)
+        start_response(f"{reply.status.value} {reply.status.phrase}", list(reply.headers.items()))
+        return [reply.text]
 
 
 class AsgiApp:
-    def __init__(self, secret: str, handle: Callable[[str, str, bytes], Awaitable[Result]]) -> None:
+    def __init__(self, secret: str, handle: AsyncHandle) -> None:
         self._endpoint = Endpoint(secret)
         self._handle = handle
 
@@ -127,7 +145,7 @@ class AsgiApp:
             has_more = message.get("more_body", False)
         body = bytes(chunks)
         refusal = self._endpoint.refuse(scope["method"], headers, body)
-        status, text = refusal or _reply(await self._handle(*_identify(headers), body))
-        content_type = (b"content-type", CONTENT_TYPE.encode())
-        await send({"type": "http.response.start", "status": status.value, "headers": [content_type]})
-        await send({"type": "http.response.body", "body": text})
+        reply = refusal or _reply(await self._handle(*_identify(headers), body, headers))
+        encoded = [(name.lower().encode(), value.encode()) for name, value in reply.headers.items()]
+        await send({"type": "http.response.start", "status": reply.status.value, "headers": encoded})
+        await send({"type": "http.response.body", "body": reply.text})

@@ -4,6 +4,7 @@ import hashlib
 import json
 import re
 from collections.abc import Mapping, Sequence
+from typing import NamedTuple
 
 from ._result import Reject
 
@@ -14,10 +15,19 @@ DIGITS_MAX = 1000
 _NAME = r"[A-Za-z_][A-Za-z0-9_]*"
 _TEMPLATE = re.compile(rf"[^{{}}]*\{{{_NAME}\}}([^{{}}]+\{{{_NAME}\}})*[^{{}}]*")
 _POINTER = re.compile(r"(/([^/~]|~[01])*)*")
+_BUILT_IN = frozenset({"event_id", "event_type"})
+_ABSENT = object()
 
 
 class _Number(str):
     """A JSON number in its shortest exact form, without an exponent."""
+
+
+class Identified(NamedTuple):
+    key: str
+    fingerprint: str | None
+    # The fingerprint lists names, and the payload has none of them.
+    lacks_names: bool = False
 
 
 class Identity:
@@ -33,14 +43,13 @@ class Identity:
                 raise ValueError(f"invalid binding {name!r}: write a JSON pointer, such as /order/id")
         self._parts = re.split(r"[{}]", key)  # text and names alternate
         self._fingerprint = fingerprint
+        self.names_event = not _BUILT_IN.isdisjoint(self._parts[1::2])
         self._bind = bind
 
-    def of(self, message_id: str | None, event_type: str, body: bytes) -> tuple[str, str | None]:
+    def of(self, message_id: str | None, event_type: str, body: bytes) -> Identified:
         """Returns the business key and the fingerprint, or raises `Reject`."""
         try:
-            payload = json.loads(
-                body.decode(), parse_int=_number, parse_float=_number, parse_constant=_number
-            )
+            payload = _parse(body.decode())
             content = _canonical(payload).encode()
         except (ValueError, RecursionError) as error:
             raise Reject("the payload is not valid JSON in UTF-8") from error
@@ -50,11 +59,15 @@ class Identity:
             return built_in[name] if name in built_in else _find(payload, self._bind.get(name, f"/{name}"))
 
         key = self._render([value(name) for name in self._parts[1::2]])
-        if self._fingerprint is not None:
-            if not self._fingerprint:
-                return key, None
-            content = _canonical({name: value(name) for name in self._fingerprint}, depth=-1).encode()
-        return key, hashlib.sha256(content).hexdigest()
+        if self._fingerprint is None:
+            return Identified(key, hashlib.sha256(content).hexdigest())
+        if not self._fingerprint:
+            return Identified(key, None)
+        values = {name: value(name) for name in self._fingerprint}
+        content = _canonical(values, depth=-1).encode()
+        fields = [each for name, each in values.items() if name not in _BUILT_IN]
+        lacks_names = bool(fields) and all(each is _ABSENT for each in fields)
+        return Identified(key, hashlib.sha256(content).hexdigest(), lacks_names)
 
     def _render(self, values: list[object]) -> str:
         key = self._parts[0]
@@ -73,11 +86,20 @@ class Identity:
         return key
 
 
+def fingerprint_of(text: str) -> str:
+    return hashlib.sha256(_canonical(_parse(text), depth=-1).encode()).hexdigest()
+
+
+def _parse(text: str) -> object:
+    return json.loads(text, parse_int=_number, parse_float=_number, parse_constant=_number)
+
+
 def _find(value: object, pointer: str) -> object:
     for token in pointer.split("/")[1:]:
         if isinstance(value, list):
             value = {str(index): item for index, item in enumerate(value)}
-        value = value.get(token.replace("~1", "/").replace("~0", "~")) if isinstance(value, dict) else None
+        name = token.replace("~1", "/").replace("~0", "~")
+        value = value.get(name, _ABSENT) if isinstance(value, dict) else _ABSENT
     return value
 
 
@@ -114,4 +136,4 @@ def _canonical(value: object, depth: int = 0) -> str:
             entries = (f"{_canonical(name)}:{_canonical(value[name], depth + 1)}" for name in sorted(value))
             return "{" + ",".join(entries) + "}"
         case _:
-            return json.dumps(value)
+            return json.dumps(None if value is _ABSENT else value)

@@ -1,77 +1,93 @@
-"""The marker protocol: the marker and the handler's change commit in one transaction."""
+"""An inbox's handlers, and the result of each delivery."""
 
 import codecs
+import hashlib
 import inspect
 import json
-import logging
-import threading
-from abc import ABC, abstractmethod
 from collections.abc import Callable, Mapping, Sequence
-from contextlib import AbstractContextManager
 from dataclasses import dataclass
-from typing import Any, Generic, Literal, TypeVar
+from typing import Any, Generic, TypedDict, TypeVar, Unpack
 
-from ._errors import UNIQUE_VIOLATIONS, database_code, is_refusal
-from ._event import PAYLOAD_BYTES_MAX, qualify
-from ._identity import Identity
-from ._result import Outcome, Reject, Result
+from ._driver import Driver, Guard, Transaction
+from ._duration import Duration, seconds
+from ._errors import database_code
+from ._event import PAYLOAD_BYTES_MAX, encode
+from ._failures import Failures
+from ._identity import KEY_CHARACTERS_MAX, Identity, fingerprint_of
+from ._log import Warnings, log
+from ._markers import Isolation, Marker, Markers, partly_applied
+from ._message import Headers, Label, Message, decode_message, handling
+from ._result import Conflict, Outcome, PartlyApplied, Reject, Result, RetryLater
 
 # consign's own marker for a pushed message has the consumer's name. Under that name, the handler would take
 # every request for a duplicate.
 PUSHED_SUFFIX = ":pushed"
 NAME_CHARACTERS_MAX = 64 - len(PUSHED_SUFFIX)
 MESSAGE_ID_BYTES_MAX = 255
-FAILURES_MAX = 5
-FAILING_KEYS_MAX = 1000
 
 Handler = TypeVar("Handler", bound=Callable[..., object])
-Transaction = TypeVar("Transaction")
-Rows = Sequence[Sequence[Any]]
-# A message's id or type. Clients return bytes for Kafka's headers, and pika for text that is not UTF-8.
-Label = str | bytes | None
-
-log = logging.getLogger("consign_outbox")
 
 
-@dataclass
+class InboxOptions(TypedDict, total=False):
+    schema: str | None
+    """The schema of consign's tables, if it is not the connection's default."""
+    isolation: Isolation | None
+    """The isolation level of the inbox's own transactions. Default: that of the connection."""
+    attempts_max: int
+    """The number of failures after which `handle` rejects a message. Default: 8."""
+    retry_delay: Duration
+    """The wait after the first failure, which doubles with each further one. Default: 1 second."""
+    retry_delay_max: Duration
+    """Default: 30 seconds."""
+    skip_unknown_types: bool
+    """Acknowledges a message whose type has no handler. By default, such a message fails."""
+
+
+class UnknownTypeError(LookupError):
+    """A failure and no rejection, because a producer may be deployed before the handler."""
+
+
+@dataclass(frozen=True)
+class Registration:
+    function: Callable[..., Any]
+    key: str
+    identity: Identity
+    parse: Callable[[bytes], object]
+    shared_key: bool
+    # The fingerprint's names, unless a payload may lack all of them.
+    expected_names: Sequence[str] | None
+    outside_transaction: bool
+
+
+@dataclass(frozen=True)
 class Delivery:
-    """A valid message, and how far its transaction has come."""
+    """A valid message."""
 
-    handler: Callable[..., Any]
+    message: Message
+    handler: Registration
     payload: object
-    marker: dict[str, str | None]
-    phase: Literal["marker", "handler", "commit"] = "marker"
-
-    def found_marker(self, error: Exception) -> bool:
-        return self.phase == "marker" and database_code(error) in UNIQUE_VIOLATIONS
-
-    def compare(self, markers: Rows) -> Result:
-        if not markers:
-            return Result(Outcome.FAILED, "the marker was deleted while it was being read")
-        if self.marker["fingerprint"] in (None, markers[0][0]):
-            return Result(Outcome.DUPLICATE)
-        reason = "the business key was already applied with other content"
-        return Result(Outcome.CONFLICT, reason, Reject(reason))
+    marker: Marker
 
 
-class BaseInbox:
-    """The handlers and the decisions, which are the same with and without asyncio."""
+class BaseInbox(Generic[Transaction]):
+    """The asyncio inbox runs this synchronous code in a greenlet, as SQLAlchemy runs its own."""
 
-    def __init__(self, name: str, schema: str | None) -> None:
+    def __init__(self, name: str, driver: Driver[Transaction], **options: Unpack[InboxOptions]) -> None:
+        if unknown := options.keys() - InboxOptions.__optional_keys__:
+            raise TypeError(f"Inbox() got an unexpected keyword argument {min(unknown)!r}")
         if not 0 < len(name) <= NAME_CHARACTERS_MAX:
             raise ValueError(f"the consumer's name must have 1 to {NAME_CHARACTERS_MAX} characters")
         self.name = name
-        table = qualify(schema, "consumed_operation")
-        self._insert_marker = (
-            f"INSERT INTO {table} (consumer_name, business_key, event_id, fingerprint) "
-            "VALUES (:name, :key, :event_id, :fingerprint)"
+        self._driver = driver
+        self._warnings = Warnings()
+        self._markers = Markers(driver, options.get("schema"), options.get("isolation"), self._warnings)
+        self._failures = Failures(
+            options.get("attempts_max", 8),
+            seconds("retry_delay", options.get("retry_delay", 1)),
+            seconds("retry_delay_max", options.get("retry_delay_max", 30)),
         )
-        self._select_marker = (
-            f"SELECT fingerprint FROM {table} WHERE consumer_name = :name AND business_key = :key"
-        )
-        self._handlers: dict[str, tuple[Callable[..., Any], Identity, Callable[[bytes], object]]] = {}
-        self._failures: dict[str | None, int] = {}
-        self._failures_lock = threading.Lock()
+        self._skips_unknown_types = options.get("skip_unknown_types", False)
+        self._handlers: dict[str, Registration] = {}
 
     def handler(
         self,
@@ -81,6 +97,9 @@ class BaseInbox:
         fingerprint: Sequence[str] | None = None,
         bind: Mapping[str, str] | None = None,
         parse: Callable[[bytes], object] = json.loads,
+        shared_key: bool = False,
+        optional_fingerprint: bool = False,
+        outside_transaction: bool = False,
     ) -> Callable[[Handler], Handler]:
         """Registers the decorated function for one event type. It must not commit or roll back.
 
@@ -90,136 +109,192 @@ class BaseInbox:
             fingerprint: The names whose values a duplicate must share. Default: the whole payload.
             bind: JSON pointers for other names, such as {"user_id": "/user/id"}.
             parse: Turns the body into the handler's argument. If it raises, the message is rejected.
+            shared_key: Another type has the same key on purpose, so only one of them takes effect.
+            optional_fingerprint: A payload may have none of the fingerprint's names.
+            outside_transaction: The handler works outside its transaction on purpose, such as in another
+                database. A retry repeats that work.
         """
         identity = Identity(key, fingerprint, bind or {})
+        expected_names = None if optional_fingerprint else fingerprint
 
         def register(function: Handler) -> Handler:
             if event_type in self._handlers:
                 raise ValueError(f"consumer {self.name!r} already has a handler for {event_type!r}")
-            self._handlers[event_type] = (function, identity, parse)
+            for other_type, other in self._handlers.items():
+                if other.key == key and not (identity.names_event or shared_key or other.shared_key):
+                    self._warn(
+                        f"{other_type!r} and {event_type!r} have the same key {key!r}, so a message of one type "
+                        "hides that of the other: name the operation in each key, or pass shared_key=True"
+                    )
+            self._handlers[event_type] = Registration(
+                function, key, identity, parse, shared_key, expected_names, outside_transaction
+            )
             return function
 
         return register
 
-    def _prepare(self, message_id: Label, event_type: Label, body: bytes, pushed: bool) -> Delivery:
-        message_id, event_type = _decode(message_id), _decode(event_type)
-        if event_type is None or event_type not in self._handlers:
-            raise Reject(f"there is no handler for the event type {event_type!r:.80}")
-        if len(body) > PAYLOAD_BYTES_MAX:
-            raise Reject(f"the payload has {len(body)} bytes, but the limit is {PAYLOAD_BYTES_MAX}")
-        if message_id and (len(message_id.encode()) > MESSAGE_ID_BYTES_MAX or "\0" in message_id):
-            raise Reject(f"the message id is not text of up to {MESSAGE_ID_BYTES_MAX} bytes without NUL")
-        function, identity, parse = self._handlers[event_type]
-        body = body.removeprefix(codecs.BOM_UTF8)
-        key, fingerprint = identity.of(message_id, event_type, body)
+    def _handle(
+        self, message_id: Label, event_type: Label, body: bytes, headers: Headers, pushed: bool = True
+    ) -> Result:
         try:
-            payload = parse(body)
-        except Reject:
-            raise
-        except Exception as error:
-            raise Reject(f"the payload is invalid for the handler ({type(error).__name__})") from error
-        name = self.name + PUSHED_SUFFIX if pushed else self.name
-        marker = {"name": name, "key": key, "event_id": message_id, "fingerprint": fingerprint}
-        return Delivery(function, payload, marker)
-
-    def _judge(self, delivery: Delivery | None, error: Exception, pushed: bool) -> Result:
-        if isinstance(error, Reject):
-            return Result(Outcome.REJECTED, str(error), error)
-        code = None if isinstance(error, BrokenTransactionError) else database_code(error)
-        if code and delivery and delivery.phase != "marker" and is_refusal(code):
-            return Result(Outcome.REJECTED, f"the database refused the change (error {code})", error)
-        if code or not delivery or delivery.phase != "handler":
-            return Result(Outcome.FAILED, f"the transaction failed ({code or type(error).__name__})", error)
-        reason = f"the handler failed ({type(error).__name__})"
-        # consign counts the attempts of a pushed message.
-        if not pushed and self._count_failure(delivery.marker["key"]) >= FAILURES_MAX:
-            return Result(Outcome.REJECTED, f"{reason} {FAILURES_MAX} times", error)
-        return Result(Outcome.FAILED, reason, error)
-
-    def _count_failure(self, key: str | None) -> int:
-        with self._failures_lock:
-            count = self._failures[key] = self._failures.pop(key, 0) + 1
-            if len(self._failures) > FAILING_KEYS_MAX:
-                del self._failures[next(iter(self._failures))]
-            return count
-
-    def _finish(self, message_id: Label, delivery: Delivery | None, result: Result) -> Result:
-        if delivery and result.action != "retry":
-            with self._failures_lock:
-                self._failures.pop(delivery.marker["key"], None)
+            result = self._deliver(decode_message(message_id, event_type, headers), body, pushed)
+        except Reject as error:
+            result = _rejection(error)
         if result.action != "ack":
             line = "consumer %r: %s message %.80r: %s"
             log.warning(line, self.name, result.action, message_id, result.reason, exc_info=result.error)
         return result
 
-
-class BrokenTransactionError(Exception):
-    """The handler returned, but its transaction can no longer commit the marker."""
-
-    def __init__(self) -> None:
-        super().__init__(
-            "the transaction ended inside the handler: do not roll back or hide a database error"
-        )
-
-
-class SyncInbox(BaseInbox, ABC, Generic[Transaction]):
-    def handle(self, message_id: Label, event_type: Label, body: bytes) -> Result:
-        """Applies a message from your own broker loop. `Result.action` says what to do with the message."""
-        return self._handle(message_id, event_type, body, pushed=False)
-
-    def _handle(self, message_id: Label, event_type: Label, body: bytes, pushed: bool = True) -> Result:
-        delivery = None
+    def _deliver(self, message: Message, body: bytes, pushed: bool) -> Result:
         try:
-            delivery = self._prepare(message_id, event_type, body, pushed)
-            result = self._apply(delivery)
-        except Exception as error:
-            result = self._judge(delivery, error, pushed)
-        return self._finish(message_id, delivery, result)
-
-    def _apply(self, delivery: Delivery, within: Transaction | None = None) -> Result:
-        try:
-            with self._begin(within) as transaction:
-                self._execute(transaction, self._insert_marker, delivery.marker)
-                delivery.phase = "handler"
-                self._call(transaction, delivery)
-                self._check_marker(transaction, delivery)
-                delivery.phase = "commit"
-        except Exception as error:
-            if not delivery.found_marker(error):
-                raise
+            delivery = self._prepare(message, body, pushed)
+        except UnknownTypeError as error:
+            if self._skips_unknown_types:
+                return Result(Outcome.APPLIED, f"skipped: {error}")
+            key = message.id or hashlib.sha256(body).hexdigest()
+            result = self._count(message.type, key, error, str(error), pushed)
         else:
-            return Result(Outcome.APPLIED)
-        with self._begin(within) as transaction:
-            return delivery.compare(self._execute(transaction, self._select_marker, delivery.marker))
+            key = delivery.marker.key
+            try:
+                result = Result(self._apply(delivery))
+            except (Conflict, PartlyApplied) as error:
+                result = _rejection(error)
+            except Exception as error:
+                result = self._judge(delivery, error, pushed)
+        if result.action != "retry":
+            self._failures.settle(message.type, key, is_applied=result.outcome == Outcome.APPLIED)
+        return result
 
-    def _check_marker(self, transaction: Transaction, delivery: Delivery) -> None:
-        # After an error that the handler caught, COMMIT can report success for a rolled-back transaction.
+    def _prepare(self, message: Message, body: bytes, pushed: bool) -> Delivery:
+        handler = self._handlers.get(message.type)
+        if handler is None:
+            raise UnknownTypeError(f"there is no handler for the event type {message.type!r:.80}")
+        if len(body) > PAYLOAD_BYTES_MAX:
+            raise Reject(f"the payload has {len(body)} bytes, but the limit is {PAYLOAD_BYTES_MAX}")
+        if message.id and not _is_valid_id(message.id):
+            raise Reject(f"the message id is not text of up to {MESSAGE_ID_BYTES_MAX} bytes without NUL")
+        body = body.removeprefix(codecs.BOM_UTF8)
+        key, fingerprint, lacks_names = handler.identity.of(message.id, message.type, body)
         try:
-            markers = self._execute(transaction, self._select_marker, delivery.marker)
+            payload = handler.parse(body)
+        except Reject:
+            raise
         except Exception as error:
-            raise BrokenTransactionError from error
-        if not markers:
-            raise BrokenTransactionError
+            raise Reject(f"the payload is invalid for the handler ({type(error).__name__})") from error
+        if lacks_names and handler.expected_names:
+            self._warn(
+                f"a payload of {message.type!r} has none of the fingerprint's names {handler.expected_names}, "
+                "so a conflict would pass as a duplicate: correct the names, or pass optional_fingerprint=True"
+            )
+        name = self.name + PUSHED_SUFFIX if pushed else self.name
+        return Delivery(message, handler, payload, Marker(name, key, message.id, fingerprint))
 
-    @abstractmethod
-    def _begin(self, within: Transaction | None) -> AbstractContextManager[Transaction]:
-        """Opens a transaction, or a savepoint within a test's transaction."""
+    def _apply(self, delivery: Delivery, within: Transaction | None = None) -> Outcome:
+        has_run = self._markers.apply(delivery.marker, lambda each: self._run_handler(each, delivery), within)
+        return Outcome.APPLIED if has_run else Outcome.DUPLICATE
 
-    @abstractmethod
-    def _execute(self, transaction: Transaction, sql: str, values: Mapping[str, object]) -> Rows: ...
+    def _run_handler(self, transaction: Transaction, delivery: Delivery) -> None:
+        guard, handler = Guard(), delivery.handler
+        subject = f"the handler for {delivery.message.type!r}"
+        try:
+            with handling(delivery.message):
+                self._run(transaction, guard, handler.function, delivery.payload)
+        finally:
+            if guard.other_databases and not handler.outside_transaction:
+                self._warn(
+                    f"{subject} wrote to {sorted(guard.other_databases)}, outside the marker's transaction, so a "
+                    "retry can repeat that change: use the inbox's database, or pass outside_transaction=True"
+                )
+        if not (guard.is_used or guard.other_databases or handler.outside_transaction):
+            self._warn(
+                f"{subject} did not use its transaction. A change through another session or connection does "
+                "not commit with the marker: use the inbox's, or pass outside_transaction=True"
+            )
 
-    @abstractmethod
-    def _call(self, transaction: Transaction, delivery: Delivery) -> None: ...
+    def _run(
+        self, transaction: Transaction, guard: Guard, function: Callable[..., object], *arguments: object
+    ) -> None:
+        with self._driver.guard(transaction, guard) as guarded:
+            returned = self._call(function, guarded, *arguments)
+            if inspect.isawaitable(returned) or inspect.isgenerator(returned) or inspect.isasyncgen(returned):
+                if inspect.iscoroutine(returned):
+                    returned.close()
+                raise TypeError(
+                    f"the handler returned a {type(returned).__name__}, whose code has not run: await it, "
+                    "do not yield, and use consign_outbox.sqlalchemy_asyncio.Inbox for `async def`"
+                )
+        if guard.refusal:
+            raise guard.refusal
+
+    def _call(self, function: Callable[..., Any], transaction: Transaction, *arguments: object) -> object:
+        return function(transaction, *arguments)
+
+    def _judge(self, delivery: Delivery, error: Exception, pushed: bool) -> Result:
+        state = self._markers.probe(delivery.marker)
+        if state == "partial":
+            return Result(Outcome.REJECTED, str(partly_applied()), error)
+        if isinstance(error, Reject):
+            return _rejection(error)
+        if isinstance(error, RetryLater):
+            return Result(Outcome.FAILED, "the handler asked for a later retry", error, error.seconds)
+        # An error's text may quote the payload.
+        code = database_code(error)
+        detail = f"{type(error).__name__}, error {code}" if code else type(error).__name__
+        if state == "absent":
+            return self._count(
+                delivery.message.type, delivery.marker.key, error, f"the attempt failed ({detail})", pushed
+            )
+        reason = (
+            "the database is failing"
+            if state == "database failing"
+            else "the attempt failed, but its key is applied"
+        )
+        return Result(Outcome.FAILED, f"{reason} ({detail})", error, self._failures.first_delay)
+
+    def _count(self, event_type: str, key: str, error: Exception, reason: str, pushed: bool) -> Result:
+        if pushed:  # consign counts the attempts
+            return Result(Outcome.FAILED, reason, error)
+        verdict = self._failures.record(event_type, key, error)
+        if verdict.is_poison:
+            return Result(
+                Outcome.REJECTED, f"gave up after {self._failures.attempts_max} attempts: {reason}", error
+            )
+        if verdict.is_shared:
+            reason += (
+                f"; the failure is shared with other messages of {event_type!r:.80}, so the message waits"
+            )
+        return Result(Outcome.FAILED, reason, error, verdict.retry_after)
+
+    def _once(
+        self,
+        key: str,
+        work: Callable[..., object],
+        values: Mapping[str, object] | None,
+        event_id: str | None,
+        within: Transaction | None,
+    ) -> bool:
+        if not 0 < len(key) <= KEY_CHARACTERS_MAX or "\0" in key:
+            raise ValueError(f"the key must have 1 to {KEY_CHARACTERS_MAX} characters, without NUL")
+        if event_id and not _is_valid_id(event_id):
+            raise ValueError(f"event_id must have up to {MESSAGE_ID_BYTES_MAX} bytes, without NUL")
+        fingerprint = fingerprint_of(encode(dict(values))) if values else None
+        marker = Marker(self.name, key, event_id, fingerprint)
+        joined = self._driver.current() if within is None else within
+        return self._markers.apply(marker, lambda each: self._run(each, Guard(), work), joined)
+
+    def _warn(self, text: str) -> None:
+        self._warnings.warn(f"consumer {self.name!r}: {text}")
 
 
-def _decode(label: Label) -> str | None:
-    try:
-        return (label.encode() if isinstance(label, str) else label or b"").decode() or None
-    except UnicodeError as error:
-        raise Reject("the message's id or type is not UTF-8") from error
+class SyncInbox(BaseInbox[Transaction]):
+    def handle(self, message_id: Label, event_type: Label, body: bytes, headers: Headers = None) -> Result:
+        """Applies a message from your own broker loop. `Result.action` says what to do with the message."""
+        return self._handle(message_id, event_type, body, headers, pushed=False)
 
 
-def call_sync(handler: Callable[..., object], *arguments: object) -> None:
-    returned = handler(*arguments)
-    if inspect.isawaitable(returned) or inspect.isgenerator(returned):  # the handler's body has not run
-        raise TypeError("the handler must be a plain function: for `async def`, use sqlalchemy_asyncio.Inbox")
+def _rejection(error: Reject) -> Result:
+    return Result(Outcome.CONFLICT if isinstance(error, Conflict) else Outcome.REJECTED, str(error), error)
+
+
+def _is_valid_id(message_id: str) -> bool:
+    return len(message_id.encode()) <= MESSAGE_ID_BYTES_MAX and "\0" not in message_id

@@ -4,20 +4,38 @@ from dataclasses import dataclass
 from enum import StrEnum
 from typing import Literal
 
+from ._duration import Duration, seconds
+
 
 class Reject(Exception):
     """Raise this in a handler to roll back and dead-letter the message. Operators see the text."""
 
 
+class Conflict(Reject):
+    """The business key was applied before, with other content."""
+
+
+class PartlyApplied(Reject):
+    """An attempt committed its marker, and perhaps a part of its change, and then failed."""
+
+
+class RetryLater(Exception):
+    """Raise this in a handler to roll back and get the message again. The attempt does not count."""
+
+    def __init__(self, delay: Duration) -> None:
+        super().__init__(delay)
+        self.seconds = seconds("the delay", delay)
+
+
 class Outcome(StrEnum):
     APPLIED = "applied"
-    """The handler's transaction committed."""
+    """The handler's transaction committed, or `skip_unknown_types` skipped the message."""
     DUPLICATE = "duplicate"
     """The business key was applied before, with the same content."""
     CONFLICT = "conflict"
     """The business key was applied before, with other content."""
     REJECTED = "rejected"
-    """The message can never succeed."""
+    """The message is invalid or partly applied, or has used up its attempts."""
     FAILED = "failed"
     """The message may succeed later. After a lost COMMIT, it may have been applied."""
 
@@ -28,6 +46,8 @@ class Result:
     reason: str = ""
     """Why the message was not applied. The package puts no payload content into it."""
     error: Exception | None = None
+    retry_after: float = 0
+    """The seconds to wait before the next attempt, if the action is "retry"."""
 
     @property
     def action(self) -> Literal["ack", "retry", "reject"]:

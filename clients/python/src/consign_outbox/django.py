@@ -1,8 +1,7 @@
 """Events and handlers on Django's ORM."""
 
-import re
 from collections.abc import Callable, Iterator, Mapping
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from typing import Any, Unpack
 
 from django.db import DEFAULT_DB_ALIAS, connections
@@ -11,9 +10,10 @@ from django.db.transaction import TransactionManagementError, atomic, non_atomic
 from django.http import HttpRequest, HttpResponse
 from django.views.decorators.csrf import csrf_exempt
 
-from ._event import EventOptions, build_insert
-from ._http import CONTENT_TYPE, Endpoint, read_body
-from ._inbox import Delivery, Rows, SyncInbox, call_sync
+from ._driver import Driver, Guard, Rows, Values
+from ._event import EventOptions, insert_event
+from ._http import Endpoint, read_body
+from ._inbox import InboxOptions, SyncInbox
 
 __all__ = ["Inbox", "emit"]
 
@@ -24,9 +24,7 @@ def emit(
     """Writes an event with a JSON payload in the current `atomic` block, and returns the event's id."""
     if not connections[using].in_atomic_block:
         raise TransactionManagementError("call emit() inside the transaction.atomic() of the business change")
-    sql, row = build_insert(event_type, payload, **options)
-    _execute(connections[using], sql, row)
-    return str(row["event_id"])
+    return insert_event(_DjangoDriver(using), connections[using], event_type, payload, options)
 
 
 class Inbox(SyncInbox[BaseDatabaseWrapper]):
@@ -35,9 +33,23 @@ class Inbox(SyncInbox[BaseDatabaseWrapper]):
     `name` is that of the `[[consumer]]` in consign's config.
     """
 
-    def __init__(self, name: str, *, using: str = DEFAULT_DB_ALIAS, schema: str | None = None) -> None:
-        super().__init__(name, schema)
+    def __init__(self, name: str, *, using: str = DEFAULT_DB_ALIAS, **options: Unpack[InboxOptions]) -> None:
+        super().__init__(name, _DjangoDriver(using), **options)
         self._using = using
+
+    def once(
+        self,
+        key: str,
+        work: Callable[[], object],
+        *,
+        values: Mapping[str, object] | None = None,
+        event_id: str | None = None,
+    ) -> bool:
+        """Runs `work` in an `atomic` block and returns true, unless the business key has been applied.
+
+        Raises the work's error, `Conflict` if the key was applied with other `values`, or `PartlyApplied`.
+        """
+        return self._once(key, work, values, event_id, None)
 
     def as_view(self, secret: str) -> Callable[[HttpRequest], HttpResponse]:
         """Returns a view for the messages that consign pushes."""
@@ -46,22 +58,33 @@ class Inbox(SyncInbox[BaseDatabaseWrapper]):
         @csrf_exempt
         @non_atomic_requests(using=self._using)
         def view(request: HttpRequest) -> HttpResponse:
-            status, text = endpoint.respond(
-                self._handle, request.method, request.headers, read_body(request.read)
-            )
-            return HttpResponse(text, status=status, content_type=CONTENT_TYPE)
+            reply = endpoint.respond(self._handle, request.method, request.headers, read_body(request.read))
+            return HttpResponse(reply.text, status=reply.status, headers=reply.headers)
 
         view.login_required = False  # type: ignore[attr-defined]  # as `login_not_required` does
         return view
 
+    def _call(
+        self, function: Callable[..., Any], transaction: BaseDatabaseWrapper, *arguments: object
+    ) -> object:
+        return function(*arguments)
+
+
+class _DjangoDriver(Driver[BaseDatabaseWrapper]):
+    def __init__(self, using: str) -> None:
+        self._using = using
+
+    def dialect(self, transaction: BaseDatabaseWrapper) -> str:
+        return transaction.vendor
+
     @contextmanager
-    def _begin(self, within: BaseDatabaseWrapper | None) -> Iterator[BaseDatabaseWrapper]:
+    def transaction(self) -> Iterator[BaseDatabaseWrapper]:
         connection = connections[self._using]
         try:
             if not connection.in_atomic_block and not connection.get_autocommit():
                 raise TransactionManagementError("the inbox cannot commit while AUTOCOMMIT is off")
             # Inside another block nothing would be committed, so `durable` raises an error there.
-            with atomic(self._using, durable=within is None):
+            with atomic(self._using, durable=True):
                 yield connection
         except Exception:
             # Django replaces a broken connection only between requests, which a broker loop does not have.
@@ -69,14 +92,38 @@ class Inbox(SyncInbox[BaseDatabaseWrapper]):
                 connection.close()
             raise
 
-    def _execute(self, transaction: BaseDatabaseWrapper, sql: str, values: Mapping[str, object]) -> Rows:
-        return _execute(transaction, sql, values)
+    def execute(self, transaction: BaseDatabaseWrapper, sql: str, values: Values) -> int:
+        with transaction.cursor() as cursor:
+            cursor.execute(sql, values or None)
+            return int(cursor.rowcount)
 
-    def _call(self, transaction: BaseDatabaseWrapper, delivery: Delivery) -> None:
-        call_sync(delivery.handler, delivery.payload)
+    def query(self, transaction: BaseDatabaseWrapper, sql: str, values: Values) -> Rows:
+        with transaction.cursor() as cursor:
+            cursor.execute(sql, values)
+            return list(cursor.fetchall())
 
+    def current(self) -> BaseDatabaseWrapper | None:
+        return connections[self._using] if connections[self._using].in_atomic_block else None
 
-def _execute(connection: BaseDatabaseWrapper, sql: str, values: Mapping[str, Any]) -> Rows:
-    with connection.cursor() as cursor:
-        cursor.execute(re.sub(r":(\w+)", r"%(\1)s", sql), values)
-        return cursor.fetchall() if cursor.description else []
+    @contextmanager
+    def savepoint(self, transaction: BaseDatabaseWrapper) -> Iterator[None]:
+        with atomic(self._using):
+            yield
+
+    @contextmanager
+    def guard(self, transaction: BaseDatabaseWrapper, guard: Guard) -> Iterator[BaseDatabaseWrapper]:
+        def check(
+            execute: Callable[..., Any], sql: str, values: Any, many: bool, context: dict[str, Any]
+        ) -> Any:
+            # A raw cursor also takes psycopg's composed statements.
+            statement = sql if isinstance(sql, str) else ""
+            if context["connection"].alias == self._using:
+                guard.check(statement)
+            else:
+                guard.check_other(context["connection"].alias, statement)
+            return execute(sql, values, many, context)
+
+        with ExitStack() as wrappers:
+            for connection in connections.all():
+                wrappers.enter_context(connection.execute_wrapper(check))
+            yield transaction

@@ -1,94 +1,81 @@
-"""Events and handlers on SQLAlchemy."""
+"""Events and handlers on SQLAlchemy, including Flask-SQLAlchemy."""
 
-import asyncio
-from collections.abc import Callable, Iterator, Mapping
-from contextlib import contextmanager
-from typing import Unpack
+from collections.abc import Callable, Mapping
+from typing import Any, Unpack, cast
 
-from sqlalchemy import Connection, Engine, event, text
+from sqlalchemy import Connection, Engine
 from sqlalchemy.orm import Session, scoped_session, sessionmaker
 
-from ._event import EventOptions, build_insert
-from ._http import AsgiApp, WsgiApp
-from ._inbox import Delivery, Rows, SyncInbox, call_sync
+from . import driver
+from ._driver import is_postgres
+from ._errors import unsupported
+from ._event import EventOptions, insert_event
+from ._inbox import InboxOptions
+from ._sessions import SessionDriver, expect_commit, resolve
 
 __all__ = ["Inbox", "emit"]
 
+# Runs statements in the caller's transaction, and never opens one.
+_STATEMENTS = SessionDriver(Session)
+
 
 def emit(
-    db: Session | scoped_session[Session] | Connection,
+    db: Session | scoped_session[Any] | Connection,
     event_type: str,
     payload: object,
     **options: Unpack[EventOptions],
 ) -> str:
-    """Writes an event with a JSON payload in the transaction of `db`, and returns the event's id."""
-    sql, row = build_insert(event_type, payload, **options)
-    if not isinstance(db, Connection):
+    """Writes an event with a JSON payload in the transaction of `db`, and returns the event's id.
+
+    The caller commits. If `db` is closed without a commit or a rollback, the lost event is logged.
+    """
+    db = resolve(db)
+    if isinstance(db, Session):
         db.flush()  # the row locks of the business change then order an aggregate's events
-    _execute(db, sql, row)
-    return str(row["event_id"])
+    event_id = insert_event(_STATEMENTS, cast(Session, db), event_type, payload, options)
+    expect_commit(db, f"the event {event_id} ({event_type})")
+    return event_id
 
 
-class Inbox(SyncInbox[Session]):
+class Inbox(driver.Inbox[Session]):
     """An idempotent consumer, whose handlers take a `Session` and the payload.
 
-    `name` is that of the `[[consumer]]` in consign's config. `sessions` must return a new session each time.
+    `name` is that of the `[[consumer]]` in consign's config. With a `scoped_session`, such as Flask-SQLAlchemy's
+    `db.session`, handlers run in its current session. Any other function must return a new session each time.
     """
 
     def __init__(
-        self, name: str, sessions: Engine | Callable[[], Session], *, schema: str | None = None
+        self, name: str, sessions: Engine | Callable[[], Session], **options: Unpack[InboxOptions]
     ) -> None:
-        super().__init__(name, schema)
-        self._sessions = sessionmaker(sessions) if isinstance(sessions, Engine) else sessions
+        if isinstance(sessions, Engine):
+            is_postgres(sessions.dialect.name)
+            sessions = sessionmaker(sessions)
+        if not callable(sessions):
+            raise unsupported(sessions, "SQLAlchemy's Engine, sessionmaker or scoped_session")
+        super().__init__(
+            name, SessionDriver(sessions, are_disposable=isinstance(sessions, sessionmaker)), **options
+        )
 
-    def wsgi(self, secret: str) -> WsgiApp:
-        """Returns a WSGI application for the messages that consign pushes."""
-        return WsgiApp(secret, self._handle)
+    def once(
+        self,
+        key: str,
+        work: Callable[[Session], object],
+        *,
+        values: Mapping[str, object] | None = None,
+        event_id: str | None = None,
+        within: Session | scoped_session[Any] | None = None,
+    ) -> bool:
+        """Runs `work` and returns true, unless the business key has been applied.
 
-    def asgi(self, secret: str) -> AsgiApp:
-        """Returns an ASGI application for those messages. Handlers run in the event loop's executor."""
-        return AsgiApp(secret, lambda *message: asyncio.to_thread(self._handle, *message))
+        The work runs in a savepoint of `within`, or of the `scoped_session` if that is in a transaction. You
+        commit these. Otherwise, the work runs in a transaction of its own.
 
-    @contextmanager
-    def _begin(self, within: Session | None) -> Iterator[Session]:
-        if within is not None:
-            with within.begin_nested():
-                yield within
-        else:
-            with self._sessions() as session, session.begin():
-                yield session
-
-    def _execute(self, transaction: Session, sql: str, values: Mapping[str, object]) -> Rows:
-        return _execute(transaction, sql, values)
-
-    def _call(self, transaction: Session, delivery: Delivery) -> None:
-        with _refusing_commits(transaction):
-            call_sync(delivery.handler, transaction, delivery.payload)
-        transaction.flush()
-
-
-def _execute(
-    db: Session | scoped_session[Session] | Connection, sql: str, values: Mapping[str, object]
-) -> Rows:
-    connection = db if isinstance(db, Connection) else db.connection()
-    driver = connection.connection.dbapi_connection
-    if driver is not None and connection.dialect.detect_autocommit_setting(driver):
-        raise RuntimeError("the connection has no transaction: use an isolation level other than AUTOCOMMIT")
-    result = connection.execute(text(sql), values)
-    return result.all() if result.returns_rows else []
-
-
-@contextmanager
-def _refusing_commits(session: Session) -> Iterator[None]:
-    """A commit would store the marker with only a part of the handler's change."""
-    outermost = session.get_nested_transaction()
-
-    def refuse(_: Session) -> None:
-        if session.get_nested_transaction() is outermost:
-            raise RuntimeError("a handler must not commit: the inbox commits when the handler returns")
-
-    event.listen(session, "before_commit", refuse)
-    try:
-        yield
-    finally:
-        event.remove(session, "before_commit", refuse)
+        Raises the work's error, `Conflict` if the key was applied with other `values`, or `PartlyApplied`.
+        """
+        joined = self._driver.current() if within is None else resolve(within)
+        if isinstance(joined, Connection):
+            raise unsupported(joined, "Session(connection)")
+        has_run = self._once(key, work, values, event_id, joined)
+        if has_run and joined is not None:
+            expect_commit(joined, f"the work of once({key!r})")
+        return has_run

@@ -1,90 +1,130 @@
 """Events and handlers on SQLAlchemy's asyncio extension."""
 
-from collections.abc import AsyncIterator, Callable
-from contextlib import asynccontextmanager
-from typing import Unpack
+import inspect
+from collections.abc import Awaitable, Callable, Iterator, Mapping
+from contextlib import contextmanager
+from typing import Any, Unpack
 
-from sqlalchemy.ext.asyncio import AsyncConnection, AsyncEngine, AsyncSession, async_sessionmaker
+from sqlalchemy import util
+from sqlalchemy.ext.asyncio import (
+    AsyncConnection,
+    AsyncEngine,
+    AsyncSession,
+    async_scoped_session,
+    async_session,
+    async_sessionmaker,
+)
+from sqlalchemy.orm import Session
 
 from . import sqlalchemy as sync
+from ._driver import is_postgres
+from ._errors import unsupported
 from ._event import EventOptions
 from ._http import AsgiApp
-from ._inbox import BaseInbox, BrokenTransactionError, Delivery, Label
-from ._result import Outcome, Result
+from ._inbox import BaseInbox, InboxOptions
+from ._message import Headers, Label
+from ._result import Result
+from ._sessions import SessionDriver, expect_commit
 
 __all__ = ["Inbox", "emit"]
 
+# SQLAlchemy 2.1 has renamed this function.
+_await = util.await_ if hasattr(util, "await_") else util.await_only
+
 
 async def emit(
-    db: AsyncSession | AsyncConnection, event_type: str, payload: object, **options: Unpack[EventOptions]
+    db: AsyncSession | async_scoped_session[Any] | AsyncConnection,
+    event_type: str,
+    payload: object,
+    **options: Unpack[EventOptions],
 ) -> str:
-    """Writes an event with a JSON payload in the transaction of `db`, and returns the event's id."""
-    return await db.run_sync(sync.emit, event_type, payload, **options)
+    """Writes an event with a JSON payload in the transaction of `db`, and returns the event's id.
+
+    The caller commits. If `db` is closed without a commit or a rollback, the lost event is logged.
+    """
+    target = db if isinstance(db, AsyncConnection) else _resolve(db)
+    return await target.run_sync(sync.emit, event_type, payload, **options)
 
 
-class Inbox(BaseInbox):
+class Inbox(BaseInbox[Session]):
     """An idempotent consumer, whose handlers are coroutines that take an `AsyncSession` and the payload.
 
-    `name` is that of the `[[consumer]]` in consign's config. `sessions` must return a new session each time.
+    `name` is that of the `[[consumer]]` in consign's config. With an `async_scoped_session`, handlers run in its
+    current session. Any other function must return a new session each time.
     """
 
     def __init__(
-        self, name: str, sessions: AsyncEngine | Callable[[], AsyncSession], *, schema: str | None = None
+        self, name: str, sessions: AsyncEngine | Callable[[], AsyncSession], **options: Unpack[InboxOptions]
     ) -> None:
-        super().__init__(name, schema)
-        self._sessions = async_sessionmaker(sessions) if isinstance(sessions, AsyncEngine) else sessions
+        if isinstance(sessions, AsyncEngine):
+            is_postgres(sessions.dialect.name)
+            sessions = async_sessionmaker(sessions)
+        if not callable(sessions):
+            raise unsupported(
+                sessions, "SQLAlchemy's AsyncEngine, async_sessionmaker or async_scoped_session"
+            )
+        super().__init__(name, _AsyncDriver(sessions), **options)
 
-    async def handle(self, message_id: Label, event_type: Label, body: bytes) -> Result:
+    async def handle(
+        self, message_id: Label, event_type: Label, body: bytes, headers: Headers = None
+    ) -> Result:
         """Applies a message from your own broker loop. `Result.action` says what to do with the message."""
-        return await self._handle(message_id, event_type, body, pushed=False)
+        return await util.greenlet_spawn(self._handle, message_id, event_type, body, headers, pushed=False)
+
+    async def once(
+        self,
+        key: str,
+        work: Callable[[AsyncSession], Awaitable[object]],
+        *,
+        values: Mapping[str, object] | None = None,
+        event_id: str | None = None,
+        within: AsyncSession | async_scoped_session[Any] | None = None,
+    ) -> bool:
+        """Runs `work` and returns true, unless the business key has been applied.
+
+        The work runs in a savepoint of `within`, or of the `async_scoped_session` if that is in a transaction.
+        You commit these. Otherwise, the work runs in a transaction of its own.
+
+        Raises the work's error, `Conflict` if the key was applied with other `values`, or `PartlyApplied`.
+        """
+        joined = self._driver.current() if within is None else _resolve(within).sync_session
+        has_run = await util.greenlet_spawn(self._once, key, work, values, event_id, joined)
+        if has_run and joined is not None:
+            expect_commit(joined, f"the work of once({key!r})")
+        return has_run
 
     def asgi(self, secret: str) -> AsgiApp:
         """Returns an ASGI application for the messages that consign pushes."""
-        return AsgiApp(secret, self._handle)
+        return AsgiApp(secret, lambda *message: util.greenlet_spawn(self._handle, *message))
 
-    async def _handle(self, message_id: Label, event_type: Label, body: bytes, pushed: bool = True) -> Result:
-        delivery = None
-        try:
-            delivery = self._prepare(message_id, event_type, body, pushed)
-            result = await self._apply(delivery)
-        except Exception as error:
-            result = self._judge(delivery, error, pushed)
-        return self._finish(message_id, delivery, result)
+    def _call(self, function: Callable[..., Any], transaction: Session, *arguments: object) -> object:
+        returned = function(async_session(transaction), *arguments)
+        if not inspect.isawaitable(returned):
+            raise TypeError("the handler of an asyncio inbox must be a coroutine function: write `async def`")
+        return _await(returned)
 
-    async def _apply(self, delivery: Delivery, within: AsyncSession | None = None) -> Result:
-        try:
-            async with self._begin(within) as session:
-                await session.run_sync(sync._execute, self._insert_marker, delivery.marker)
-                delivery.phase = "handler"
-                with sync._refusing_commits(session.sync_session):
-                    await delivery.handler(session, delivery.payload)
-                await session.flush()
-                await self._check_marker(session, delivery)
-                delivery.phase = "commit"
-        except Exception as error:
-            if not delivery.found_marker(error):
-                raise
-        else:
-            return Result(Outcome.APPLIED)
-        async with self._begin(within) as session:
-            return delivery.compare(
-                await session.run_sync(sync._execute, self._select_marker, delivery.marker)
-            )
 
-    async def _check_marker(self, session: AsyncSession, delivery: Delivery) -> None:
-        # After an error that the handler caught, COMMIT can report success for a rolled-back transaction.
-        try:
-            markers = await session.run_sync(sync._execute, self._select_marker, delivery.marker)
-        except Exception as error:
-            raise BrokenTransactionError from error
-        if not markers:
-            raise BrokenTransactionError
+class _AsyncDriver(SessionDriver):
+    def __init__(self, sessions: Callable[[], AsyncSession]) -> None:
+        super().__init__(Session, are_disposable=isinstance(sessions, async_sessionmaker))
+        self._async_sessions = sessions
 
-    @asynccontextmanager
-    async def _begin(self, within: AsyncSession | None) -> AsyncIterator[AsyncSession]:
-        if within is not None:
-            async with within.begin_nested():
-                yield within
-        else:
-            async with self._sessions() as session, session.begin():
-                yield session
+    @contextmanager
+    def transaction(self) -> Iterator[Session]:
+        # `async_session` finds the AsyncSession only while this variable refers to it.
+        session = _resolve(self._async_sessions())
+        is_scoped = isinstance(self._async_sessions, async_scoped_session)
+        with self._transaction_of(session.sync_session, closes=not is_scoped):
+            yield session.sync_session
+
+    def current(self) -> Session | None:
+        if isinstance(self._async_sessions, async_scoped_session) and self._async_sessions().in_transaction():
+            return _resolve(self._async_sessions).sync_session
+        return None
+
+
+def _resolve(db: object) -> AsyncSession:
+    db = db() if isinstance(db, async_scoped_session) else db
+    if not isinstance(db, AsyncSession):
+        raise unsupported(db, "SQLAlchemy's AsyncSession or async_scoped_session")
+    return db

@@ -1,0 +1,106 @@
+"""The interface between the package and a database library."""
+
+import re
+from abc import ABC, abstractmethod
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import AbstractContextManager, contextmanager
+from typing import Any, Generic, NoReturn, TypeVar
+from uuid import uuid4
+
+Transaction = TypeVar("Transaction")
+Rows = Sequence[Sequence[Any]]
+Values = Mapping[str, Any]
+
+_COMMENTS = r"(?:\s|;|--[^\n]*|\#[^\n]*|/\*.*?\*/)*+"
+_TRANSACTION_CONTROL = re.compile(
+    _COMMENTS
+    + r"(COMMIT|END|ABORT|BEGIN(?!\s+NOT\s+ATOMIC)|START\s+TRANSACTION|PREPARE\s+TRANSACTION"
+    + r"|ROLLBACK(?!\s+(?:WORK\s+|TRANSACTION\s+)?TO\b))\b",
+    re.IGNORECASE | re.DOTALL,
+)
+_WRITE = re.compile(_COMMENTS + r"(INSERT|UPDATE|DELETE|REPLACE|MERGE|TRUNCATE)\b", re.IGNORECASE | re.DOTALL)
+
+
+class Guard:
+    """Watches what a handler does with its transaction."""
+
+    def __init__(self) -> None:
+        self.is_used = False
+        self.other_databases: set[str] = set()
+        self.refusal: Exception | None = None
+
+    def check(self, sql: str) -> None:
+        """Call this before each statement in the transaction. It raises for COMMIT, ROLLBACK and BEGIN."""
+        self.is_used = True
+        if found := _TRANSACTION_CONTROL.match(sql):
+            self.refuse(found[1].upper())
+
+    def check_other(self, database: str, sql: str) -> None:
+        """Call this before each statement in another database, so that the inbox can warn about writes."""
+        if _WRITE.match(sql):
+            self.other_databases.add(database)
+
+    def refuse(self, operation: str) -> NoReturn:
+        """Raises an error. The attempt fails even if the handler catches it."""
+        self.refusal = RuntimeError(
+            f"{operation} is refused: a handler must not commit, roll back or begin a transaction. "
+            "The inbox commits when the handler returns; use a savepoint to undo a part of the change"
+        )
+        raise self.refusal
+
+
+class Driver(ABC, Generic[Transaction]):
+    """Runs the package's statements through a library. `Transaction` is the type that handlers get.
+
+    Statements have parameters such as `%(name)s`. Errors must be those of the database's driver, or have them
+    as their `__cause__`.
+    """
+
+    @abstractmethod
+    def dialect(self, transaction: Transaction) -> str:
+        """Returns "postgresql", "mysql" or "mariadb". The package refuses any other database."""
+
+    @abstractmethod
+    def transaction(self) -> AbstractContextManager[Transaction]:
+        """Opens a transaction that commits when the block ends, or rolls back if the block raises."""
+
+    @abstractmethod
+    def execute(self, transaction: Transaction, sql: str, values: Values) -> int:
+        """Runs a statement, and returns the number of affected rows."""
+
+    @abstractmethod
+    def query(self, transaction: Transaction, sql: str, values: Values) -> Rows:
+        """Runs a SELECT, and returns its rows as sequences."""
+
+    def current(self) -> Transaction | None:
+        """Returns the framework's open transaction, which `once` joins."""
+        return None
+
+    @contextmanager
+    def savepoint(self, transaction: Transaction) -> Iterator[None]:
+        """Undoes the block's statements if it raises. An ORM must also forget its pending changes."""
+        name = f"consign_{uuid4().hex}"
+        self.execute(transaction, f"SAVEPOINT {name}", {})
+        try:
+            yield
+        except BaseException:
+            self.execute(transaction, f"ROLLBACK TO SAVEPOINT {name}", {})
+            raise
+        self.execute(transaction, f"RELEASE SAVEPOINT {name}", {})
+
+    @contextmanager
+    def guard(self, transaction: Transaction, guard: Guard) -> Iterator[Transaction]:
+        """Surrounds the handler, and yields its argument. An ORM must flush at the end of the block.
+
+        Override this to show the handler's statements to `guard`. Without that, the inbox cannot refuse a
+        COMMIT, and rejects the message as partly applied if the handler commits and then fails.
+        """
+        guard.is_used = True
+        yield transaction
+
+
+def is_postgres(dialect: str) -> bool:
+    """Returns false for MySQL and MariaDB, and raises for any other database."""
+    if dialect not in ("postgresql", "mysql", "mariadb"):
+        raise ValueError(f"the database {dialect!r} is not supported: use PostgreSQL, MySQL or MariaDB")
+    return dialect == "postgresql"

@@ -1,0 +1,15 @@
+"""Durations in the package's options."""
+
+from datetime import timedelta
+
+DURATION_MAX = timedelta(days=365)
+
+# A number counts seconds.
+Duration = timedelta | float
+
+
+def seconds(name: str, duration: Duration) -> float:
+    value = duration.total_seconds() if isinstance(duration, timedelta) else duration
+    if not 0 <= value <= DURATION_MAX.total_seconds():
+        raise ValueError(f"{name} is {value} seconds, but must be between 0 and {DURATION_MAX.days} days")
+    return value

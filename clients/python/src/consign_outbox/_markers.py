@@ -1,0 +1,173 @@
+"""The marker protocol: the marker and the handler's change commit in one transaction."""
+
+import secrets
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
+from dataclasses import dataclass
+from typing import Generic, Literal, get_args
+
+from ._driver import Driver, Transaction, is_postgres
+from ._errors import database_code
+from ._event import qualify
+from ._log import Warnings
+from ._result import Conflict, PartlyApplied
+
+# A marker has such a fingerprint until its handler has returned.
+PROVISIONAL = "partial:"
+_DENIED = ("42501", "1142", "1143")
+_WHERE = "WHERE consumer_name = %(name)s AND business_key = %(key)s"
+
+Isolation = Literal["read committed", "repeatable read", "serializable"]
+
+
+@dataclass(frozen=True)
+class Marker:
+    name: str
+    key: str
+    event_id: str | None = None
+    fingerprint: str | None = None
+
+
+class BrokenTransactionError(Exception):
+    """The handler returned, but its transaction can no longer commit the marker."""
+
+    def __init__(self) -> None:
+        super().__init__(
+            "the transaction ended inside the handler: do not roll back or hide a database error"
+        )
+
+
+class Undo(Exception):
+    """Rolls back a block that has served its purpose."""
+
+
+class Markers(Generic[Transaction]):
+    def __init__(
+        self, driver: Driver[Transaction], schema: str | None, isolation: Isolation | None, warnings: Warnings
+    ) -> None:
+        if isolation not in (None, *get_args(Isolation)):
+            raise ValueError(f"invalid isolation {isolation!r}: use one of {get_args(Isolation)}")
+        self._driver = driver
+        self._table = qualify(schema, "consumed_operation")
+        self._isolation = isolation
+        self._warnings = warnings
+        self._may_update: bool | None = None
+
+    def apply(
+        self, marker: Marker, work: Callable[[Transaction], object], within: Transaction | None
+    ) -> bool:
+        """Runs the work in a new transaction, or in a savepoint of `within`. Returns false for a duplicate."""
+        insert_error = None
+        try:
+            with self._begin(within) as transaction:
+                is_provisional = self._check_privilege(transaction)
+                first = PROVISIONAL + secrets.token_hex(28) if is_provisional else marker.fingerprint
+                try:
+                    self._insert(transaction, marker, first)
+                except Exception as error:
+                    insert_error = error
+                    raise
+                work(transaction)
+                self._complete(transaction, marker, first)
+            return True
+        except Exception as error:
+            # If the rollback to the savepoint has failed too, as after a deadlock, `within` is lost.
+            if error is not insert_error:
+                raise
+            # Libraries hide or change error codes, so only the marker itself proves a duplicate.
+            with self._begin(within) as transaction:
+                stored = self._read(transaction, marker, is_joined=within is not None)
+            if not stored:
+                raise
+        if is_partial(stored[0]):
+            raise partly_applied()
+        if marker.fingerprint not in (None, stored[0]):
+            raise Conflict("conflict: the business key was already applied with other content")
+        return False
+
+    def probe(self, marker: Marker) -> Literal["absent", "partial", "final", "database failing"]:
+        """Returns the marker's state after a failed attempt, and tests whether the database takes writes."""
+        try:
+            with suppress(Undo), self._driver.transaction() as transaction:
+                if stored := self._read(transaction, marker, is_joined=False):
+                    return "partial" if is_partial(stored[0]) else "final"
+                self._insert(transaction, Marker(marker.name, f"probe:{secrets.token_hex(16)}"), None)
+                raise Undo
+        except Exception:
+            return "database failing"
+        return "absent"
+
+    @contextmanager
+    def _begin(self, within: Transaction | None) -> Iterator[Transaction]:
+        if within is not None:
+            is_postgres(self._driver.dialect(within))
+            with self._driver.savepoint(within):
+                yield within
+            return
+        with self._driver.transaction() as transaction:
+            is_postgres(self._driver.dialect(transaction))
+            if self._isolation:
+                self._driver.execute(transaction, f"SET TRANSACTION ISOLATION LEVEL {self._isolation}", {})
+            yield transaction
+
+    def _check_privilege(self, transaction: Transaction) -> bool:
+        if self._may_update is None:
+            try:
+                with self._driver.savepoint(transaction):
+                    self._driver.execute(
+                        transaction, f"UPDATE {self._table} SET fingerprint = NULL WHERE 1 = 0", {}
+                    )
+                self._may_update = True
+            except Exception as error:
+                if database_code(error) not in _DENIED:
+                    raise
+                self._may_update = False
+                self._warnings.warn(
+                    f"the database account may not update {self._table}, so a handler that commits and then "
+                    f"fails will look like a duplicate: run GRANT UPDATE ON {self._table} TO your_account, "
+                    "and restart the service"
+                )
+        return self._may_update
+
+    def _insert(self, transaction: Transaction, marker: Marker, fingerprint: str | None) -> None:
+        sql = (
+            f"INSERT INTO {self._table} (consumer_name, business_key, event_id, fingerprint) "
+            "VALUES (%(name)s, %(key)s, %(event_id)s, %(fingerprint)s)"
+        )
+        if is_postgres(self._driver.dialect(transaction)):
+            sql += " ON CONFLICT DO NOTHING"
+        if self._driver.execute(transaction, sql, vars(marker) | {"fingerprint": fingerprint}) != 1:
+            raise RuntimeError("the marker exists but cannot be read: it may have just been deleted")
+
+    def _read(self, transaction: Transaction, marker: Marker, is_joined: bool) -> list[str | None]:
+        sql = f"SELECT fingerprint FROM {self._table} {_WHERE}"
+        if is_joined and not is_postgres(self._driver.dialect(transaction)):
+            sql += " LOCK IN SHARE MODE"  # the transaction's snapshot may be older than the marker
+        return [
+            row[0] for row in self._driver.query(transaction, sql, {"name": marker.name, "key": marker.key})
+        ]
+
+    def _complete(self, transaction: Transaction, marker: Marker, first: str | None) -> None:
+        # After an error that the handler caught, COMMIT can report success for a rolled-back transaction.
+        try:
+            if is_partial(first):
+                sql = f"UPDATE {self._table} SET fingerprint = %(final)s {_WHERE} AND fingerprint = %(first)s"
+                values = {"name": marker.name, "key": marker.key, "first": first, "final": marker.fingerprint}
+                count = self._driver.execute(transaction, sql, values)
+            else:
+                count = len(self._read(transaction, marker, is_joined=False))
+        except Exception as error:
+            raise BrokenTransactionError from error
+        if count != 1:
+            raise BrokenTransactionError
+
+
+def is_partial(fingerprint: str | None) -> bool:
+    return fingerprint is not None and fingerprint.startswith(PROVISIONAL)
+
+
+def partly_applied() -> PartlyApplied:
+    return PartlyApplied(
+        "partly applied: an attempt committed its marker and did not finish. Check its effects; then delete "
+        "the marker from consumed_operation and requeue the message, or discard the dead letter"
+    )

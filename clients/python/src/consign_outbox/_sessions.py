@@ -1,0 +1,192 @@
+"""The driver for SQLAlchemy's sessions."""
+
+import re
+import sys
+import weakref
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, contextmanager
+from typing import Any, NoReturn
+
+from sqlalchemy import Connection, CursorResult, event, text
+from sqlalchemy.exc import UnboundExecutionError
+from sqlalchemy.orm import Session, SessionTransaction, SessionTransactionOrigin, scoped_session
+
+from ._driver import Driver, Guard, Rows, Values
+from ._errors import unsupported
+from ._log import log
+
+_UNCOMMITTED_NAMES_MAX = 10
+_uncommitted: weakref.WeakKeyDictionary[Session | Connection, list[str]] = weakref.WeakKeyDictionary()
+
+
+class SessionDriver(Driver[Session]):
+    def __init__(self, sessions: Callable[[], Session], *, are_disposable: bool = False) -> None:
+        """`are_disposable` says that `sessions` is known to create a session that nothing else uses."""
+        self.sessions = sessions
+        self.are_disposable = are_disposable
+
+    def dialect(self, transaction: Session) -> str:
+        return _connection(transaction).dialect.name
+
+    @contextmanager
+    def transaction(self) -> Iterator[Session]:
+        session = self.sessions()
+        if not isinstance(session, Session):
+            raise unsupported(session, "a function that returns a Session")
+        with self._transaction_of(session, closes=not isinstance(self.sessions, scoped_session)):
+            yield session
+
+    @contextmanager
+    def _transaction_of(self, session: Session, closes: bool) -> Iterator[None]:
+        # An earlier query of the request, such as in Flask's `before_request`, has begun a transaction.
+        begun = session.get_transaction()
+        is_implicit = begun is not None and begun.origin is SessionTransactionOrigin.AUTOBEGIN
+        try:
+            with begun if begun and is_implicit else session.begin():
+                yield
+        finally:
+            if self.are_disposable:
+                _disable(session)
+            if closes:
+                session.close()
+
+    def execute(self, transaction: Session, sql: str, values: Values) -> int:
+        return _execute(transaction, sql, values).rowcount
+
+    def query(self, transaction: Session, sql: str, values: Values) -> Rows:
+        return _execute(transaction, sql, values).all()
+
+    def current(self) -> Session | None:
+        if isinstance(self.sessions, scoped_session) and self.sessions().in_transaction():
+            return self.sessions()
+        return None
+
+    @contextmanager
+    def savepoint(self, transaction: Session) -> Iterator[None]:
+        with transaction.begin_nested():
+            yield
+
+    @contextmanager
+    def guard(self, transaction: Session, guard: Guard) -> Iterator[Session]:
+        outermost, connection = transaction.get_nested_transaction(), _connection(transaction)
+
+        def before_commit(session: Session) -> None:
+            if session.get_nested_transaction() is outermost:
+                guard.refuse("Session.commit()")
+
+        def commit(_: Connection) -> None:
+            # After a failed commit, SQLAlchemy returns the connection to the pool without a ROLLBACK.
+            connection.connection.rollback()
+            guard.refuse("Connection.commit()")
+
+        def before_statement(current: Connection, _: object, sql: str, *__: object) -> None:
+            if current is connection:
+                guard.check(sql)
+            else:
+                guard.check_other(str(current.engine.url.database), sql)
+
+        def after_begin(_: Session, __: SessionTransaction, other: Connection) -> None:
+            if not event.contains(other, "before_cursor_execute", before_statement):
+                listen(other, "before_cursor_execute", before_statement)
+
+        def listen(target: object, name: str, listener: Callable[..., None]) -> None:
+            event.listen(target, name, listener)
+            listeners.callback(event.remove, target, name, listener)
+
+        with ExitStack() as listeners:
+            listen(connection, "commit", commit)
+            listen(connection, "before_cursor_execute", before_statement)
+            listen(transaction, "before_commit", before_commit)
+            listen(transaction, "after_begin", after_begin)
+            yield transaction
+            if not guard.refusal:
+                transaction.flush()
+
+
+def resolve(db: object) -> Session | Connection:
+    """Returns the session that a `scoped_session` stands for, and refuses what has no transaction."""
+    db = db() if isinstance(db, scoped_session) else db
+    if not isinstance(db, Session | Connection):
+        raise unsupported(db, "SQLAlchemy's Session, scoped_session or Connection")
+    return db
+
+
+def _connection(db: Session | Connection) -> Connection:
+    if isinstance(db, Connection):
+        return db
+    try:
+        return db.connection()
+    except UnboundExecutionError as error:
+        # `binds` is public since SQLAlchemy 2.1.
+        engines = set(getattr(db, "binds", getattr(db, "_Session__binds", {})).values())
+        if len(engines) != 1:
+            raise ValueError(
+                f"the session has no default engine, and {len(engines)} in `binds`: "
+                "also pass bind= with the engine of the database that has consign's tables"
+            ) from error
+        return db.connection(bind_arguments={"bind": engines.pop()})
+
+
+def _execute(db: Session | Connection, sql: str, values: Values) -> CursorResult[Any]:
+    connection = _connection(db)
+    driver = connection.connection.dbapi_connection
+    if driver is not None and connection.dialect.detect_autocommit_setting(driver):
+        raise RuntimeError("the connection has no transaction: use an isolation level other than AUTOCOMMIT")
+    return connection.execute(text(re.sub(r"%\((\w+)\)s", r":\1", sql)), values)
+
+
+def _disable(session: Session) -> None:
+    """A closed session would begin a new transaction for a task or thread that the handler left running."""
+
+    def refuse(*_: object) -> NoReturn:
+        raise RuntimeError("the handler's transaction has ended: finish all work before the handler returns")
+
+    session.autobegin = False
+    for name in ("do_orm_execute", "before_flush", "before_commit"):
+        event.listen(session, name, refuse)
+
+
+def expect_commit(db: Session | Connection, what: str) -> None:
+    """Logs a warning if `db` is closed or dropped before its next commit or rollback.
+
+    SQLAlchemy begins a transaction by itself, so a forgotten commit is no error at the time of the write.
+    """
+    if db not in _uncommitted:
+        _uncommitted[db] = _watch(db)
+    if len(_uncommitted[db]) < _UNCOMMITTED_NAMES_MAX:
+        _uncommitted[db].append(what)
+
+
+def _watch(db: Session | Connection) -> list[str]:
+    pending: list[str] = []
+
+    def report() -> None:
+        if pending:
+            log.warning(
+                "lost %s: the transaction ended without a commit; commit after the call", ", ".join(pending)
+            )
+            pending.clear()
+
+    def after_commit_or_rollback(session: Session) -> None:
+        if not session.in_nested_transaction():
+            pending.clear()
+
+    def after_transaction_end(_: Session, transaction: SessionTransaction) -> None:
+        if transaction.parent is None:
+            report()
+
+    def rollback(_: Connection) -> None:
+        # A Connection has the same event for close() and rollback(), so only an exception shows the intent.
+        if sys.exception():
+            pending.clear()
+        report()
+
+    if isinstance(db, Session):
+        event.listen(db, "after_commit", after_commit_or_rollback)
+        event.listen(db, "after_rollback", after_commit_or_rollback)
+        event.listen(db, "after_transaction_end", after_transaction_end)
+    else:
+        event.listen(db, "commit", lambda _: pending.clear())
+        event.listen(db, "rollback", rollback)
+    weakref.finalize(db, report)
+    return pending
