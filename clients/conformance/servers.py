@@ -75,7 +75,9 @@ class Database:
     @contextmanager
     def account(self, grants: Mapping[str, str], schema: str) -> Iterator[URL]:
         """Creates an account with the given privileges on each table, and gives its URL."""
-        name, password = f"user_{uuid4().hex[:12]}", self.url.password or ""
+        name = f"user_{uuid4().hex[:12]}"
+        # MySQL's drivers need TLS or an RSA library to send a password.
+        password = "" if self.is_mysql else name
         if self.is_mysql:
             self.execute(f"CREATE USER {name} IDENTIFIED BY '{password}'")
         else:
@@ -84,7 +86,7 @@ class Database:
             )
         try:
             self.execute(*(f"GRANT {rights} ON {table} TO {name}" for table, rights in grants.items()))
-            yield self.url.set(username=name)
+            yield self.url.set(username=name, password=password)
         finally:
             self.execute(*([] if self.is_mysql else [f"DROP OWNED BY {name}"]), f"DROP USER {name}")
 
