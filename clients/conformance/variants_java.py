@@ -1,6 +1,7 @@
 """How to build, lint and start the Java package and its conformance program."""
 
 import os
+import re
 
 from sqlalchemy import URL
 
@@ -13,6 +14,7 @@ PACKAGE = Project(
     lint=[[*MAVEN, "checkstyle:check", f"-Dcheckstyle.repository={ROOT}"]],
 )
 PROGRAM = Project("clients/conformance/java", build=[[*MAVEN, "compile"]], package=PACKAGE)
+OPTIONAL = re.compile(r"spring|jackson-(core|databind)-2")
 
 
 def jdbc_url(url: URL) -> str:
@@ -28,9 +30,9 @@ def jdbc_url(url: URL) -> str:
 
 
 def launch(variant: Variant, url: URL) -> tuple[Command, str]:
-    # The variant on plain JDBC runs without Spring's classes, to show that they are optional.
+    # The variant on plain JDBC runs without Spring and Jackson 2, to show that they are optional.
     jars = (variant.program.folder / "target/dependency").iterdir()
-    needed = (str(jar) for jar in jars if variant.library == "spring" or "spring" not in jar.name)
+    needed = (str(jar) for jar in jars if variant.library == "spring" or not OPTIONAL.match(jar.name))
     classpath = os.pathsep.join(["target/classes", *needed])
     return ["java", *JVM, "-cp", classpath, "conformance.Program", variant.library], jdbc_url(url)
 

@@ -24,6 +24,24 @@
       <artifactId>jackson-databind</artifactId>
       <version>3.3.0</version>
     </dependency>
+    <!-- Keys and fingerprints need the parser, even if an application excludes the mapper. -->
+    <dependency>
+      <groupId>tools.jackson.core</groupId>
+      <artifactId>jackson-core</artifactId>
+      <version>3.3.0</version>
+    </dependency>
+    <dependency>
+      <groupId>com.fasterxml.jackson.core</groupId>
+      <artifactId>jackson-databind</artifactId>
+      <version>2.21.7</version>
+      <optional>true</optional>
+    </dependency>
+    <dependency>
+      <groupId>org.springframework.boot</groupId>
+      <artifactId>spring-boot-autoconfigure</artifactId>
+      <version>4.0.10</version>
+      <optional>true</optional>
+    </dependency>
     <dependency>
       <groupId>io.opentelemetry</groupId>
       <artifactId>opentelemetry-api</artifactId>
@@ -52,6 +70,7 @@
 
   <build>
     <resources>
+      <resource><directory>src/main/resources</directory></resource>
       <resource>
         <directory>.</directory>
         <includes><include>LICENSE-*</include></includes>
@@ -103,6 +122,8 @@
             <directory>${checkstyle.repository}/clients/java/src</directory>
             <directory>${checkstyle.repository}/clients/conformance/java/src</directory>
             <directory>${checkstyle.repository}/examples/java/src</directory>
+            <directory>${checkstyle.repository}/examples/java-quickstart/src</directory>
+            <directory>${checkstyle.repository}/examples/spring/src</directory>
             <directory>${checkstyle.repository}/examples/frameworks/spring/src</directory>
           </sourceDirectories>
         </configuration>

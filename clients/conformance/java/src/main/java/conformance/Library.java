@@ -1,5 +1,6 @@
 package conformance;
 
+import consign.outbox.EmitOptions;
 import consign.outbox.Event;
 import consign.outbox.Inbox;
 import consign.outbox.Store;
@@ -21,5 +22,12 @@ interface Library {
 
     void execute(Connection connection, String sql) throws SQLException;
 
-    String emit(Connection connection, Event event) throws SQLException;
+    String emit(Connection connection, Event event, EmitOptions options) throws SQLException;
+
+    /** Returns another store on the same transactions. */
+    Store createStore(Store.Options options);
+
+    /** Joins the transaction of {@code joined}, unless that is null. */
+    boolean once(Inbox inbox, Connection joined, String key, Object values, Inbox.JdbcTask<Exception> task)
+        throws Exception;
 }

@@ -1,5 +1,6 @@
 package conformance;
 
+import consign.outbox.EmitOptions;
 import consign.outbox.Event;
 import consign.outbox.Inbox;
 import consign.outbox.PushServlet;
@@ -33,7 +34,18 @@ record OnJdbc(DataSource dataSource, Store store) implements Library {
     }
 
     @Override
-    public String emit(Connection connection, Event event) throws SQLException {
-        return store.emit(connection, event);
+    public String emit(Connection connection, Event event, EmitOptions options) throws SQLException {
+        return store.emit(connection, event, options);
+    }
+
+    @Override
+    public Store createStore(Store.Options options) {
+        return new Store(dataSource, options);
+    }
+
+    @Override
+    public boolean once(Inbox inbox, Connection joined, String key, Object values, Inbox.JdbcTask<Exception> task)
+            throws Exception {
+        return joined == null ? inbox.once(key, values, task) : inbox.once(joined, key, values, task);
     }
 }

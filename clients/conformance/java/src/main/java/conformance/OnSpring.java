@@ -1,5 +1,6 @@
 package conformance;
 
+import consign.outbox.EmitOptions;
 import consign.outbox.Event;
 import consign.outbox.Inbox;
 import consign.outbox.PushRoute;
@@ -23,10 +24,12 @@ import org.springframework.web.servlet.function.RouterFunction;
 class OnSpring implements Library {
     private final SpringStore store;
     private final JdbcTemplate jdbc;
+    private final PlatformTransactionManager transactionManager;
 
-    private OnSpring(SpringStore store, JdbcTemplate jdbc) {
+    private OnSpring(SpringStore store, JdbcTemplate jdbc, PlatformTransactionManager transactionManager) {
         this.store = store;
         this.jdbc = jdbc;
+        this.transactionManager = transactionManager;
     }
 
     static Library create(DataSource dataSource, Store.Options options) {
@@ -34,7 +37,7 @@ class OnSpring implements Library {
         var store = new SpringStore(dataSource, transactionManager, options);
         var context = new AnnotationConfigApplicationContext();
         context.registerBean(PlatformTransactionManager.class, () -> transactionManager);
-        context.registerBean(OnSpring.class, () -> new OnSpring(store, new JdbcTemplate(dataSource)));
+        context.registerBean(OnSpring.class, () -> new OnSpring(store, new JdbcTemplate(dataSource), transactionManager));
         context.refresh();
         return context.getBean(Library.class);
     }
@@ -64,7 +67,18 @@ class OnSpring implements Library {
     }
 
     @Override
-    public String emit(Connection ignored, Event event) {
-        return store.emit(event);
+    public String emit(Connection ignored, Event event, EmitOptions options) {
+        return store.emit(event, options);
+    }
+
+    @Override
+    public Store createStore(Store.Options options) {
+        return new SpringStore(jdbc.getDataSource(), transactionManager, options);
+    }
+
+    @Override
+    public boolean once(Inbox inbox, Connection ignored, String key, Object values, Inbox.JdbcTask<Exception> task)
+            throws Exception {
+        return inbox.once(key, values, () -> task.run(store.connection()));
     }
 }

@@ -3,11 +3,17 @@ package conformance;
 import static java.nio.charset.StandardCharsets.UTF_8;
 
 import com.zaxxer.hikari.HikariDataSource;
+import consign.outbox.ConflictException;
+import consign.outbox.EmitOptions;
 import consign.outbox.Event;
 import consign.outbox.Inbox;
+import consign.outbox.InboxOptions;
 import consign.outbox.Key;
+import consign.outbox.Message;
 import consign.outbox.PushServlet;
+import consign.outbox.RawJson;
 import consign.outbox.RejectException;
+import consign.outbox.RetryLaterException;
 import consign.outbox.Store;
 import consign.outbox.Testing;
 import io.opentelemetry.api.trace.Span;
@@ -21,7 +27,9 @@ import java.io.InputStreamReader;
 import java.io.PrintStream;
 import java.sql.Connection;
 import java.sql.SQLException;
+import java.time.Duration;
 import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
@@ -32,12 +40,25 @@ import tools.jackson.databind.JsonNode;
 import tools.jackson.databind.json.JsonMapper;
 
 /** The conformance program for Java. Its argument is the library: jdbc or spring. */
-public record Program(DataSource dataSource, Library library, Inbox inbox) {
+public final class Program {
     private static final JsonMapper JSON = JsonMapper.shared();
     private static final Span SPAN = Span.wrap(SpanContext.create(
         "0af7651916cd43dd8448eb211c80319c", "b7ad6b7169203331", TraceFlags.getSampled(), TraceState.getDefault()));
 
-    record Order(List<String> sql, String ignore, String emit, String then) {}
+    record Order(List<String> sql, String ignore, String emit, String record, String then) {}
+
+    private final DataSource dataSource;
+    private final Library library;
+    private final Log log = new Log();
+    private Inbox inbox;
+    /** The last handler's connection, which the command "late" uses after the attempt. */
+    private volatile Connection lastConnection;
+
+    private Program(DataSource dataSource, Library library, Inbox inbox) {
+        this.dataSource = dataSource;
+        this.library = library;
+        this.inbox = inbox;
+    }
 
     public static void main(String[] arguments) throws Exception {
         var dataSource = new HikariDataSource();
@@ -78,8 +99,9 @@ public record Program(DataSource dataSource, Library library, Inbox inbox) {
         String type = text(request, "type");
         switch (text(request, "command")) {
             case "create" -> {
-                var store = new Store(dataSource, new Store.Options(text(request, "schema"), JSON));
-                new PushServlet(new Inbox(text(request, "name"), store), text(request, "secret"));
+                var created = create(request);
+                new PushServlet(created, text(request, "secret"));
+                inbox = created;
                 return Map.of();
             }
             case "register" -> {
@@ -90,13 +112,33 @@ public record Program(DataSource dataSource, Library library, Inbox inbox) {
                 for (var binding : request.get("bind").properties()) {
                     key = key.withBinding(binding.getKey(), binding.getValue().stringValue());
                 }
-                inbox.on(type, Order.class, key, this::handle);
+                key = request.path("shared_key").asBoolean(false) ? key.shared() : key;
+                key = request.path("optional_fingerprint").asBoolean(false) ? key.withOptionalFingerprint() : key;
+                inbox.onMessage(type, Order.class, key, this::handle);
                 return Map.of();
             }
             case "handle" -> {
-                var result = inbox.handle(text(request, "id"), type, request.get("body").binaryValue());
-                return Map.of("action", word(result.action()), "outcome", word(result.outcome()),
-                    "reason", result.reason());
+                var headers = new HashMap<String, String>();
+                request.path("headers").forEachEntry((name, value) -> headers.put(name, value.stringValue()));
+                var result = inbox.handle(text(request, "id"), type, request.get("body").binaryValue(), headers);
+                return JSON.createObjectNode().put("action", word(result.action()))
+                    .put("outcome", word(result.outcome())).put("reason", result.reason())
+                    .put("retry_after_ms", result.retryAfter() == null ? null : (Long) result.retryAfter().toMillis());
+            }
+            case "once" -> {
+                return request.path("join").asBoolean(false)
+                    ? library.inTransaction(connection -> joinOnce(connection, request)) : once(null, request);
+            }
+            case "warnings" -> {
+                return Map.of("warnings", log.take());
+            }
+            case "trees" -> {
+                return Trees.writeCrosswise();
+            }
+            case "late" -> {
+                try (var statement = lastConnection.createStatement()) {
+                    return Map.of("rows", statement.executeUpdate(text(request, "sql")));
+                }
             }
             case "emit" -> {
                 var context = request.has("traced") ? Context.root().with(SPAN) : Context.root();
@@ -108,7 +150,54 @@ public record Program(DataSource dataSource, Library library, Inbox inbox) {
         }
     }
 
-    private void handle(Connection connection, Order order) throws SQLException, IOException {
+    private Inbox create(JsonNode request) {
+        String schema = text(request, "schema");
+        var store = library.createStore(new Store.Options(schema.isEmpty() ? null : schema, JSON));
+        var options = InboxOptions.DEFAULT;
+        if (request.has("isolation")) {
+            store = store.withIsolation(Connection.TRANSACTION_SERIALIZABLE);
+        }
+        if (request.has("attempts_max")) {
+            options = options.withAttemptsMax(request.get("attempts_max").intValue());
+        }
+        if (request.has("retry_delay_ms")) {
+            options = options.withRetryDelay(duration(request, "retry_delay_ms"));
+        }
+        if (request.has("retry_delay_max_ms")) {
+            options = options.withRetryDelayMax(duration(request, "retry_delay_max_ms"));
+        }
+        if (request.path("skip_unknown_types").asBoolean(false)) {
+            options = options.skippingUnknownTypes();
+        }
+        if (request.path("allow_unused_transactions").asBoolean(false)) {
+            options = options.allowingUnusedTransactions();
+        }
+        return new Inbox(text(request, "name"), store, options);
+    }
+
+    private Object once(Connection joined, JsonNode request) throws Exception {
+        var order = JSON.treeToValue(request.get("payload"), Order.class);
+        var values = request.hasNonNull("values") ? request.get("values") : null;
+        try {
+            return Map.of("ran", library.once(inbox, joined, text(request, "key"), values,
+                connection -> handle(connection, order, null)));
+        } catch (ConflictException error) {
+            return Map.of("error", "conflict");
+        } catch (Exception error) {
+            return Map.of("error", error.toString());
+        }
+    }
+
+    private Object joinOnce(Connection connection, JsonNode request) throws Exception {
+        var reply = once(connection, request);
+        for (var statement : request.path("after")) {
+            library.execute(connection, statement.stringValue());
+        }
+        return reply;
+    }
+
+    private void handle(Connection connection, Order order, Message message) throws SQLException, IOException {
+        lastConnection = connection;
         for (String statement : Objects.requireNonNullElse(order.sql(), List.<String>of())) {
             library.execute(connection, statement);
         }
@@ -120,19 +209,30 @@ public record Program(DataSource dataSource, Library library, Inbox inbox) {
             }
         }
         if (order.emit() != null) {
-            library.emit(connection, Event.of(order.emit(), Map.of("a", "é", "b", List.of(2))));
+            library.emit(connection, Event.of(order.emit(), Map.of("a", "é", "b", List.of(2))), EmitOptions.DEFAULT);
         }
-        if ("reject".equals(order.then())) {
-            throw new RejectException("no account");
-        } else if ("fail".equals(order.then())) {
-            throw new IOException("failed on request");
+        if (order.record() != null) {
+            library.execute(connection, order.record().replace("{id}", message.id()).replace("{type}", message.type())
+                .replace("{tenant}", message.headers().getOrDefault("tenant", "")));
+        }
+        switch (Objects.requireNonNullElse(order.then(), "")) {
+            case "reject" -> throw new RejectException("no account");
+            case "retry_later" -> throw new RetryLaterException(Duration.ofSeconds(7));
+            case "fail" -> throw new IOException("failed on request");
+            case "fail_otherwise" -> throw new ArithmeticException("failed on request");
+            case "commit" -> {
+                connection.commit();
+                throw new IOException("failed on request");
+            }
+            case "exit" -> Runtime.getRuntime().halt(9);
+            default -> {}
         }
     }
 
     private String produce(JsonNode request) throws Exception {
         Library.Work<String> work = connection -> {
             library.execute(connection, text(request, "sql"));
-            String id = library.emit(connection, event(request));
+            String id = library.emit(connection, event(request), emitOptions(request));
             if (text(request, "end").equals("rollback")) {
                 throw new IllegalStateException("rolled back on request");
             }
@@ -147,7 +247,9 @@ public record Program(DataSource dataSource, Library library, Inbox inbox) {
     }
 
     private static Event event(JsonNode request) {
-        var event = Event.of(text(request, "type"), request.get("payload"));
+        Object payload = request.has("payload_json") ? new RawJson(text(request, "payload_json"))
+            : JSON.treeToValue(request.get("payload"), Object.class);
+        var event = Event.of(text(request, "type"), payload);
         if (request.has("id")) {
             event = event.withId(text(request, "id"));
         }
@@ -161,6 +263,13 @@ public record Program(DataSource dataSource, Library library, Inbox inbox) {
             event = event.withHeader(header.getKey(), header.getValue().stringValue());
         }
         return event;
+    }
+
+    private static EmitOptions emitOptions(JsonNode request) {
+        var options = EmitOptions.DEFAULT;
+        options = request.has("delay_ms") ? options.withDelay(duration(request, "delay_ms")) : options;
+        options = request.has("routing_key") ? options.withRoutingKey(text(request, "routing_key")) : options;
+        return request.has("business_key") ? options.withBusinessKey(text(request, "business_key")) : options;
     }
 
     private List<String> runSteps(Connection connection, JsonNode steps) throws SQLException {
@@ -183,6 +292,10 @@ public record Program(DataSource dataSource, Library library, Inbox inbox) {
 
     private static String text(JsonNode node, String name) {
         return node.hasNonNull(name) ? node.get(name).stringValue() : null;
+    }
+
+    private static Duration duration(JsonNode node, String name) {
+        return Duration.ofMillis(node.get(name).longValue());
     }
 
     private static String word(Enum<?> constant) {

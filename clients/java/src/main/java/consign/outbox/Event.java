@@ -8,7 +8,7 @@ import java.util.UUID;
 /**
  * A row of the outbox. Start with {@link #of}.
  *
- * @param payload written with Jackson, up to 1 MiB
+ * @param payload written with the store's codec, unless it is a {@link RawJson}; up to 1 MiB
  * @param aggregateId the entity that the event is about; ordered mode keeps the order of its events
  * @param headers message headers; the current OpenTelemetry span is added, unless they have a traceparent
  */
@@ -32,7 +32,8 @@ public record Event(String id, String type, Object payload, String aggregateType
     }
 
     public Event withAggregate(String aggregateType, Object aggregateId) {
-        return new Event(id, type, payload, aggregateType, aggregateId.toString(), aggregateVersion, headers);
+        String text = Objects.toString(aggregateId, null);
+        return new Event(id, type, payload, aggregateType, text, aggregateVersion, headers);
     }
 
     public Event withAggregateVersion(long aggregateVersion) {

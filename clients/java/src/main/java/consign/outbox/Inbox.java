@@ -2,6 +2,9 @@ package consign.outbox;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 
+import consign.outbox.Markers.Claim;
+import consign.outbox.Markers.Found;
+import consign.outbox.Markers.Marker;
 import consign.outbox.Result.Action;
 import consign.outbox.Result.Outcome;
 import java.lang.System.Logger.Level;
@@ -9,89 +12,226 @@ import java.nio.ByteBuffer;
 import java.nio.charset.CharacterCodingException;
 import java.sql.Connection;
 import java.sql.SQLException;
-import java.util.LinkedHashMap;
-import java.util.List;
+import java.util.Arrays;
+import java.util.HashMap;
+import java.util.Locale;
 import java.util.Map;
 import java.util.Objects;
-import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.regex.Pattern;
-import java.util.stream.Stream;
-import tools.jackson.core.JacksonException;
+import java.util.concurrent.atomic.AtomicReference;
 
 /** An idempotent consumer: a message's marker commits together with its handler's change. It is thread-safe. */
 public final class Inbox {
-    static final String NOT_JSON = "the payload is not valid JSON in UTF-8";
-    static final String BROKEN_TRANSACTION =
-        "the transaction ended inside the handler: do not roll back or hide a database error";
-
     // consign's own marker for a pushed message has the consumer's name. Under that name, the handler would take
     // every request for a duplicate.
     private static final String PUSHED_SUFFIX = ":pushed";
     private static final int MESSAGE_ID_BYTES_MAX = 255;
-    private static final int FAILURES_MAX = 5;
-    private static final int FAILING_KEYS_MAX = 1000;
-    private static final int CAUSES_MAX = 16;
-    private static final Set<String> UNIQUE_VIOLATIONS = Set.of("23505", "1062");
-    // A value or a constraint (SQLSTATE classes 22 and 23), an index row that is too large, or a trigger's error.
-    // MySQL and MariaDB are matched by number, because their SQLSTATE is often the general HY000.
-    private static final Pattern REFUSAL = Pattern.compile(
-        "22...|23...|54000|P0001|1048|1062|1264|1265|1292|1366|1406|1451|1452|1644|1690|3140|3819|4025");
-    private static final String INSERT_MARKER =
-        "INSERT INTO @consumed_operation (consumer_name, business_key, event_id, fingerprint) VALUES (?, ?, ?, ?)";
-    private static final String SELECT_MARKER =
-        "SELECT fingerprint FROM @consumed_operation WHERE consumer_name = ? AND business_key = ?";
     private static final System.Logger LOG = System.getLogger(Inbox.class.getName());
 
-    /** Makes the business change on the connection. It must not commit, roll back or close it. */
+    /** Makes the business change on the connection, which refuses to commit or roll back. */
     @FunctionalInterface
     public interface Handler<T> {
         void handle(Connection connection, T payload) throws Exception;
     }
 
-    private record Registration<T>(Class<T> payloadType, Key key, Handler<? super T> handler) {}
+    /** A {@link Handler} that also gets the message's id, type and headers. */
+    @FunctionalInterface
+    public interface MessageHandler<T> {
+        void handle(Connection connection, T payload, Message message) throws Exception;
+    }
+
+    /** Makes a business change in Spring's current transaction. */
+    @FunctionalInterface
+    public interface Task<E extends Exception> {
+        void run() throws E;
+    }
+
+    /** Makes a business change on the connection, which refuses to commit or roll back. */
+    @FunctionalInterface
+    public interface JdbcTask<E extends Exception> {
+        void run(Connection connection) throws E;
+    }
+
+    private record Registration<T>(Class<T> payloadType, Key key, MessageHandler<? super T> handler) {}
+
+    private static final class UnknownTypeException extends IllegalStateException {
+        private static final long serialVersionUID = 1L;
+
+        UnknownTypeException(String type) {
+            super("there is no handler for the event type \"%.80s\"".formatted(type));
+        }
+    }
 
     private final String name;
     private final Store store;
+    private final InboxOptions options;
     private final Map<String, Registration<?>> handlers = new ConcurrentHashMap<>();
-    private final Map<String, Integer> failures = new LinkedHashMap<>();
+    private final Warnings warnings = new Warnings(Inbox.class);
+    private final Markers markers;
+    private final Failures failures;
 
     /** Takes the name of the {@code [[consumer]]} in consign's config, which has up to 57 characters. */
     public Inbox(String name, Store store) {
+        this(name, store, InboxOptions.DEFAULT);
+    }
+
+    public Inbox(String name, Store store, InboxOptions options) {
         Event.checkLength("the consumer's name", Objects.requireNonNull(name), 64 - PUSHED_SUFFIX.length());
         this.name = name;
         this.store = Objects.requireNonNull(store, "store");
+        this.options = Objects.requireNonNull(options, "options");
+        markers = new Markers(store, warnings);
+        failures = new Failures(options);
     }
 
-    /** Registers the handler of one event type. A message is rejected if Jackson cannot read it as that class. */
+    /** Registers the handler of one event type. A message is rejected if the codec cannot read it as that class. */
     public <T> Inbox on(String eventType, Class<T> payloadType, Key key, Handler<? super T> handler) {
+        return onMessage(eventType, payloadType, key,
+            (connection, payload, message) -> handler.handle(connection, payload));
+    }
+
+    /** Like {@link #on}, for a handler that needs the message's id, type or headers. */
+    public <T> Inbox onMessage(String eventType, Class<T> payloadType, Key key, MessageHandler<? super T> handler) {
         if (handlers.putIfAbsent(eventType, new Registration<>(payloadType, key, handler)) != null) {
             throw new IllegalStateException("consumer " + name + " already has a handler for " + eventType);
         }
+        handlers.forEach((otherType, other) -> {
+            if (!otherType.equals(eventType) && key.collidesWith(other.key())) {
+                warnings.warn("consumer %s: the event types %s and %s have the same key %s, so only one of them is "
+                    + "applied for each value: name the operation in each key, or declare this with Key.shared()",
+                    name, otherType, eventType, key.template);
+            }
+        });
         return this;
     }
 
-    /** Applies a message from your own broker loop. The id and the type may be null. */
+    /**
+     * Applies a message from your own broker loop. The id and the type may be null. A failure is returned and not
+     * thrown, so a listener that acknowledges when it returns must call {@link #once(String, Task)} instead.
+     */
     public Result handle(String messageId, String eventType, byte[] body) {
-        return receive(messageId, eventType, body, false);
+        return handle(messageId, eventType, body, Map.of());
     }
 
-    Result receive(String messageId, String eventType, byte[] body, boolean pushed) {
-        var delivery = new Delivery(messageId, eventType, body, pushed);
+    /** Also passes the headers to the handler, as text. They may be null. */
+    public Result handle(String messageId, String eventType, byte[] body, Map<String, ?> headers) {
+        if (store.isInTransaction()) {
+            warnings.warn("consumer %s: handle() was called in a transaction, so it needs a second connection, which "
+                + "can exhaust the pool: in a @Transactional listener, call once() instead", name);
+        }
+        return receive(new Delivery(messageId, eventType, body, headers, false));
+    }
+
+    /** Calls {@link #once(String, Object, Task)} without values, so every repetition of the key is a duplicate. */
+    public <E extends Exception> boolean once(String key, Task<E> task) throws E {
+        return once(key, null, task);
+    }
+
+    /**
+     * Runs the task unless the business key was applied before. It joins Spring's current transaction, or else opens
+     * one. Any exception makes a joined transaction rollback-only. The inbox must have a {@link SpringStore}.
+     *
+     * @param values what a duplicate must share with the first call, such as a map or a record; null compares nothing
+     * @return true if the task ran, and false for a duplicate
+     * @throws E the task's own exception
+     * @throws ConflictException if the key was applied with other values
+     * @throws PartlyAppliedException if a failed attempt committed the key's marker
+     */
+    public <E extends Exception> boolean once(String key, Object values, Task<E> task) throws E {
+        if (!(store instanceof SpringStore spring)) {
+            throw new IllegalStateException(
+                "without a SpringStore, the task cannot find the transaction: pass a task that takes the connection");
+        }
+        var tasksError = new AtomicReference<Exception>();
+        try {
+            return once(key, values, connection -> {
+                try {
+                    task.run();
+                } catch (Exception error) {
+                    tasksError.set(error);
+                    throw error;
+                }
+            });
+        } catch (SQLException error) {
+            throw error == tasksError.get() ? Inbox.<E>rethrow(error) : spring.translate(error);
+        } catch (Exception error) {
+            throw Inbox.<E>rethrow(error);
+        }
+    }
+
+    /** Like {@link #once(String, Object, Task)}, for any store. A plain {@link Store} opens a new transaction. */
+    public <E extends Exception> boolean once(String key, Object values, JdbcTask<E> task) throws E, SQLException {
+        boolean isJoined = store.isInTransaction();
+        if (!isJoined && store instanceof SpringStore spring && spring.isInForeignTransaction()) {
+            warnings.warn("consumer %s: once() was called in a transaction of another DataSource, whose changes do not "
+                + "commit with the marker: give the inbox a store on that DataSource", name);
+        }
+        return runOnce(isJoined ? store::inCurrentTransaction : store::inTransaction, isJoined, key, values, task);
+    }
+
+    /** Joins the connection's transaction. After an exception, it has rolled back the marker and the task's changes. */
+    public <E extends Exception> boolean once(Connection connection, String key, Object values, JdbcTask<E> task)
+            throws E, SQLException {
+        if (connection.getAutoCommit()) {
+            throw new IllegalStateException("call once() with an open transaction, or without a connection");
+        }
+        return runOnce(new Savepoints(connection), true, key, values, task);
+    }
+
+    private <E extends Exception> boolean runOnce(Store.Transactions transactions, boolean isJoined, String key,
+            Object values, JdbcTask<E> task) throws E {
+        try {
+            return transactions.run(connection -> {
+                String fingerprint =
+                    values == null ? null : Json.sha256(Json.canonical(Json.parse(store.write(values))));
+                var marker = new Marker(name, Key.check(key), null, fingerprint);
+                return switch (markers.apply(connection, marker, isJoined, () -> guard(connection, "once()", task))) {
+                    case APPLIED -> true;
+                    case DUPLICATE -> false;
+                    case CONFLICT -> throw new ConflictException();
+                    case PARTLY_APPLIED -> throw new PartlyAppliedException(null);
+                };
+            });
+        } catch (Exception error) {
+            throw Inbox.<E>rethrow(error);
+        }
+    }
+
+    /** The compiler cannot see that only the declared exceptions pass through a transaction. */
+    @SuppressWarnings("unchecked")
+    private static <E extends Exception> RuntimeException rethrow(Exception error) throws E {
+        throw (E) error;
+    }
+
+    private void guard(Connection connection, String subject, JdbcTask<?> task) throws Exception {
+        var guarded = new GuardedConnection(connection);
+        try (guarded) {
+            task.run(guarded.connection);
+        }
+        guarded.checkNothingWasRefused();
+        // Spring's handlers find the transaction through their thread.
+        if (!guarded.wasUsed() && !(store instanceof SpringStore) && !options.allowsUnusedTransactions) {
+            warnings.warn("consumer %s: the handler of %s never used its transaction, so its changes do not commit "
+                + "with the marker: use the connection that it receives, or declare this with "
+                + "InboxOptions.allowingUnusedTransactions()", name, subject);
+        }
+    }
+
+    Result receive(Delivery delivery) {
         Result result;
         try {
-            result = delivery.apply(store::inTransaction);
+            result = delivery.apply(store::inTransaction, false);
         } catch (Exception error) {
             result = delivery.judge(error);
         }
         if (result.action() != Action.RETRY) {
-            synchronized (failures) {
-                failures.remove(delivery.key);
-            }
+            failures.settle(delivery.type, delivery.failureKey(), result.outcome() == Outcome.APPLIED);
         }
         if (result.action() != Action.ACK) {
             String line = "consumer %s: %s message %.80s: %s";
-            LOG.log(Level.WARNING, line.formatted(name, result.action(), messageId, result.reason()), result.error());
+            line = line.formatted(name, result.action(), delivery.id, result.reason());
+            String advice = delivery.pushed ? "" : "; it must not be acknowledged, so in a listener call once()";
+            LOG.log(Level.WARNING, line + advice, result.error());
         }
         return result;
     }
@@ -100,85 +240,63 @@ public final class Inbox {
         return store;
     }
 
-    private int countFailure(String key) {
-        synchronized (failures) {
-            if (!failures.containsKey(key) && failures.size() >= FAILING_KEYS_MAX) {
-                failures.remove(failures.keySet().iterator().next());
-            }
-            return failures.merge(key, 1, Integer::sum);
-        }
-    }
-
-    private static Stream<SQLException> sqlCauses(Throwable error) {
-        return Stream.iterate(error, Objects::nonNull, Throwable::getCause).limit(CAUSES_MAX)
-            .filter(SQLException.class::isInstance).map(SQLException.class::cast);
-    }
-
-    /** Returns PostgreSQL's SQLSTATE or MySQL's error number, from the error or one of its causes, or "". */
-    private static String databaseCode(Throwable error) {
-        return sqlCauses(error)
-            .map(cause -> cause.getErrorCode() > 0 ? String.valueOf(cause.getErrorCode()) : cause.getSQLState())
-            .filter(Objects::nonNull).findFirst().orElse("");
-    }
-
     /** A message, and how far its transaction has come. */
     final class Delivery {
         private final String id;
         private final String type;
         private final byte[] body;
+        private final Map<String, ?> headers;
         private final boolean pushed;
-        private String key;
+        private Marker marker;
         private boolean hasStarted;
 
-        Delivery(String id, String type, byte[] body, boolean pushed) {
+        Delivery(String id, String type, byte[] body, Map<String, ?> headers, boolean pushed) {
             this.id = id == null || id.isEmpty() ? null : id;
             this.type = Objects.requireNonNullElse(type, "");
             this.body = Objects.requireNonNullElse(body, new byte[0]);
+            this.headers = headers == null ? Map.of() : headers;
             this.pushed = pushed;
         }
 
-        Result apply(Store.Transactions transactions) throws Exception {
+        Result apply(Store.Transactions transactions, boolean isJoined) throws Exception {
             var registration = handlers.get(type);
-            if (registration == null) {
-                throw new RejectException("there is no handler for the event type \"%.80s\"".formatted(type));
+            if (registration == null && options.skipsUnknownTypes) {
+                return new Result(Outcome.APPLIED, "skipped: the event type has no handler", null);
+            } else if (registration == null) {
+                throw new UnknownTypeException(type);
             }
-            return apply(transactions, registration, readJson());
+            var task = prepare(registration, readJson());
+            Claim claim = transactions.run(connection -> markers.apply(connection, marker, isJoined, () -> {
+                hasStarted = true;
+                guard(connection, type, task);
+            }));
+            return switch (claim) {
+                case APPLIED -> new Result(Outcome.APPLIED, "", null);
+                case DUPLICATE -> new Result(Outcome.DUPLICATE, "", null);
+                case CONFLICT -> refuse(Outcome.CONFLICT, new ConflictException());
+                case PARTLY_APPLIED -> refuse(Outcome.REJECTED, new PartlyAppliedException(null));
+            };
         }
 
-        private <T> Result apply(Store.Transactions transactions, Registration<T> registration, String json)
-                throws Exception {
-            var identity = registration.key().identify(id, type, json);
-            key = identity.key();
-            T payload;
-            try {
-                payload = store.options.mapper().readValue(json, registration.payloadType());
-            } catch (JacksonException error) {
-                throw new RejectException("the payload is invalid for the handler", error);
+        private <T> JdbcTask<Exception> prepare(Registration<T> registration, String json) {
+            Object tree = Json.parse(json);
+            var identity = registration.key().identify(id, type, tree);
+            marker = new Marker(consumer(), identity.key(), id, identity.fingerprint());
+            if (registration.key().lacksFingerprint(tree)) {
+                warnings.warn("consumer %s: a payload of %s has none of the fingerprint's names %s, so a conflict "
+                    + "would pass as a duplicate: correct the names, or declare this with "
+                    + "Key.withOptionalFingerprint()", name, type, registration.key().fingerprint);
             }
-            String consumer = pushed ? name + PUSHED_SUFFIX : name;
-            Store.Work<List<String>> readMarker = connection -> store.query(connection, SELECT_MARKER, consumer, key);
-            try {
-                return transactions.run(connection -> {
-                    store.query(connection, INSERT_MARKER, consumer, key, id, identity.fingerprint());
-                    hasStarted = true;
-                    registration.handler().handle(connection, payload);
-                    checkMarker(readMarker, connection);
-                    return new Result(Outcome.APPLIED, "", null);
-                });
-            } catch (Exception error) {
-                if (hasStarted || !UNIQUE_VIOLATIONS.contains(databaseCode(error))) {
-                    throw error;
+            T payload = store.codec.read(json, registration.payloadType());
+            var texts = new HashMap<String, String>();
+            headers.forEach((header, value) -> {
+                if (header != null && value != null) {
+                    String text = value instanceof byte[] bytes ? new String(bytes, UTF_8) : value.toString();
+                    texts.put(header.toLowerCase(Locale.ROOT), text);
                 }
-            }
-            var markers = transactions.run(readMarker);
-            if (markers.isEmpty()) {
-                throw new IllegalStateException("the marker was deleted while it was being read");
-            }
-            if (identity.fingerprint() == null || identity.fingerprint().equals(markers.get(0))) {
-                return new Result(Outcome.DUPLICATE, "", null);
-            }
-            String reason = "the business key was already applied with other content";
-            return new Result(Outcome.CONFLICT, reason, new RejectException(reason));
+            });
+            var message = new Message(id, type, Map.copyOf(texts));
+            return connection -> registration.handler().handle(connection, payload, message);
         }
 
         private String readJson() {
@@ -193,42 +311,68 @@ public final class Inbox {
             try {
                 return UTF_8.newDecoder().decode(ByteBuffer.wrap(body)).toString().replaceFirst("^\uFEFF", "");
             } catch (CharacterCodingException error) {
-                throw new RejectException(NOT_JSON, error);
-            }
-        }
-
-        // After an error that the handler caught, COMMIT can report success for a rolled-back transaction.
-        private void checkMarker(Store.Work<List<String>> readMarker, Connection connection) throws Exception {
-            try {
-                if (readMarker.run(connection).isEmpty()) {
-                    throw new IllegalStateException(BROKEN_TRANSACTION);
-                }
-            } catch (SQLException error) { // not as the cause, or judge() would take it for an outage
-                throw new IllegalStateException(BROKEN_TRANSACTION + " (" + error.getMessage() + ")");
+                throw new RejectException(Json.INVALID, error);
             }
         }
 
         private Result judge(Exception error) {
-            String code = databaseCode(error);
-            String kind = error.getClass().getSimpleName();
             if (error instanceof InterruptedException) {
                 Thread.currentThread().interrupt();
             }
-            if (error instanceof RejectException) {
-                return new Result(Outcome.REJECTED, error.getMessage(), error);
-            } else if (hasStarted && REFUSAL.matcher(code).matches()) {
-                return new Result(Outcome.REJECTED, "the database refused the change (error " + code + ")", error);
-            } else if (!hasStarted || sqlCauses(error).findAny().isPresent()
-                    || Thread.currentThread().isInterrupted()) {
-                // After a lost COMMIT, Spring reports only the pool's "connection is closed", which has no code.
-                String reason = "the transaction failed (" + (code.isEmpty() ? kind : code) + ")";
-                return new Result(Outcome.FAILED, reason, error);
+            var found = Found.NONE;
+            Exception outage = null;
+            boolean isDecided = error instanceof RejectException || error instanceof RetryLaterException;
+            try {
+                found = hasStarted ? markers.find(marker) : Found.NONE;
+                // consign counts the attempts of a pushed message.
+                if (found == Found.NONE && !isDecided && !pushed) {
+                    markers.probe(consumer());
+                }
+            } catch (Exception probeError) {
+                outage = probeError;
             }
-            String reason = "the handler failed (" + kind + ")";
-            // consign counts the attempts of a pushed message.
-            return pushed || countFailure(key) < FAILURES_MAX
-                ? new Result(Outcome.FAILED, reason, error)
-                : new Result(Outcome.REJECTED, reason + " " + FAILURES_MAX + " times", error);
+            if (found == Found.PROVISIONAL) {
+                return refuse(Outcome.REJECTED, new PartlyAppliedException(error));
+            } else if (error instanceof RejectException rejection) {
+                return refuse(Outcome.REJECTED, rejection);
+            } else if (error instanceof RetryLaterException later) {
+                return new Result(Outcome.FAILED, later.getMessage(), error, later.delay());
+            }
+            String reason = error instanceof UnknownTypeException ? error.getMessage()
+                : (hasStarted ? "the handler failed (" : "the transaction failed (") + describe(error) + ")";
+            if (outage != null) {
+                reason += ", and the database is failing (" + describe(outage) + ")";
+            }
+            // With a final marker, as after a lost COMMIT, the next attempt is a duplicate.
+            if (outage != null || pushed || found == Found.FINAL || Thread.currentThread().isInterrupted()) {
+                return new Result(Outcome.FAILED, reason, error, failures.delay(1));
+            }
+            var verdict = failures.count(type, failureKey(), error);
+            if (verdict.retryAfter() == null) {
+                return new Result(Outcome.REJECTED, reason + ", " + options.attemptsMax + " times", error);
+            } else if (verdict.isShared()) {
+                reason += "; the failure is shared with another message of this type, so this one is not rejected";
+            }
+            return new Result(Outcome.FAILED, reason, error, verdict.retryAfter());
         }
+
+        private String consumer() {
+            return pushed ? name + PUSHED_SUFFIX : name;
+        }
+
+        /** A message without a handler has no business key. No business key has a NUL. */
+        private String failureKey() {
+            return marker != null ? marker.key() : "\0" + (id != null ? Json.sha256(id) : Arrays.hashCode(body));
+        }
+    }
+
+    private static Result refuse(Outcome outcome, RejectException error) {
+        return new Result(outcome, error.getMessage(), error);
+    }
+
+    /** Leaves out the error's text, which may quote the payload. */
+    private static String describe(Exception error) {
+        String code = Failures.databaseCode(error);
+        return error.getClass().getSimpleName() + (code.isEmpty() ? "" : ", error " + code);
     }
 }

@@ -1,22 +1,11 @@
 package consign.outbox;
 
-import static java.nio.charset.StandardCharsets.UTF_8;
-import static java.util.stream.Collectors.joining;
-
 import java.math.BigDecimal;
-import java.security.MessageDigest;
-import java.security.NoSuchAlgorithmException;
-import java.util.Arrays;
-import java.util.Comparator;
 import java.util.HashMap;
-import java.util.HexFormat;
 import java.util.List;
 import java.util.Map;
 import java.util.function.Function;
-import tools.jackson.core.JacksonException;
-import tools.jackson.databind.DeserializationFeature;
-import tools.jackson.databind.JsonNode;
-import tools.jackson.databind.json.JsonMapper;
+import java.util.regex.Pattern;
 
 /**
  * Gives each message a business key and a fingerprint, as consign's own consumers compute them. A name is a
@@ -24,25 +13,24 @@ import tools.jackson.databind.json.JsonMapper;
  */
 public final class Key {
     private static final int CHARACTERS_MAX = 128;
-    private static final int DEPTH_MAX = 128;
-    private static final int DIGITS_MAX = 1000;
-    private static final JsonMapper EXACT =
-        JsonMapper.builder().enable(DeserializationFeature.USE_BIG_DECIMAL_FOR_FLOATS).build();
-    // consign sorts by UTF-8 bytes, and Java by UTF-16 code units.
-    private static final Comparator<String> BY_BYTES =
-        Comparator.comparing(name -> name.getBytes(UTF_8), Arrays::compareUnsigned);
+    private static final Pattern BRACE = Pattern.compile("[{}]");
+    private static final Object ABSENT = new Object();
 
     record Identity(String key, String fingerprint) {}
 
-    /** Text and names alternate. */
-    private final String[] parts;
-    private final List<String> fingerprint;
+    final String template;
+    final List<String> fingerprint;
     private final Map<String, String> pointers;
+    private final boolean isShared;
+    private final boolean isFingerprintOptional;
 
-    private Key(String[] parts, List<String> fingerprint, Map<String, String> pointers) {
-        this.parts = parts;
+    private Key(String template, List<String> fingerprint, Map<String, String> pointers, boolean isShared,
+            boolean isFingerprintOptional) {
+        this.template = template;
         this.fingerprint = fingerprint;
         this.pointers = pointers;
+        this.isShared = isShared;
+        this.isFingerprintOptional = isFingerprintOptional;
     }
 
     /** Takes a template such as {@code "order:{orderId}:paid"}. The fingerprint covers the whole payload. */
@@ -51,7 +39,7 @@ public final class Key {
             throw new IllegalArgumentException(
                 "invalid key " + template + ": use at least one {name}, and text between any two");
         }
-        return new Key(template.split("[{}]", -1), null, Map.of());
+        return new Key(template, null, Map.of(), false, false);
     }
 
     /** Compares only these names. Without names, every message with an applied key is a duplicate. */
@@ -59,7 +47,7 @@ public final class Key {
         if (List.of(names).contains("event_id")) {
             throw new IllegalArgumentException("invalid fingerprint: pass payload fields, without event_id");
         }
-        return new Key(parts, List.of(names), pointers);
+        return new Key(template, List.of(names), pointers, isShared, isFingerprintOptional);
     }
 
     /** Binds a name to a JSON pointer, such as {@code "/user/id"}. */
@@ -69,44 +57,80 @@ public final class Key {
         }
         var extended = new HashMap<>(pointers);
         extended.put(name, pointer);
-        return new Key(parts, fingerprint, extended);
+        return new Key(template, fingerprint, extended, isShared, isFingerprintOptional);
     }
 
-    Identity identify(String id, String type, String json) throws NoSuchAlgorithmException {
-        JsonNode payload;
-        String content;
-        try {
-            payload = EXACT.readValue(json, JsonNode.class);
-            content = canonical(payload, 0);
-        } catch (JacksonException | ArithmeticException | NumberFormatException error) {
-            throw new RejectException(Inbox.NOT_JSON, error);
+    /** Declares that another event type reports the same operation under this template, which silences a warning. */
+    public Key shared() {
+        return new Key(template, fingerprint, pointers, true, isFingerprintOptional);
+    }
+
+    /** Declares that a payload may have none of the fingerprint's names, which silences a warning. */
+    public Key withOptionalFingerprint() {
+        return new Key(template, fingerprint, pointers, isShared, true);
+    }
+
+    /** Returns whether messages of two event types would get the same business key by mistake. */
+    boolean collidesWith(Key other) {
+        return template.equals(other.template) && !isShared && !other.isShared
+            && !template.contains("{event_id}") && !template.contains("{event_type}");
+    }
+
+    /** Returns whether the payload has none of the fingerprint's names by mistake. */
+    boolean lacksFingerprint(Object payload) {
+        if (fingerprint == null || isFingerprintOptional) {
+            return false;
         }
-        Function<String, JsonNode> value = name -> switch (name) {
-            case "event_id" -> id == null ? EXACT.nullNode() : EXACT.stringNode(id);
-            case "event_type" -> EXACT.stringNode(type);
-            default -> payload.at(pointers.getOrDefault(name, "/" + name));
+        var fields = fingerprint.stream().filter(name -> !name.equals("event_type")).toList();
+        return !fields.isEmpty() && fields.stream().allMatch(name -> Json.at(payload, pointer(name), ABSENT) == ABSENT);
+    }
+
+    Identity identify(String id, String type, Object payload) {
+        String content = Json.canonical(payload);
+        Function<String, Object> value = name -> switch (name) {
+            case "event_id" -> id;
+            case "event_type" -> type;
+            default -> Json.at(payload, pointer(name), null);
         };
         String key = render(value);
         if (fingerprint != null) {
             if (fingerprint.isEmpty()) {
                 return new Identity(key, null);
             }
-            var fields = EXACT.createObjectNode();
-            fingerprint.forEach(name -> fields.set(name, value.apply(name)));
-            content = canonical(fields, -1);
+            var fields = new HashMap<String, Object>();
+            fingerprint.forEach(name -> fields.put(name, value.apply(name)));
+            content = Json.canonical(fields, -1);
         }
-        byte[] digest = MessageDigest.getInstance("SHA-256").digest(content.getBytes(UTF_8));
-        return new Identity(key, HexFormat.of().formatHex(digest));
+        return new Identity(key, Json.sha256(content));
     }
 
-    private String render(Function<String, JsonNode> values) {
+    /** Throws a {@link RejectException} unless the marker table can hold the business key unchanged. */
+    static String check(String key) {
+        if (key == null || key.isEmpty()
+                || key.codePoints().anyMatch(point -> point == 0 || Character.getType(point) == Character.SURROGATE)) {
+            throw new RejectException("the key must be non-empty Unicode text without NUL");
+        }
+        int characters = key.codePointCount(0, key.length());
+        if (characters > CHARACTERS_MAX) {
+            throw new RejectException("the key has " + characters + " characters, but the limit is " + CHARACTERS_MAX);
+        }
+        return key;
+    }
+
+    private String pointer(String name) {
+        return pointers.getOrDefault(name, "/" + name);
+    }
+
+    private String render(Function<String, Object> values) {
+        // Text and names alternate.
+        String[] parts = BRACE.split(template, -1);
         var key = new StringBuilder(parts[0]);
         for (int index = 1; index < parts.length; index += 2) {
             String name = parts[index];
             String suffix = parts[index + 1];
-            JsonNode value = values.apply(name);
-            String text = value.isNumber() || value.isBoolean() ? canonical(value, 0)
-                : value.isString() ? value.stringValue() : "";
+            Object value = values.apply(name);
+            String text = value instanceof BigDecimal || value instanceof Boolean ? Json.canonical(value)
+                : value instanceof String string ? string : "";
             if (text.isEmpty() || text.contains("\0")) {
                 throw new RejectException(
                     "the key needs " + name + " as a number, a boolean or a non-empty string without NUL");
@@ -117,52 +141,6 @@ public final class Key {
             }
             key.append(text).append(suffix);
         }
-        int characters = key.codePointCount(0, key.length());
-        if (characters > CHARACTERS_MAX) {
-            throw new RejectException("the key has " + characters + " characters, but the limit is " + CHARACTERS_MAX);
-        }
-        return key.toString();
-    }
-
-    /** Returns a text that is equal for equal JSON. */
-    static String canonical(String json) {
-        return canonical(EXACT.readTree(json), 0);
-    }
-
-    private static String canonical(JsonNode value, int depth) {
-        if (depth > DEPTH_MAX) {
-            throw new RejectException("the payload is nested deeper than " + DEPTH_MAX);
-        }
-        return switch (value.getNodeType()) {
-            case BOOLEAN -> value.asString();
-            case NUMBER -> plain(value.decimalValue().stripTrailingZeros());
-            case STRING -> quote(value.stringValue());
-            case ARRAY -> value.valueStream().map(item -> canonical(item, depth + 1)).collect(joining(",", "[", "]"));
-            case OBJECT -> value.propertyNames().stream().sorted(BY_BYTES)
-                .map(name -> quote(name) + ":" + canonical(value.get(name), depth + 1))
-                .collect(joining(",", "{", "}"));
-            default -> "null";
-        };
-    }
-
-    private static String plain(BigDecimal number) {
-        if (Math.abs((long) number.scale()) + number.precision() > DIGITS_MAX) {
-            throw new RejectException("the payload has a number with more than " + DIGITS_MAX + " digits");
-        }
-        return number.toPlainString();
-    }
-
-    private static String quote(String text) {
-        var quoted = new StringBuilder("\"");
-        text.codePoints().forEach(point -> {
-            if (Character.getType(point) == Character.SURROGATE) {
-                throw new RejectException(Inbox.NOT_JSON);
-            } else if (point < ' ') {
-                quoted.append("\\u").append(HexFormat.of().toHexDigits((char) point));
-            } else {
-                quoted.append(point == '"' || point == '\\' ? "\\" : "").appendCodePoint(point);
-            }
-        });
-        return quoted.append('"').toString();
+        return check(key.toString());
     }
 }

@@ -5,13 +5,17 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 import io.opentelemetry.api.trace.propagation.W3CTraceContextPropagator;
 import io.opentelemetry.context.Context;
 import java.sql.Connection;
+import java.sql.PreparedStatement;
 import java.sql.SQLException;
 import java.sql.Types;
 import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Set;
+import java.util.concurrent.TimeUnit;
 import javax.sql.DataSource;
 import tools.jackson.databind.json.JsonMapper;
 
@@ -19,11 +23,13 @@ import tools.jackson.databind.json.JsonMapper;
 public sealed class Store permits SpringStore {
     static final int PAYLOAD_BYTES_MAX = 1 << 20;
     private static final int HEADERS_BYTES_MAX = 8192;
+    private static final Set<Integer> ISOLATION_LEVELS = Set.of(Connection.TRANSACTION_READ_COMMITTED,
+        Connection.TRANSACTION_REPEATABLE_READ, Connection.TRANSACTION_SERIALIZABLE);
     private static final boolean HAS_TELEMETRY =
         Store.class.getClassLoader().getResource("io/opentelemetry/api/trace/Span.class") != null;
 
     /**
-     * The settings of a store.
+     * The settings of a store on Jackson 3.
      *
      * @param schema the schema of consign's tables, or null for the connection's default
      * @param mapper writes and reads payloads
@@ -33,10 +39,7 @@ public sealed class Store permits SpringStore {
 
         public Options {
             Objects.requireNonNull(mapper, "mapper");
-            if (schema != null && !schema.matches("[a-z_][a-z0-9_]{0,62}")) {
-                throw new IllegalArgumentException(
-                    "invalid schema " + schema + ": use up to 63 lower-case letters, digits and _");
-            }
+            checkSchema(schema);
         }
     }
 
@@ -48,22 +51,49 @@ public sealed class Store permits SpringStore {
         <T> T run(Work<T> work) throws Exception;
     }
 
-    private record Json(String text) {}
+    private record JsonText(String text) {}
 
     final DataSource dataSource;
-    final Options options;
+    final Codec codec;
+    final String schema;
+    /** Null for the connection's default. */
+    private final Integer isolation;
+    private final Warnings warnings = new Warnings(Store.class);
 
+    /** Converts payloads with Jackson 3's default mapper. */
     public Store(DataSource dataSource) {
-        this(dataSource, Options.DEFAULT);
+        this(dataSource, new DefaultCodec(), null);
     }
 
     public Store(DataSource dataSource, Options options) {
+        this(dataSource, new Jackson3Codec(options.mapper()), options.schema());
+    }
+
+    /** Takes the schema of consign's tables, or null for the connection's default. */
+    public Store(DataSource dataSource, Codec codec, String schema) {
+        this(dataSource, codec, schema, null);
+    }
+
+    private Store(DataSource dataSource, Codec codec, String schema, Integer isolation) {
+        checkSchema(schema);
         this.dataSource = Objects.requireNonNull(dataSource, "dataSource");
-        this.options = Objects.requireNonNull(options, "options");
+        this.codec = Objects.requireNonNull(codec, "codec");
+        this.schema = schema;
+        this.isolation = isolation;
+    }
+
+    /** Returns a store whose inboxes open their transactions at this level, a constant of {@link Connection}. */
+    public Store withIsolation(int level) {
+        return new Store(dataSource, codec, schema, checkIsolation(level));
     }
 
     /** Writes an event in the connection's transaction, and returns the event's id. */
     public String emit(Connection connection, Event event) throws SQLException {
+        return emit(connection, event, EmitOptions.DEFAULT);
+    }
+
+    /** Writes an event with a delay, a routing key or a business key. */
+    public String emit(Connection connection, Event event, EmitOptions options) throws SQLException {
         if (connection.getAutoCommit()) {
             throw new IllegalStateException("call emit() with the open transaction of the business change");
         }
@@ -71,32 +101,71 @@ public sealed class Store permits SpringStore {
         if (HAS_TELEMETRY && headers.keySet().stream().noneMatch("traceparent"::equalsIgnoreCase)) {
             Telemetry.inject(headers);
         }
-        query(connection, """
-            INSERT INTO @outbox_event
-                (event_id, event_type, aggregate_type, aggregate_id, aggregate_version, payload, headers)
-            VALUES (?, ?, ?, ?, ?, ?, ?)""",
+        if (isSerialized(event.payload())) {
+            warnings.warn("the payload of %s looks like serialized JSON, and is encoded a second time: wrap the text "
+                + "in a RawJson", event.type());
+        }
+        var values = new ArrayList<Object>(Arrays.asList(
             event.id(), event.type(), event.aggregateType(), event.aggregateId(), event.aggregateVersion(),
-            json("the payload", options.mapper().writeValueAsString(event.payload()), PAYLOAD_BYTES_MAX),
-            headers.isEmpty() ? null
-                : json("the JSON of the headers", JsonMapper.shared().writeValueAsString(headers), HEADERS_BYTES_MAX));
+            json("the payload", write(event.payload()), PAYLOAD_BYTES_MAX),
+            headers.isEmpty() ? null : json("the JSON of the headers", Json.canonical(headers), HEADERS_BYTES_MAX)));
+        // A table may lack the optional columns, so the statement names them only if they have a value.
+        String columns = "event_id, event_type, aggregate_type, aggregate_id, aggregate_version, payload, headers";
+        if (options.routingKey != null) {
+            columns += ", route_key";
+            values.add(options.routingKey);
+        }
+        if (options.businessKey != null) {
+            columns += ", business_key";
+            values.add(options.businessKey);
+        }
+        String parameters = "?" + ", ?".repeat(values.size() - 1);
+        if (options.delay != null) {
+            columns += ", available_at";
+            parameters += Dialect.of(connection) == Dialect.POSTGRES
+                ? ", statement_timestamp() + ? * interval '1 microsecond'"
+                : ", CURRENT_TIMESTAMP(6) + INTERVAL ? MICROSECOND";
+            values.add(TimeUnit.MICROSECONDS.convert(options.delay));
+        }
+        checkWillCommit(connection, "event " + event.id() + " of the type " + event.type());
+        update(connection, "INSERT INTO @outbox_event (" + columns + ") VALUES (" + parameters + ")", values.toArray());
         return event.id();
     }
 
-    /** Returns only after a successful COMMIT. */
+    /** Throws if the connection's transaction is known to have ended. JDBC alone cannot know that. */
+    void checkWillCommit(Connection connection, String subject) {}
+
+    /** Returns whether the thread has a framework's transaction that is still going to commit. */
+    boolean isInTransaction() {
+        return false;
+    }
+
+    /** Runs the work in the transaction that {@link #isInTransaction} found. */
+    <T> T inCurrentTransaction(Work<T> work) throws Exception {
+        throw new IllegalStateException("plain JDBC has no current transaction");
+    }
+
+    /** Runs the work in a test's transaction, followed by what the framework would do before a commit. */
+    <T> T rehearse(Connection connection, Work<T> work) throws Exception {
+        return work.run(connection);
+    }
+
+    /** Runs the work in a new transaction, and returns only after a successful COMMIT. */
     <T> T inTransaction(Work<T> work) throws Exception {
         try (var connection = dataSource.getConnection()) {
-            // Not every pool restores this setting. Restoring it commits, so it must follow the rollback.
+            // Not every pool restores these settings. Restoring auto-commit commits, so it must follow the rollback.
             boolean autoCommit = connection.getAutoCommit();
-            connection.setAutoCommit(false);
+            Integer usualIsolation = isolation == null ? null : connection.getTransactionIsolation();
+            configure(connection, isolation, false);
             try {
                 T value = work.run(connection);
                 connection.commit();
-                connection.setAutoCommit(autoCommit);
+                configure(connection, usualIsolation, autoCommit);
                 return value;
             } catch (Exception | Error error) {
                 try {
                     connection.rollback();
-                    connection.setAutoCommit(autoCommit);
+                    configure(connection, usualIsolation, autoCommit);
                 } catch (SQLException suppressed) {
                     error.addSuppressed(suppressed);
                 }
@@ -105,22 +174,17 @@ public sealed class Store permits SpringStore {
         }
     }
 
-    /** Runs a statement that has {@code @} before its table, and returns its first column. */
+    String write(Object payload) {
+        return payload instanceof RawJson raw ? raw.text() : codec.write(payload);
+    }
+
+    /** Runs a query that has {@code @} before its table, and returns its first column. */
     List<String> query(Connection connection, String sql, Object... values) throws SQLException {
-        String prefix = options.schema() == null ? "" : options.schema() + ".";
-        try (var statement = connection.prepareStatement(sql.replace("@", prefix))) {
-            for (int index = 0; index < values.length; index++) {
-                if (values[index] instanceof Json json) {
-                    // PostgreSQL does not convert varchar to json, but infers the type of an OTHER.
-                    boolean isPostgres = connection.getMetaData().getDatabaseProductName().equals("PostgreSQL");
-                    statement.setObject(index + 1, json.text(), isPostgres ? Types.OTHER : Types.VARCHAR);
-                } else {
-                    statement.setObject(index + 1, values[index]);
-                }
-            }
+        try (var statement = connection.prepareStatement(qualify(sql))) {
+            bind(statement, values);
             var texts = new ArrayList<String>();
-            try (var rows = statement.execute() ? statement.getResultSet() : null) {
-                while (rows != null && rows.next()) {
+            try (var rows = statement.executeQuery()) {
+                while (rows.next()) {
                     texts.add(rows.getString(1));
                 }
             }
@@ -128,12 +192,64 @@ public sealed class Store permits SpringStore {
         }
     }
 
-    private static Json json(String what, String text, int bytesMax) {
+    /** Runs a statement that has {@code @} before its table, and returns the number of affected rows. */
+    int update(Connection connection, String sql, Object... values) throws SQLException {
+        try (var statement = connection.prepareStatement(qualify(sql))) {
+            bind(statement, values);
+            return statement.executeUpdate();
+        }
+    }
+
+    String qualify(String sql) {
+        return sql.replace("@", schema == null ? "" : schema + ".");
+    }
+
+    static int checkIsolation(int level) {
+        if (!ISOLATION_LEVELS.contains(level)) {
+            throw new IllegalArgumentException(
+                "invalid isolation level " + level + ": use READ COMMITTED, REPEATABLE READ or SERIALIZABLE");
+        }
+        return level;
+    }
+
+    private static void checkSchema(String schema) {
+        if (schema != null && !schema.matches("[a-z_][a-z0-9_]{0,62}")) {
+            throw new IllegalArgumentException(
+                "invalid schema " + schema + ": use up to 63 lower-case letters, digits and _");
+        }
+    }
+
+    private static void configure(Connection connection, Integer isolation, boolean autoCommit) throws SQLException {
+        if (isolation != null) {
+            connection.setTransactionIsolation(isolation);
+        }
+        connection.setAutoCommit(autoCommit);
+    }
+
+    private static void bind(PreparedStatement statement, Object[] values) throws SQLException {
+        for (int index = 0; index < values.length; index++) {
+            if (values[index] instanceof JsonText json) {
+                // PostgreSQL does not convert varchar to json, but infers the type of an OTHER.
+                boolean isPostgres = Dialect.of(statement.getConnection()) == Dialect.POSTGRES;
+                statement.setObject(index + 1, json.text(), isPostgres ? Types.OTHER : Types.VARCHAR);
+            } else {
+                statement.setObject(index + 1, values[index]);
+            }
+        }
+    }
+
+    private static boolean isSerialized(Object payload) {
+        String text = payload instanceof byte[] bytes ? new String(bytes, UTF_8).strip()
+            : payload instanceof CharSequence characters ? characters.toString().strip() : "";
+        return (text.startsWith("{") || text.startsWith("[")) && Json.isValid(text);
+    }
+
+    private static JsonText json(String what, String text, int bytesMax) {
         int bytes = text.getBytes(UTF_8).length;
         if (bytes > bytesMax) {
             throw new IllegalArgumentException(what + " has " + bytes + " bytes, but the limit is " + bytesMax);
         }
-        return new Json(text);
+        return new JsonText(text);
     }
 
     /** A class of its own, which is loaded only if the optional dependency exists. */

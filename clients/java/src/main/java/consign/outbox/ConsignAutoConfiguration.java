@@ -1,0 +1,81 @@
+package consign.outbox;
+
+import com.fasterxml.jackson.databind.ObjectMapper;
+import javax.sql.DataSource;
+import org.springframework.aop.Advisor;
+import org.springframework.beans.factory.BeanFactory;
+import org.springframework.beans.factory.config.BeanDefinition;
+import org.springframework.boot.SpringBootVersion;
+import org.springframework.boot.autoconfigure.AutoConfiguration;
+import org.springframework.boot.autoconfigure.AutoConfigureOrder;
+import org.springframework.boot.autoconfigure.condition.ConditionalOnClass;
+import org.springframework.boot.autoconfigure.condition.ConditionalOnMissingBean;
+import org.springframework.boot.autoconfigure.condition.ConditionalOnSingleCandidate;
+import org.springframework.context.annotation.Bean;
+import org.springframework.context.annotation.Lazy;
+import org.springframework.context.annotation.Role;
+import org.springframework.core.Ordered;
+import org.springframework.core.env.Environment;
+import org.springframework.transaction.PlatformTransactionManager;
+import org.springframework.util.ClassUtils;
+import tools.jackson.databind.json.JsonMapper;
+
+/**
+ * Gives a Spring Boot application a {@link Codec}, a {@link SpringStore} and an {@link Inbox}, unless it declares its
+ * own. The beans are lazy, so they cannot keep an application that does not use them from starting.
+ */
+@AutoConfiguration
+// The classes that this one must follow have other names in each version of Spring Boot.
+@AutoConfigureOrder(Ordered.LOWEST_PRECEDENCE)
+@ConditionalOnClass(name = "org.springframework.jdbc.core.JdbcTemplate")
+public class ConsignAutoConfiguration {
+    @Bean
+    @Lazy
+    @ConditionalOnMissingBean
+    Codec consignCodec(BeanFactory beans) {
+        if (isPresent("tools.jackson.databind.json.JsonMapper")) {
+            var mapper = beans.getBeanProvider(JsonMapper.class).getIfAvailable();
+            if (mapper != null) {
+                return new Jackson3Codec(mapper);
+            }
+        }
+        if (isPresent("com.fasterxml.jackson.databind.ObjectMapper")) {
+            var mapper = beans.getBeanProvider(ObjectMapper.class).getIfAvailable();
+            if (mapper != null) {
+                return new Jackson2Codec(mapper);
+            } else if (String.valueOf(SpringBootVersion.getVersion()).matches("[23]\\..*")) {
+                // These versions declare a mapper only if spring-web is on the class path.
+                return new Jackson2Codec(new ObjectMapper().findAndRegisterModules());
+            }
+        }
+        return new DefaultCodec();
+    }
+
+    @Bean
+    @Lazy
+    @ConditionalOnMissingBean(Store.class)
+    @ConditionalOnSingleCandidate(DataSource.class)
+    SpringStore consignStore(DataSource dataSource, PlatformTransactionManager transactionManager, Codec codec,
+            Environment environment) {
+        return new SpringStore(dataSource, transactionManager, codec, environment.getProperty("consign.schema"));
+    }
+
+    @Bean
+    @Lazy
+    @ConditionalOnMissingBean
+    @ConditionalOnSingleCandidate(Store.class)
+    Inbox consignInbox(Store store, Environment environment) {
+        String application = environment.getProperty("spring.application.name", "application");
+        return new Inbox(environment.getProperty("consign.consumer", application), store);
+    }
+
+    @Bean
+    @Role(BeanDefinition.ROLE_INFRASTRUCTURE)
+    static Advisor consignIsolationAdvisor() {
+        return new IsolationAdvisor();
+    }
+
+    private static boolean isPresent(String className) {
+        return ClassUtils.isPresent(className, ConsignAutoConfiguration.class.getClassLoader());
+    }
+}

@@ -1,0 +1,167 @@
+package consign.outbox;
+
+import java.security.SecureRandom;
+import java.sql.Connection;
+import java.sql.SQLException;
+import java.util.HexFormat;
+import java.util.List;
+import java.util.Set;
+
+/**
+ * The marker protocol. A marker has a provisional fingerprint until the work has succeeded, so every process can
+ * recognize a marker that a failed attempt committed.
+ */
+final class Markers {
+    static final String BROKEN_TRANSACTION =
+        "the transaction ended inside the handler: do not roll back or hide a database error";
+    private static final String PROVISIONAL = "partial:";
+    private static final int RANDOM_BYTES = 28;
+    private static final SecureRandom RANDOM = new SecureRandom();
+    // PostgreSQL's insufficient_privilege, and MySQL's denials for a table and for a column.
+    private static final Set<String> DENIED = Set.of("42501", "1142", "1143");
+    private static final String INSERT =
+        "INSERT INTO @consumed_operation (consumer_name, business_key, event_id, fingerprint) VALUES (?, ?, ?, ?)";
+    private static final String SELECT =
+        "SELECT fingerprint FROM @consumed_operation WHERE consumer_name = ? AND business_key = ?";
+    private static final String FINISH = """
+        UPDATE @consumed_operation SET fingerprint = ?
+        WHERE consumer_name = ? AND business_key = ? AND fingerprint = ?""";
+    // The constant condition keeps MySQL from locking a gap.
+    private static final String UPDATE_NOTHING = "UPDATE @consumed_operation SET fingerprint = NULL WHERE 1 = 0";
+
+    record Marker(String consumer, String key, String eventId, String fingerprint) {}
+
+    enum Claim { APPLIED, DUPLICATE, CONFLICT, PARTLY_APPLIED }
+
+    /** The state of a message's marker after a failed attempt. */
+    enum Found { NONE, PROVISIONAL, FINAL }
+
+    interface Effect {
+        void run() throws Exception;
+    }
+
+    private final Store store;
+    private final Warnings warnings;
+    /** Null until the first marker was inserted. */
+    private volatile Boolean mayUpdate;
+
+    Markers(Store store, Warnings warnings) {
+        this.store = store;
+        this.warnings = warnings;
+    }
+
+    /** Runs the effect unless the key has a marker. After an exception, the caller must roll back. */
+    Claim apply(Connection connection, Marker marker, boolean isJoined, Effect effect) throws Exception {
+        Boolean known = mayUpdate;
+        boolean isProvisional = known != null ? known : probeUpdate(connection);
+        String first = isProvisional ? PROVISIONAL + randomHex() : marker.fingerprint();
+        var existing = insert(connection, marker, first, isJoined, isProvisional);
+        if (!existing.isEmpty()) {
+            return compare(marker, existing.get(0));
+        }
+        mayUpdate = isProvisional;
+        if (known == null && !isProvisional) {
+            warnings.warn("the database account may not update markers, so the inbox cannot recognize a partly applied "
+                + "message: run GRANT UPDATE ON %s TO the account, and restart", store.qualify("@consumed_operation"));
+        }
+        effect.run();
+        // After an error that the effect hid, COMMIT can report success for a rolled-back transaction.
+        boolean isIntact;
+        try {
+            isIntact = isProvisional
+                ? store.update(connection, FINISH, marker.fingerprint(), marker.consumer(), marker.key(), first) == 1
+                : !store.query(connection, SELECT, marker.consumer(), marker.key()).isEmpty();
+        } catch (SQLException error) {
+            throw new IllegalStateException(BROKEN_TRANSACTION, error);
+        }
+        if (!isIntact) {
+            throw new IllegalStateException(BROKEN_TRANSACTION);
+        }
+        return Claim.APPLIED;
+    }
+
+    Found find(Marker marker) throws Exception {
+        var rows = store.inTransaction(connection -> store.query(connection, SELECT, marker.consumer(), marker.key()));
+        return rows.isEmpty() ? Found.NONE : isProvisional(rows.get(0)) ? Found.PROVISIONAL : Found.FINAL;
+    }
+
+    /** Throws unless the database accepts a new marker now. */
+    void probe(String consumer) throws Exception {
+        store.inTransaction(connection -> {
+            apply(connection, new Marker(consumer, "probe:" + randomHex(), null, null), false, () -> {});
+            connection.rollback();
+            return null;
+        });
+    }
+
+    /** Returns the fingerprint of the existing marker, or nothing if this call inserted the marker. */
+    private List<String> insert(Connection connection, Marker marker, String fingerprint, boolean isJoined,
+            boolean mayLock) throws SQLException {
+        Object[] values = {marker.consumer(), marker.key(), marker.eventId(), fingerprint};
+        var dialect = Dialect.of(connection);
+        if (dialect == Dialect.POSTGRES) {
+            if (store.update(connection, INSERT + " ON CONFLICT DO NOTHING", values) == 1) {
+                return List.of();
+            }
+            var existing = store.query(connection, SELECT, marker.consumer(), marker.key());
+            if (existing.isEmpty()) {
+                throw new SQLException("the marker was deleted while it was being read");
+            }
+            return existing;
+        }
+        // A deadlock in the INSERT rolls back the caller's earlier changes too. The savepoint is then gone.
+        var savepoint = isJoined ? connection.setSavepoint() : null;
+        try {
+            store.update(connection, INSERT, values);
+            return List.of();
+        } catch (SQLException error) {
+            try {
+                if (isJoined) {
+                    connection.rollback(savepoint);
+                }
+                // The snapshot of a joined transaction can be older than the marker. Before MySQL 8.0.22, a locking
+                // read needs more than the SELECT privilege.
+                String lock = dialect == Dialect.MYSQL && (isJoined || mayLock) ? " LOCK IN SHARE MODE" : "";
+                var existing = store.query(connection, SELECT + lock, marker.consumer(), marker.key());
+                if (!existing.isEmpty()) {
+                    return existing;
+                }
+            } catch (SQLException suppressed) {
+                error.addSuppressed(suppressed);
+            }
+            throw error;
+        }
+    }
+
+    private boolean probeUpdate(Connection connection) throws SQLException {
+        var savepoint = connection.setSavepoint();
+        try {
+            store.update(connection, UPDATE_NOTHING);
+            connection.releaseSavepoint(savepoint);
+            return true;
+        } catch (SQLException error) {
+            if (!DENIED.contains(Failures.databaseCode(error))) {
+                throw error;
+            }
+            connection.rollback(savepoint);
+            return false;
+        }
+    }
+
+    private static Claim compare(Marker marker, String existing) {
+        if (isProvisional(existing)) {
+            return Claim.PARTLY_APPLIED;
+        }
+        return marker.fingerprint() == null || marker.fingerprint().equals(existing) ? Claim.DUPLICATE : Claim.CONFLICT;
+    }
+
+    private static boolean isProvisional(String fingerprint) {
+        return fingerprint != null && fingerprint.startsWith(PROVISIONAL);
+    }
+
+    private static String randomHex() {
+        byte[] bytes = new byte[RANDOM_BYTES];
+        RANDOM.nextBytes(bytes);
+        return HexFormat.of().formatHex(bytes);
+    }
+}

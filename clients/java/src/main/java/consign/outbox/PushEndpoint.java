@@ -1,0 +1,89 @@
+package consign.outbox;
+
+import static java.nio.charset.StandardCharsets.UTF_8;
+
+import java.io.IOException;
+import java.io.InputStream;
+import java.net.URLDecoder;
+import java.security.GeneralSecurityException;
+import java.security.MessageDigest;
+import java.time.Instant;
+import java.util.Base64;
+import java.util.HashMap;
+import java.util.Map;
+import java.util.Objects;
+import java.util.TreeMap;
+import java.util.stream.Stream;
+import javax.crypto.Mac;
+import javax.crypto.spec.SecretKeySpec;
+
+/** Verifies and applies a pushed message. It names no servlet class, because Spring 5 has javax.servlet. */
+final class PushEndpoint {
+    private static final int SECRET_BYTES_MIN = 24;
+    private static final int CLOCK_SKEW_SECONDS_MAX = 300;
+
+    record Reply(int status, String text, Map<String, String> headers) {
+        Reply(int status, String text) {
+            this(status, text, new HashMap<>(Map.of("Content-Type", "text/plain;charset=utf-8")));
+        }
+    }
+
+    private final Inbox inbox;
+    private final SecretKeySpec key;
+
+    PushEndpoint(Inbox inbox, String secret) {
+        boolean isWellFormed = secret.strip().matches("whsec_[A-Za-z0-9+/]+={0,2}");
+        byte[] bytes = Base64.getDecoder().decode(isWellFormed ? secret.strip().substring("whsec_".length()) : "");
+        if (bytes.length < SECRET_BYTES_MIN) {
+            throw new IllegalArgumentException(
+                "the secret must be whsec_ and at least " + SECRET_BYTES_MIN + " bytes in base64");
+        }
+        this.inbox = Objects.requireNonNull(inbox, "inbox");
+        this.key = new SecretKeySpec(bytes, "HmacSHA256");
+    }
+
+    Reply respond(Map<String, String> requestHeaders, InputStream input) throws IOException {
+        var headers = new TreeMap<String, String>(String.CASE_INSENSITIVE_ORDER);
+        headers.putAll(requestHeaders);
+        byte[] body = input.readNBytes(Store.PAYLOAD_BYTES_MAX + 1);
+        if (body.length > Store.PAYLOAD_BYTES_MAX) {
+            return new Reply(413, "the body is larger than 1 MiB");
+        }
+        // Idempotency-Key has the same value as webhook-id, but the signature does not cover it.
+        String id = headers.getOrDefault("webhook-id", "");
+        String timestamp = headers.getOrDefault("webhook-timestamp", "");
+        byte[] expected = sign(id + "." + timestamp + ".", body);
+        var signatures = Stream.of(headers.getOrDefault("webhook-signature", "").split(" "));
+        if (id.isEmpty() || signatures.noneMatch(each -> MessageDigest.isEqual(expected, each.getBytes(UTF_8)))) {
+            return new Reply(401, "the signature is missing or wrong");
+        }
+        if (!timestamp.matches("[0-9]{1,12}")
+                || Math.abs(Instant.now().getEpochSecond() - Long.parseLong(timestamp)) > CLOCK_SKEW_SECONDS_MAX) {
+            return new Reply(401, "the timestamp is more than five minutes off");
+        }
+        String type = headers.getOrDefault("Consign-Event-Type", "").replaceAll("%(?!\\p{XDigit}{2})", "%25");
+        var result = inbox.receive(inbox.new Delivery(id, URLDecoder.decode(type, UTF_8), body, headers, true));
+        int status = switch (result.action()) {
+            case ACK -> 204;
+            case REJECT -> 422;
+            case RETRY -> 500;
+        };
+        var reply = new Reply(status, Objects.requireNonNullElse(result.reason(), ""));
+        if (status == 500 && result.error() instanceof RetryLaterException later) {
+            long seconds = later.delay().getSeconds() + (later.delay().getNano() > 0 ? 1 : 0);
+            reply.headers().put("Retry-After", Long.toString(seconds));
+        }
+        return reply;
+    }
+
+    private byte[] sign(String prefix, byte[] body) {
+        try {
+            var mac = Mac.getInstance(key.getAlgorithm());
+            mac.init(key);
+            mac.update(prefix.getBytes(UTF_8));
+            return ("v1," + Base64.getEncoder().encodeToString(mac.doFinal(body))).getBytes(UTF_8);
+        } catch (GeneralSecurityException error) {
+            throw new IllegalStateException("every Java platform must have HmacSHA256", error);
+        }
+    }
+}

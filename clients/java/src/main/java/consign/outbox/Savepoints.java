@@ -1,0 +1,34 @@
+package consign.outbox;
+
+import java.sql.Connection;
+import java.sql.SQLException;
+
+/** Runs work inside a transaction that the caller owns, and undoes the work if it fails. */
+record Savepoints(Connection connection) implements Store.Transactions {
+    @Override
+    public <T> T run(Store.Work<T> work) throws Exception {
+        var savepoint = connection.setSavepoint();
+        try {
+            T value = work.run(connection);
+            connection.releaseSavepoint(savepoint);
+            return value;
+        } catch (Exception | Error error) {
+            try {
+                connection.rollback(savepoint);
+            } catch (SQLException gone) {
+                // The transaction ended inside the work. The caller must not commit what the work did after that.
+                error.addSuppressed(gone);
+                rollBack(error);
+            }
+            throw error;
+        }
+    }
+
+    private void rollBack(Throwable error) {
+        try {
+            connection.rollback();
+        } catch (SQLException suppressed) {
+            error.addSuppressed(suppressed);
+        }
+    }
+}
