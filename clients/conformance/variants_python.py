@@ -16,7 +16,7 @@ PACKAGE = Project(
         [*UV, "pip", "install", "--python", sys.executable, "--reinstall", WHEEL],
     ],
     lint=[
-        *lint_python("clients/python/src"),
+        *lint_python("clients/python/src", "clients/python/tests", "examples/python/pymysql_driver.py"),
         # Without site-packages, to show that every framework is optional.
         ["env", f"PYTHONPATH={WHEEL}", sys.executable, "-S", "-c", "import consign_outbox.testing"],
     ],

@@ -11,9 +11,9 @@ channel = broker.channel()
 channel.basic_qos(prefetch_count=1)
 for delivery, message, body in channel.consume(os.environ.get("QUEUE", "shop-points")):
     assert delivery and delivery.delivery_tag and message and body is not None  # for type checkers
-    while (action := inbox.handle(message.message_id, message.type, body).action) == "retry":
-        broker.sleep(1)  # unlike time.sleep, this sends heartbeats
-    if action == "ack":
+    while (result := inbox.handle(message.message_id, message.type, body, message.headers)).action == "retry":
+        broker.sleep(result.retry_after)  # unlike time.sleep, this sends heartbeats
+    if result.action == "ack":
         channel.basic_ack(delivery.delivery_tag)
     else:
         channel.basic_reject(delivery.delivery_tag, requeue=False)

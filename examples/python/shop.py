@@ -21,7 +21,7 @@ class OrderPaid(BaseModel, alias_generator=to_camel, validate_by_name=True):
 
 def pay(session: Session, order: OrderPaid) -> None:
     session.execute(text("INSERT INTO purchase_order VALUES (:order_id, :user_id, :amount)"), dict(order))
-    emit(session, "OrderPaid", order.model_dump(by_alias=True), aggregate_id=order.order_id)
+    emit(session, "OrderPaid", order, aggregate_id=order.order_id)
 
 
 inbox = Inbox("points", engine)
@@ -37,6 +37,12 @@ def award_points(session: Session, order: OrderPaid) -> None:
     add = text("UPDATE account SET points = points + :amount WHERE user_id = :user_id")
     if session.connection().execute(add, dict(order)).rowcount != 1:
         raise Reject("the user has no account")
+
+
+def award_welcome_points(session: Session, user_id: int) -> bool:
+    add = text("UPDATE account SET points = points + 10 WHERE user_id = :user_id")
+    key = f"user:{user_id}:welcomed"
+    return inbox.once(key, lambda db: db.execute(add, {"user_id": user_id}), within=session)
 
 
 if __name__ == "__main__":

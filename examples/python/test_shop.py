@@ -6,15 +6,16 @@ from consign_outbox.testing import assert_emitted, deliver
 from sqlalchemy import text
 from sqlalchemy.orm import Session
 
-from shop import OrderPaid, engine, inbox, pay
+from shop import OrderPaid, award_welcome_points, engine, inbox, pay
 
 PAID = {"orderId": 900, "userId": 900, "amount": 100}
 
 
 @pytest.fixture
 def session() -> Iterator[Session]:
-    with Session(engine) as session:  # rolls back at the end
+    with Session(engine) as session:
         yield session
+        session.rollback()
 
 
 def test_paying_emits_an_event(session: Session) -> None:
@@ -34,3 +35,10 @@ def test_an_order_earns_points_once(session: Session) -> None:
 def test_an_unknown_user_is_rejected(session: Session) -> None:
     with pytest.raises(Reject, match="no account"):
         deliver(session, inbox, "OrderPaid", PAID)
+
+
+def test_a_user_is_welcomed_once(session: Session) -> None:
+    session.execute(text("INSERT INTO account (user_id) VALUES (900)"))
+
+    assert [award_welcome_points(session, 900) for _ in range(2)] == [True, False]
+    assert session.scalar(text("SELECT points FROM account WHERE user_id = 900")) == 10

@@ -35,3 +35,23 @@ DJANGO = Language(
     consume=None,
     test=None,
 )
+
+FLASK = Language(
+    "flask",
+    PYTHON.project,
+    projects.sqlalchemy_url,
+    pay=[*MODULE, "flask", "--app=flask_shop", "pay", *PAID],
+    serve=[*MODULE, "flask", "--app=flask_shop", "run", "--port={port}"],
+    consume=None,
+    test=None,
+)
+
+PSYCOPG = Language(
+    "psycopg",
+    PYTHON.project,
+    projects.plain_url,
+    pay=[sys.executable, "psycopg_shop.py", *PAID],
+    serve=[*MODULE, "uvicorn", "psycopg_shop:app", "--port={port}"],
+    consume=None,
+    test=None,
+)

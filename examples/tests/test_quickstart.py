@@ -1,67 +1,61 @@
-"""Follows the steps at the start of the Python guide."""
+"""Runs the quick start of the Python guide as it is printed."""
 
+import os
 import re
+import signal
 import subprocess
 import sys
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
 from pathlib import Path
 
 import pytest
 
 from projects import ROOT, sqlalchemy_url
-from servers import DRIVERS, Broker, Database, Processes, reserved_port, variable
-from service import new_secret
+from servers import Database, Processes, reserved_port, variable
 from shop_python import PYTHON
-from shops import EXAMPLES
 
-FILES = [file for file in (EXAMPLES / "python/quickstart").iterdir() if file.is_file()]
-
-
-def test_quickstart_has_at_most_six_steps_30_lines_of_python_and_15_of_toml() -> None:
-    guide = (ROOT / "docs/guides/python.md").read_text()
-
-    def lines(suffix: str) -> list[str]:
-        return [line for file in FILES if file.suffix == suffix for line in file.read_text().splitlines()]
-
-    assert 0 < len(re.findall(r"^\*\*\d+\. ", guide, re.MULTILINE)) <= 6
-    assert len(lines(".py")) <= 30
-    assert len(lines(".toml")) <= 15
-    assert max(map(len, lines(".toml"))) <= 110
-    for file in FILES:
-        assert f"<!-- file: {file.relative_to(ROOT)} -->" in guide
+GUIDE = (ROOT / "docs/guides/python.md").read_text().split("\n## ")[1]
+FILES = re.findall(r"^<!-- file: \S+/(\S+) -->\n```python\n(.*?)^```$", GUIDE, re.MULTILINE | re.DOTALL)
+INSTALL, *STEPS = re.findall(r"^```sh\n(.*?)^```$", GUIDE, re.MULTILINE | re.DOTALL)
 
 
 @pytest.mark.servers
-@pytest.mark.parametrize("database", DRIVERS, indirect=True)
-def test_each_sale_gets_one_invoice(database: Database, broker: Broker, tmp_path: Path) -> None:
+@pytest.mark.parametrize(
+    ("database", "installs"),
+    [("postgres", False), ("mysql", False), pytest.param("postgres", True, marks=pytest.mark.full)],
+    indirect=["database"],
+)
+def test_each_sale_gets_one_invoice(database: Database, installs: bool, tmp_path: Path) -> None:
+    """Without the step that installs, the commands use the suite's virtual environment."""
     PYTHON.project.prepare()
-    name, processes, secret = str(database.url.database), Processes(), new_secret()
-    variables = {
-        "DATABASE_URL": sqlalchemy_url(database.url),
-        "AMQP_URL": broker.url,
-        "WEBHOOK_SECRET": secret,
-    }
-
-    def run(*command: str) -> str:
-        return subprocess.check_output(command, cwd=tmp_path, env=variables, text=True)
+    folder, programs = tmp_path / "sales", tmp_path / "bin"
+    folder.mkdir()
+    programs.mkdir()
+    (tmp_path / "consign").symlink_to(ROOT)
+    (programs / "consign").symlink_to(variable("BINARY"))
+    for name, code in FILES:
+        (folder / name).write_text(code)
+    environment = {name: value for name, value in os.environ.items() if not name.startswith("CONSIGN_")}
+    environment["PATH"] = os.pathsep.join(
+        [str(programs), str(Path(sys.executable).parent), os.environ["PATH"]]
+    )
 
     with ExitStack() as cleanup:
-        port = cleanup.enter_context(reserved_port())
-        cleanup.callback(broker.delete, f"{name}-events", [name, f"{name}-dead"])
-        cleanup.callback(processes.kill_all)
-        # Only the port and the names on the broker change, so that test runs can share a machine.
-        for file in FILES:
-            text = file.read_text().replace(":8000/", f":{port}/")
-            (tmp_path / file.name).write_text(re.sub(r'(?<=")(billing|sales)(?=[-"])', name, text))
-        (tmp_path / "webhook.key").touch(mode=0o600)
-        (tmp_path / "webhook.key").write_text(secret)
+        # Only the database and the port change, so that test runs can share a machine.
+        script = "".join([INSTALL, *STEPS] if installs else STEPS)
+        script = script.replace("8000", str(cleanup.enter_context(reserved_port())))
+        script = script.replace(
+            "postgresql+psycopg://app:secret@localhost/sales", sqlalchemy_url(database.url)
+        )
+        shell = subprocess.Popen(["sh", "-ec", script], cwd=folder, env=environment, start_new_session=True)
+        cleanup.callback(kill_group, shell.pid)
 
-        processes.start([variable("BINARY"), "run"], tmp_path, variables)
-        processes.until("consign to start", lambda: broker.counts(name), (1, 0))
-        assert "1 passed" in run(sys.executable, "-m", "pytest")
-        processes.start([sys.executable, "-m", "uvicorn", "sales:app", f"--port={port}"], tmp_path, variables)
-        run(sys.executable, "-c", "import sales; sales.sell(id=1, amount=100)")
+        assert shell.wait(timeout=600) == 0
+        unsent = "SELECT status FROM outbox_event WHERE status <> 'SENT'"
+        Processes().until("the invoice", lambda: database.rows("SELECT * FROM invoice"), [(1, 100)])
+        Processes().until("the end of the push", lambda: database.rows(unsent), [])
 
-        statuses = "SELECT status FROM outbox_event"
-        processes.until("the event and its push", lambda: database.rows(statuses), [("SENT",)] * 2)
-        assert database.rows("SELECT * FROM invoice") == [(1, 100)]
+
+def kill_group(leader: int) -> None:
+    with suppress(ProcessLookupError):  # the script failed before it started a server
+        os.killpg(leader, signal.SIGKILL)

@@ -14,7 +14,7 @@ from languages import LANGUAGES
 from projects import Command, plain_url
 from servers import DEADLINE_SECONDS, Broker, Database, Processes, reserved_port, variable
 from service import new_secret
-from shop_python import DJANGO
+from shop_python import DJANGO, FLASK, PSYCOPG
 from shops import EXAMPLES, Language
 
 pytestmark = pytest.mark.servers
@@ -105,7 +105,11 @@ def shop(language: Language, database: Database, broker: Broker, tmp_path: Path)
         yield shop
 
 
-@pytest.mark.parametrize("language", [*LANGUAGES, DJANGO], ids=lambda language: language.name)
+@pytest.mark.parametrize(
+    "language",
+    [*LANGUAGES, DJANGO, *(pytest.param(each, marks=pytest.mark.full) for each in (FLASK, PSYCOPG))],
+    ids=lambda language: language.name,
+)
 def test_each_pushed_order_has_one_effect(language: Language, shop: Shop) -> None:
     shop.start(language.serve)
     shop.start_consign("consign.toml", consumers=1)

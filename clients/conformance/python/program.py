@@ -1,4 +1,4 @@
-"""The conformance program for Python. Its argument is the library: sqlalchemy, asyncio, django, flask or psycopg."""
+"""The conformance program for Python. Its argument names the library, as in on_LIBRARY.py."""
 
 import base64
 import importlib

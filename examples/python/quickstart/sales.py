@@ -1,12 +1,19 @@
 import os
+from pathlib import Path
 
 from consign_outbox.sqlalchemy import Inbox, emit
 from sqlalchemy import create_engine, text
 from sqlalchemy.orm import Session
 
 engine = create_engine(os.environ["DATABASE_URL"])
-inbox = Inbox("billing", engine)
-app = inbox.asgi(os.environ["WEBHOOK_SECRET"])
+inbox = Inbox("app", engine)
+app = inbox.asgi(Path("webhook.key").read_text())
+
+
+def create_tables() -> None:
+    with engine.begin() as db:
+        db.execute(text("CREATE TABLE sale (id INT PRIMARY KEY, amount INT NOT NULL)"))
+        db.execute(text("CREATE TABLE invoice (sale_id INT NOT NULL, amount INT NOT NULL)"))
 
 
 def sell(**sale: int) -> None:
@@ -15,6 +22,6 @@ def sell(**sale: int) -> None:
         emit(db, "Sold", sale, aggregate_id=sale["id"])
 
 
-@inbox.handler("Sold", key="sale:{id}")  # takes effect once per sale
+@inbox.handler("Sold", key="sale:{id}:sold")  # takes effect once per sale
 def bill(db: Session, sale: dict[str, int]) -> None:
     db.execute(text("INSERT INTO invoice VALUES (:id, :amount)"), sale)

@@ -37,7 +37,7 @@ _warnings = Warnings()
 
 
 class Json:
-    """A payload that is already serialized. `emit` checks the text, and stores it without encoding it again."""
+    """A payload that is already serialized. `emit` stores the text without encoding it again."""
 
     def __init__(self, text: str | bytes) -> None:
         try:

@@ -123,8 +123,9 @@ class BaseInbox(Generic[Transaction]):
             for other_type, other in self._handlers.items():
                 if other.key == key and not (identity.names_event or shared_key or other.shared_key):
                     self._warn(
-                        f"{other_type!r} and {event_type!r} have the same key {key!r}, so a message of one type "
-                        "hides that of the other: name the operation in each key, or pass shared_key=True"
+                        f"{other_type!r} and {event_type!r} have the same key {key!r}, so a message of "
+                        "one type hides that of the other: name the operation in each key, "
+                        "or pass shared_key=True"
                     )
             self._handlers[event_type] = Registration(
                 function, key, identity, parse, shared_key, expected_names, outside_transaction
@@ -137,9 +138,13 @@ class BaseInbox(Generic[Transaction]):
         self, message_id: Label, event_type: Label, body: bytes, headers: Headers, pushed: bool = True
     ) -> Result:
         try:
-            result = self._deliver(decode_message(message_id, event_type, headers), body, pushed)
+            # The body of a Kafka tombstone is None.
+            result = self._deliver(decode_message(message_id, event_type, headers), body or b"", pushed)
         except Reject as error:
             result = _rejection(error)
+        except Exception as error:
+            reason = f"the message cannot be read ({type(error).__name__})"
+            result = Result(Outcome.FAILED, reason, error, self._failures.first_delay)
         if result.action != "ack":
             line = "consumer %r: %s message %.80r: %s"
             log.warning(line, self.name, result.action, message_id, result.reason, exc_info=result.error)
@@ -183,8 +188,9 @@ class BaseInbox(Generic[Transaction]):
             raise Reject(f"the payload is invalid for the handler ({type(error).__name__})") from error
         if lacks_names and handler.expected_names:
             self._warn(
-                f"a payload of {message.type!r} has none of the fingerprint's names {handler.expected_names}, "
-                "so a conflict would pass as a duplicate: correct the names, or pass optional_fingerprint=True"
+                f"a payload of {message.type!r} has none of the fingerprint's names "
+                f"{handler.expected_names}, so a conflict would pass as a duplicate: correct the names, "
+                "or pass optional_fingerprint=True"
             )
         name = self.name + PUSHED_SUFFIX if pushed else self.name
         return Delivery(message, handler, payload, Marker(name, key, message.id, fingerprint))
@@ -202,8 +208,9 @@ class BaseInbox(Generic[Transaction]):
         finally:
             if guard.other_databases and not handler.outside_transaction:
                 self._warn(
-                    f"{subject} wrote to {sorted(guard.other_databases)}, outside the marker's transaction, so a "
-                    "retry can repeat that change: use the inbox's database, or pass outside_transaction=True"
+                    f"{subject} wrote to {sorted(guard.other_databases)}, outside the marker's transaction, "
+                    "so a retry can repeat that change: use the inbox's database, "
+                    "or pass outside_transaction=True"
                 )
         if not (guard.is_used or guard.other_databases or handler.outside_transaction):
             self._warn(
@@ -241,15 +248,13 @@ class BaseInbox(Generic[Transaction]):
         code = database_code(error)
         detail = f"{type(error).__name__}, error {code}" if code else type(error).__name__
         if state == "absent":
-            return self._count(
-                delivery.message.type, delivery.marker.key, error, f"the attempt failed ({detail})", pushed
-            )
-        reason = (
-            "the database is failing"
-            if state == "database failing"
-            else "the attempt failed, but its key is applied"
-        )
-        return Result(Outcome.FAILED, f"{reason} ({detail})", error, self._failures.first_delay)
+            reason = f"the attempt failed ({detail})"
+            return self._count(delivery.message.type, delivery.marker.key, error, reason, pushed)
+        if state == "final":  # such as after a COMMIT whose reply was lost
+            reason = f"the attempt failed, but its key has been applied ({detail})"
+        else:
+            reason = f"the database is failing ({detail})"
+        return Result(Outcome.FAILED, reason, error, self._failures.first_delay)
 
     def _count(self, event_type: str, key: str, error: Exception, reason: str, pushed: bool) -> Result:
         if pushed:  # consign counts the attempts

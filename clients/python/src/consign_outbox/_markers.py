@@ -56,7 +56,7 @@ class Markers(Generic[Transaction]):
     def apply(
         self, marker: Marker, work: Callable[[Transaction], object], within: Transaction | None
     ) -> bool:
-        """Runs the work in a new transaction, or in a savepoint of `within`. Returns false for a duplicate."""
+        """Runs the work in a new transaction, or a savepoint of `within`. Returns false for a duplicate."""
         insert_error = None
         try:
             with self._begin(within) as transaction:

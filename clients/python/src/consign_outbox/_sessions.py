@@ -5,7 +5,7 @@ import sys
 import weakref
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
-from typing import Any, NoReturn
+from typing import Any, NoReturn, cast
 
 from sqlalchemy import Connection, CursorResult, event, text
 from sqlalchemy.exc import UnboundExecutionError
@@ -58,7 +58,7 @@ class SessionDriver(Driver[Session]):
 
     def current(self) -> Session | None:
         if isinstance(self.sessions, scoped_session) and self.sessions().in_transaction():
-            return self.sessions()
+            return cast(Session, self.sessions())
         return None
 
     @contextmanager

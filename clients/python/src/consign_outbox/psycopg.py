@@ -23,7 +23,7 @@ Connect = Callable[[], AbstractContextManager[Connection[Any]]]
 def emit(
     connection: Connection[Any], event_type: str, payload: object, **options: Unpack[EventOptions]
 ) -> str:
-    """Writes an event with a JSON payload in the connection's open transaction, and returns the event's id."""
+    """Writes an event with a JSON payload in the connection's open transaction, and returns its id."""
     _require_transaction(connection)
     return insert_event(_STATEMENTS, connection, event_type, payload, options)
 

@@ -40,16 +40,16 @@ def emit(
 class Inbox(driver.Inbox[Session]):
     """An idempotent consumer, whose handlers take a `Session` and the payload.
 
-    `name` is that of the `[[consumer]]` in consign's config. With a `scoped_session`, such as Flask-SQLAlchemy's
-    `db.session`, handlers run in its current session. Any other function must return a new session each time.
+    `name` is that of the `[[consumer]]` in consign's config. With a `scoped_session`, such as `db.session` of
+    Flask-SQLAlchemy, handlers run in its current session. Any other function must return a new session.
     """
 
     def __init__(
         self, name: str, sessions: Engine | Callable[[], Session], **options: Unpack[InboxOptions]
     ) -> None:
-        if isinstance(sessions, Engine):
-            is_postgres(sessions.dialect.name)
-            sessions = sessionmaker(sessions)
+        sessions = sessionmaker(sessions) if isinstance(sessions, Engine) else sessions
+        if isinstance(sessions, sessionmaker) and (bind := sessions.kw.get("bind")):
+            is_postgres(bind.dialect.name)
         if not callable(sessions):
             raise unsupported(sessions, "SQLAlchemy's Engine, sessionmaker or scoped_session")
         super().__init__(

@@ -49,16 +49,16 @@ async def emit(
 class Inbox(BaseInbox[Session]):
     """An idempotent consumer, whose handlers are coroutines that take an `AsyncSession` and the payload.
 
-    `name` is that of the `[[consumer]]` in consign's config. With an `async_scoped_session`, handlers run in its
-    current session. Any other function must return a new session each time.
+    `name` is that of the `[[consumer]]` in consign's config. With an `async_scoped_session`, handlers run in
+    its current session. Any other function must return a new session.
     """
 
     def __init__(
         self, name: str, sessions: AsyncEngine | Callable[[], AsyncSession], **options: Unpack[InboxOptions]
     ) -> None:
-        if isinstance(sessions, AsyncEngine):
-            is_postgres(sessions.dialect.name)
-            sessions = async_sessionmaker(sessions)
+        sessions = async_sessionmaker(sessions) if isinstance(sessions, AsyncEngine) else sessions
+        if isinstance(sessions, async_sessionmaker) and (bind := sessions.kw.get("bind")):
+            is_postgres(bind.dialect.name)
         if not callable(sessions):
             raise unsupported(
                 sessions, "SQLAlchemy's AsyncEngine, async_sessionmaker or async_scoped_session"
@@ -82,8 +82,8 @@ class Inbox(BaseInbox[Session]):
     ) -> bool:
         """Runs `work` and returns true, unless the business key has been applied.
 
-        The work runs in a savepoint of `within`, or of the `async_scoped_session` if that is in a transaction.
-        You commit these. Otherwise, the work runs in a transaction of its own.
+        The work runs in a savepoint of `within`, or of the `async_scoped_session` if that is in a
+        transaction. You commit these. Otherwise, the work runs in a transaction of its own.
 
         Raises the work's error, `Conflict` if the key was applied with other `values`, or `PartlyApplied`.
         """

@@ -1,7 +1,7 @@
 """Test helpers. They need consign's tables in a test database, but no broker and no consign process.
 
-`db` is the test's SQLAlchemy session, `django.db.connection`, or a psycopg connection. The helpers work inside
-its transaction and commit nothing, so that the test can roll back.
+`db` is the test's SQLAlchemy session, `django.db.connection`, or a psycopg connection. The helpers work
+inside its transaction and commit nothing, so that the test can roll back.
 """
 
 import json
@@ -32,8 +32,8 @@ def deliver(
 ) -> Outcome:
     """Delivers a new message twice, as a broker may, and returns the first outcome: applied or duplicate.
 
-    Raises the handler's exception, the error of a deferred constraint, or `Reject` for an invalid message or a
-    conflict.
+    Raises the handler's exception, the error of a deferred constraint, or `Reject` for an invalid message
+    or a conflict.
     """
     __tracebackhide__ = True
     if not _is_instance(inbox, "consign_outbox.sqlalchemy", "Inbox"):
@@ -112,8 +112,8 @@ def assert_emitted(
 ) -> Any:
     """Asserts that the outbox has exactly one event of this type, or of this type and payload.
 
-    Returns that event's payload. With asyncio, write `await session.run_sync(assert_emitted, ...)`. Pass `driver`
-    if you have implemented your own.
+    Returns that event's payload. With asyncio, write `await session.run_sync(assert_emitted, ...)`.
+    Pass `driver` if you have implemented your own.
     """
     __tracebackhide__ = True
     if driver is None:

@@ -1,0 +1,106 @@
+"""Mistakes in coroutines."""
+
+import asyncio
+from collections.abc import Callable, Coroutine
+from functools import wraps
+from typing import Any
+
+import pytest
+from consign_outbox.sqlalchemy_asyncio import Inbox, emit
+from sqlalchemy import NullPool, text
+from sqlalchemy.ext.asyncio import AsyncSession, async_scoped_session, async_sessionmaker, create_async_engine
+
+from sales import IS_MYSQL, NOTHING, ONCE, SCHEMA, URL, Effect, Sale
+
+engine = create_async_engine(
+    URL.set(drivername="mysql+aiomysql" if IS_MYSQL else "postgresql+asyncpg"), poolclass=NullPool
+)
+
+
+def in_event_loop(test: Callable[..., Coroutine[Any, Any, None]]) -> Callable[..., None]:
+    return wraps(test)(lambda **fixtures: asyncio.run(test(**fixtures)))
+
+
+def inbox_for(handler: Callable[[AsyncSession, Any], object], sessions: Any = engine) -> Inbox:
+    inbox = Inbox("billing", sessions, schema=SCHEMA)
+    inbox.handler("Sold", key="{id}")(handler)
+    return inbox
+
+
+async def bill(session: AsyncSession, sale: dict[str, str]) -> None:
+    session.add(Effect(order_id=sale["id"]))
+
+
+@in_event_loop
+async def test_wrapper_that_does_not_await_the_handler_fails() -> None:
+    async def wrapper(session: AsyncSession, sale: dict[str, str]) -> object:
+        return bill(session, sale)
+
+    sale = Sale()
+    result = await inbox_for(wrapper).handle(*sale.message)
+
+    assert (result.outcome, sale.stored()) == ("failed", NOTHING)
+    assert "has not run" in str(result.error)
+
+
+@in_event_loop
+async def test_plain_function_fails() -> None:
+    result = await inbox_for(lambda *_: None).handle(*Sale().message)
+
+    assert "async def" in str(result.error)
+
+
+@in_event_loop
+async def test_task_that_outlives_the_attempt_cannot_write() -> None:
+    sale, has_ended, tasks = Sale(), asyncio.Event(), []
+
+    async def write_late(session: AsyncSession) -> None:
+        await has_ended.wait()
+        await session.execute(text(sale.insert))
+        await session.commit()
+
+    async def handler(session: AsyncSession, _: object) -> None:
+        tasks.append(asyncio.create_task(write_late(session)))
+        raise KeyError
+
+    await inbox_for(handler).handle(*sale.message)
+    has_ended.set()
+
+    with pytest.raises(RuntimeError, match="has ended"):
+        await tasks[0]
+    assert sale.stored() == NOTHING
+
+
+@in_event_loop
+async def test_cancelled_attempt_stores_nothing_and_releases_its_marker() -> None:
+    sale, has_written = Sale(), asyncio.Event()
+
+    async def hang(session: AsyncSession, _: object) -> None:
+        await session.execute(text(sale.insert))
+        has_written.set()
+        await asyncio.Event().wait()
+
+    attempt = asyncio.create_task(inbox_for(hang).handle(*sale.message))
+    await has_written.wait()
+    attempt.cancel()
+
+    with pytest.raises(asyncio.CancelledError):
+        await attempt
+    assert (await inbox_for(bill).handle(*sale.message)).outcome == "applied"
+    assert sale.stored() == ONCE
+
+
+@in_event_loop
+async def test_scoped_session_is_joined(caplog: pytest.LogCaptureFixture) -> None:
+    sale, later = Sale(), Sale()
+    scoped = async_scoped_session(async_sessionmaker(engine), asyncio.current_task)
+    inbox = inbox_for(lambda _, sale: bill(scoped(), sale), scoped)
+
+    await scoped.execute(text("SELECT 1"))
+    await inbox.handle(*sale.message)
+    event_id = await emit(scoped, "Lost", {}, schema=SCHEMA)
+    assert await inbox.once(later.id, lambda session: bill(session, {"id": later.id}))
+    await scoped.remove()
+
+    assert (sale.stored(), later.stored()) == (ONCE, NOTHING)
+    assert f"lost the event {event_id} (Lost), the work of once" in caplog.text

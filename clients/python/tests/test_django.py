@@ -1,0 +1,76 @@
+"""Django's other aliases."""
+
+from typing import Any
+
+import django
+import pymysql
+import pytest
+from consign_outbox.django import Inbox, emit
+from django.conf import settings
+from django.db import connections, transaction
+
+from sales import NOTHING, ONCE, SCHEMA, URL, Sale
+
+pymysql.install_as_MySQLdb()  # mysqlclient would have to be compiled
+DATABASE = {
+    "ENGINE": f"django.db.backends.{URL.get_backend_name()}",
+    "HOST": URL.host,
+    "PORT": URL.port,
+    "USER": URL.username,
+    "PASSWORD": URL.password or "",
+    "NAME": URL.database,
+}
+SQLITE = {"ENGINE": "django.db.backends.sqlite3", "NAME": ":memory:"}
+settings.configure(DATABASES={"default": DATABASE, "other": dict(DATABASE), "sqlite": SQLITE})
+django.setup()
+
+
+def execute(alias: str, sql: str) -> None:
+    with connections[alias].cursor() as cursor:
+        cursor.execute(sql)
+
+
+def deliver_twice(using: str, alias: str, statement: str | None = None, **options: Any) -> Sale:
+    """The handler runs a statement on the alias, and fails the first time."""
+    sale, inbox, failures = Sale(), Inbox("billing", using=using, schema=SCHEMA), [KeyError()]
+
+    @inbox.handler("Sold", key="{id}", **options)
+    def handler(_: object) -> None:
+        execute(using, "SELECT 1")
+        execute(alias, statement or sale.insert)
+        if failures:
+            raise failures.pop()
+
+    assert [inbox.handle(*sale.message).outcome for _ in range(2)] == ["failed", "applied"]
+    return sale
+
+
+def test_write_to_another_alias_is_reported_once(caplog: pytest.LogCaptureFixture) -> None:
+    deliver_twice("default", "other")
+
+    assert caplog.text.count("'billing': the handler for 'Sold' wrote to ['other']") == 1
+
+
+def test_read_or_declared_write_on_another_alias_is_not_reported(caplog: pytest.LogCaptureFixture) -> None:
+    deliver_twice("default", "other", "SELECT 1")
+    deliver_twice("default", "other", outside_transaction=True)
+
+    assert "outside_transaction" not in caplog.text
+
+
+def test_inbox_can_use_another_alias() -> None:
+    assert deliver_twice("other", "other").stored() == ONCE
+
+
+def test_handler_that_marks_its_transaction_for_rollback_fails() -> None:
+    sale, inbox = Sale(), Inbox("billing", schema=SCHEMA)
+    inbox.handler("Sold", key="{id}")(lambda _: transaction.set_rollback(True))
+
+    assert (inbox.handle(*sale.message).outcome, sale.stored()) == ("failed", NOTHING)
+
+
+def test_sqlite_is_refused_by_name() -> None:
+    with transaction.atomic("sqlite"), pytest.raises(ValueError, match="'sqlite' is not supported"):
+        emit("Sold", {}, using="sqlite")
+    with pytest.raises(ValueError, match="'sqlite' is not supported"):
+        Inbox("billing", using="sqlite").once("key", lambda: None)
