@@ -153,7 +153,7 @@ func (in *Inbox[Tx]) receive(ctx context.Context, message Message, headers map[s
 		result.RetryAfter = min(in.failures.delay, in.failures.delayMax)
 		// consign counts the attempts of a pushed message, and a shutdown is not the message's fault.
 		counts := !pushed && !op.inDoubt && !expired && !errors.Is(ctx.Err(), context.Canceled)
-		if counts && in.probeInsert(ctx, b) == nil {
+		if counts && probe(ctx, b, in.insertThrowaway) == nil {
 			result = in.countFailure(ref, result)
 		}
 	}

@@ -30,8 +30,9 @@ var (
 	errMarkerGone   = errors.New("the transaction ended inside the handler: do not roll back or hide a database error")
 	errRollBack     = errors.New("rolled back on purpose")
 
-	// The codes of a missing privilege on PostgreSQL, and of one on a table or on a column on MySQL.
-	deniedCodes = []string{"42501", "1142", "1143"}
+	// The codes of a missing privilege on PostgreSQL, and of one on a table or on a column on MySQL. A driver
+	// may also hide the code.
+	deniedCodes = []string{"42501", "1142", "1143", ""}
 )
 
 // operation is one attempt to apply a business key.
@@ -100,17 +101,21 @@ func (in *Inbox[Tx]) attempt(ctx context.Context, op *operation[Tx], tx Tx, b bo
 	}
 	op.started = true
 	err := catch(func() (err error) {
-		op.unused, err = in.store.lend(ctx, tx, b.options, op.run)
+		op.unused, err = in.store.lend(ctx, tx, b.options, func(ctx context.Context, tx Tx) error {
+			err := op.run(ctx, tx)
+			op.returned = err == nil
+			return err
+		})
 		return err
 	})
 	if err == nil {
-		op.returned = true
 		err = in.finishMarker(ctx, op, tx, initial, canUpdate)
 	}
 	// After a rollback inside the handler, the connection commits each statement by itself. This INSERT then
 	// has the same fate as the handler's later statements, and in any other case it fails or is rolled back.
 	// On MySQL, it must not follow a handler's error, because an ordinary deadlock also ends the transaction.
-	if errors.Is(err, errMarkerGone) || (err != nil && !op.returned && in.store.dialect == Postgres) {
+	if err != nil && (in.store.dialect == Postgres || errors.Is(err, errMarkerGone) ||
+		op.returned && errors.Is(err, errEnded)) {
 		_ = in.insertMarker(ctx, op, tx, provisional)
 	}
 	return err
@@ -170,14 +175,17 @@ func (in *Inbox[Tx]) canUpdate(ctx context.Context, b boundary[Tx]) (bool, error
 	if known := in.updates.Load(); known != nil {
 		return *known, nil
 	}
+	var allowed bool
 	err := rollBack(ctx, b, func(tx Tx) error {
-		return in.store.driver.Exec(ctx, tx, in.store.render(updateMarker+" AND 1 = 0"), "", in.name, "", "")
+		err := rollBack(ctx, in.store.savepointsIn(tx, b.options), func(tx Tx) error {
+			return in.store.driver.Exec(ctx, tx, in.store.render(updateMarker+" AND 1 = 0"), "", in.name, "", "")
+		})
+		if allowed = err == nil; allowed || !slices.Contains(deniedCodes, databaseCode(err)) {
+			return err
+		}
+		// If this fails too, the connection is broken, or the account is still waiting for all its privileges.
+		return in.insertThrowaway(ctx, tx)
 	})
-	allowed := err == nil
-	if slices.Contains(deniedCodes, databaseCode(err)) {
-		// An account that cannot insert either is still waiting for its privileges, which may include UPDATE.
-		err = in.probeInsert(ctx, b)
-	}
 	if err != nil {
 		return false, err
 	}
@@ -188,10 +196,10 @@ func (in *Inbox[Tx]) canUpdate(ctx context.Context, b boundary[Tx]) (bool, error
 	return allowed, nil
 }
 
-// probeInsert returns an error if the database refuses a marker that has nothing to do with any message.
-func (in *Inbox[Tx]) probeInsert(ctx context.Context, b boundary[Tx]) error {
+// insertThrowaway inserts a marker that has nothing to do with any message, to see whether the database works.
+func (in *Inbox[Tx]) insertThrowaway(ctx context.Context, tx Tx) error {
 	throwaway := operation[Tx]{consumer: in.name, identity: identity{key: "probe:" + randomHex(16)}}
-	return probe(ctx, b, func(ctx context.Context, tx Tx) error { return in.insertMarker(ctx, &throwaway, tx, "") })
+	return in.insertMarker(ctx, &throwaway, tx, "")
 }
 
 // probe is rollBack with a deadline of its own, because the message's deadline may be what failed the attempt.

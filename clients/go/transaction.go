@@ -154,6 +154,8 @@ func (s *Store[Tx]) joinOrBegin(ctx context.Context, options sql.TxOptions, use 
 		return use(s.transactions(options))
 	case current.state.Load() == scopeFailed:
 		return errors.New("consign: the context's transaction has ended with a rollback")
+	case current.guard.Err() != nil:
+		return current.guard.Err()
 	case options != (sql.TxOptions{}) && options != current.options:
 		return errors.New("consign: a nested transaction cannot change the isolation level or the access mode: " +
 			"set them on the enclosing transaction, for a handler with WithIsolation")
