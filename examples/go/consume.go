@@ -44,13 +44,16 @@ func consume(ctx context.Context, inbox *consign.Inbox[pgx.Tx], queue string) er
 func settle(ctx context.Context, inbox *consign.Inbox[pgx.Tx], delivery amqp.Delivery) error {
 	message := consign.Message{ID: delivery.MessageId, Type: delivery.Type, Body: delivery.Body}
 	for ctx.Err() == nil {
-		switch inbox.Handle(ctx, message).Action() {
+		switch result := inbox.Handle(ctx, message); result.Action() {
 		case consign.Ack:
 			return delivery.Ack(false)
 		case consign.Reject:
 			return delivery.Reject(false /* requeue */)
 		case consign.Retry:
-			time.Sleep(time.Second)
+			select {
+			case <-time.After(result.RetryAfter):
+			case <-ctx.Done():
+			}
 		}
 	}
 	return ctx.Err()

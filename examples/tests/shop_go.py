@@ -1,8 +1,8 @@
 """How to build, lint, test and start the Go shop."""
 
-from projects import GO_BUILD, UNOPTIMIZED, Project, lint_go, plain_url
+from projects import GO_BUILD, Project, lint_go, plain_url
 from shops import PAID, Language
-from variants_go import PACKAGE
+from variants_go import GO_TEST, PACKAGE
 
 GO = Language(
     "go",
@@ -16,5 +16,5 @@ GO = Language(
     pay=["./shop", "pay", *PAID],
     serve=["./shop", "serve"],
     consume=["./shop", "consume"],
-    test=["go", "test", "-count=1", "-vet=off", UNOPTIMIZED, "-ldflags=-s -w"],
+    test=GO_TEST,
 )
