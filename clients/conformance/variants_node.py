@@ -19,7 +19,7 @@ def lint_node(path: str) -> list[Command]:
     eslint = [
         str(PACKAGE.folder / "node_modules/.bin/eslint"),
         "--config",
-        str(PACKAGE.folder / "eslint.config.js"),
+        str(PACKAGE.folder / "eslint.config.mjs"),
     ]
     return [["env", "-C", str(WORK), *eslint, "--max-warnings=0", f"{path}/src"]]
 
@@ -29,6 +29,13 @@ PROGRAM = Project(
     build=[NPM_INSTALL, ["npm", "run", "build"]],
     lint=[[*lint_node("clients/conformance/node")[0], "clients/node/src"]],
     package=PACKAGE,
+)
+# Its copy is inside that of PROGRAM, whose modules it uses.
+FULL_PROGRAM = Project(
+    "clients/conformance/node/full",
+    build=[["npm", "ci", *NPM_FLAGS], ["npm", "run", "build"]],
+    lint=lint_node("clients/conformance/node/full"),
+    package=PROGRAM,
 )
 
 
@@ -43,4 +50,9 @@ VARIANTS = [
     Variant("node", "pg", ("express", "fetch"), PROGRAM, launch, ("postgres",)),
     Variant("node", "mysql2", ("express", "fetch"), PROGRAM, launch, ("mysql",)),
     Variant("node", "prisma", ("express", "fetch"), PROGRAM, launch),
+    Variant("node", "pg8.16", ("express",), FULL_PROGRAM, launch, ("postgres",), full=True),
+    Variant("node", "drizzle", ("express",), FULL_PROGRAM, launch, full=True),
+    Variant("node", "kysely", ("fastify", "nest"), FULL_PROGRAM, launch, full=True),
+    Variant("node", "knex", ("express",), FULL_PROGRAM, launch, full=True),
+    Variant("node", "typeorm", ("express",), FULL_PROGRAM, launch, full=True),
 ]

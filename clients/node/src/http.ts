@@ -2,41 +2,65 @@
 import { createHmac, timingSafeEqual } from "node:crypto";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { unescape } from "node:querystring";
-import type { Inbox } from "./inbox.js";
-import { PAYLOAD_BYTES_MAX } from "./store.js";
+import { PAYLOAD_BYTES_MAX } from "./event.js";
+import { type Inbox, textHeaders } from "./inbox.js";
 
 const SECRET_BYTES_MIN = 24;
 const CLOCK_SKEW_SECONDS_MAX = 300;
-const TEXT = { "content-type": "text/plain; charset=utf-8" };
+const PARSED_BODY =
+  "the signature covers the raw body, but a parser has consumed it: add this route before the body parser, " +
+  "or keep the bytes, as NestJS does with rawBody: true";
 
 type Chunks = AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
-type Reply = [status: number, text: string];
+
+/** The response to a pushed message. */
+export interface Reply {
+  status: number;
+  headers: Record<string, string>;
+  body: string;
+}
+
+/**
+ * Returns the endpoint as a function of a POST request's headers and raw body, for Fastify, NestJS and any
+ * other server.
+ */
+export function rawHandler<Tx>(
+  inbox: Inbox<Tx>,
+  secret: string,
+): (headers: object, body: Uint8Array | undefined) => Promise<Reply> {
+  const respond = endpoint(inbox, secret);
+  return async (headers, body) => {
+    if (ArrayBuffer.isView(body)) return respond("POST", headers, [body]);
+    // Servers do not call their parsers for an empty body.
+    const isEmpty = textHeaders(headers)["content-length"] === "0";
+    return isEmpty ? respond("POST", headers, []) : reply(500, PARSED_BODY);
+  };
+}
 
 /** Returns a handler for Next.js, Hono and other servers that use `Request` and `Response`. */
 export function fetchHandler<Tx>(inbox: Inbox<Tx>, secret: string): (request: Request) => Promise<Response> {
   const respond = endpoint(inbox, secret);
-  return async ({ method, headers, body }) => {
-    const [status, text] = await respond(method, (name) => headers.get(name) ?? "", body ?? []);
-    return new Response(text || null, { status, headers: TEXT });
+  return async (request) => {
+    const { status, headers, body } = await respond(request.method, request.headers, request.body ?? []);
+    return new Response(body || null, { status, headers });
   };
 }
 
 /**
- * Returns a handler for Express or `node:http`. Add its route before `express.json()`, because the signature
- * covers the raw body.
+ * Returns a handler for Express or `node:http`. The signature covers the raw body, so add the route before
+ * `express.json()`, or keep the bytes in `request.rawBody`.
  */
 export function expressHandler<Tx>(
   inbox: Inbox<Tx>,
   secret: string,
-): (request: IncomingMessage & { body?: unknown }, response: ServerResponse) => void {
+): (request: IncomingMessage & { body?: unknown; rawBody?: unknown }, response: ServerResponse) => void {
   const respond = endpoint(inbox, secret);
   return (request, response) => {
-    const send = ([status, text]: Reply) => void response.writeHead(status, TEXT).end(text);
-    const raw = request.body instanceof Uint8Array ? [request.body] : undefined;
-    if (!raw && request.readableEnded) return send([500, "add this route before the body parser"]);
-    const chunks: Chunks = raw ?? request.iterator({ destroyOnReturn: false });
-    const header = (name: string) => String(request.headers[name] ?? "");
-    respond(request.method, header, chunks).then(send, () => response.destroy());
+    const send = ({ status, headers, body }: Reply) => void response.writeHead(status, headers).end(body);
+    const raw = [request.rawBody, request.body].find((each): each is Uint8Array => ArrayBuffer.isView(each));
+    if (!raw && request.readableEnded) return send(reply(500, PARSED_BODY));
+    const chunks: Chunks = raw ? [raw] : request.iterator({ destroyOnReturn: false });
+    respond(request.method, request.headers, chunks).then(send, () => response.destroy());
   };
 }
 
@@ -45,34 +69,37 @@ function endpoint<Tx>(inbox: Inbox<Tx>, secret: string) {
   if (key.length < SECRET_BYTES_MIN) {
     throw new TypeError(`the secret must be whsec_ and at least ${SECRET_BYTES_MIN} bytes in base64`);
   }
-  return async (
-    method: string | undefined,
-    header: (name: string) => string,
-    chunks: Chunks,
-  ): Promise<Reply> => {
-    if (method !== "POST") return [405, "use POST"];
+  return async (method: string | undefined, received: object, chunks: Chunks): Promise<Reply> => {
+    if (method !== "POST") return reply(405, "use POST");
     const body = await readBody(chunks);
-    if (!body) return [413, "the body is larger than 1 MiB"];
+    if (!body) return reply(413, "the body is larger than 1 MiB");
+    const headers = textHeaders(received);
     // Idempotency-Key has the same value as webhook-id, but the signature does not cover it.
-    const id = header("webhook-id");
-    const timestamp = header("webhook-timestamp");
+    const id = headers["webhook-id"] ?? "";
+    const timestamp = headers["webhook-timestamp"] ?? "";
     const digest = createHmac("sha256", key).update(`${id}.${timestamp}.`).update(body).digest("base64");
     const expected = Buffer.from(`v1,${digest}`);
-    const signatures = header("webhook-signature")
-      .split(" ")
-      .map((each) => Buffer.from(each));
+    const signatures = (headers["webhook-signature"] ?? "").split(" ").map((each) => Buffer.from(each));
     if (
       !id ||
       !signatures.some((each) => each.length === expected.length && timingSafeEqual(each, expected))
     ) {
-      return [401, "the signature is missing or wrong"];
+      return reply(401, "the signature is missing or wrong");
     }
     if (!(Math.abs(Date.now() / 1000 - Number(timestamp)) <= CLOCK_SKEW_SECONDS_MAX)) {
-      return [401, "the timestamp is more than five minutes off"];
+      return reply(401, "the timestamp is more than five minutes off");
     }
-    const result = await inbox.receive({ id, type: unescape(header("consign-event-type")), body }, true);
-    return result.action === "ack" ? [204, ""] : [result.action === "reject" ? 422 : 500, result.reason];
+    const type = unescape(headers["consign-event-type"] ?? "");
+    const result = await inbox.receive({ id, type, body, headers }, true);
+    if (result.action === "ack") return reply(204, "");
+    if (result.action === "reject") return reply(422, result.reason);
+    if (result.retryAfterMs === undefined) return reply(500, result.reason);
+    return reply(500, result.reason, { "retry-after": String(Math.ceil(result.retryAfterMs / 1000)) });
   };
+}
+
+function reply(status: number, body: string, headers: Record<string, string> = {}): Reply {
+  return { status, headers: { "content-type": "text/plain; charset=utf-8", ...headers }, body };
 }
 
 /** Returns `undefined` as soon as the body exceeds the limit. */

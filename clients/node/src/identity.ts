@@ -1,5 +1,6 @@
 // Business keys and fingerprints, as consign computes them. clients/conformance/vectors.json has examples.
 import { createHash } from "node:crypto";
+import { isDeepStrictEqual } from "node:util";
 import { RejectError } from "./result.js";
 
 const KEY_CHARACTERS_MAX = 128;
@@ -49,26 +50,38 @@ export class Identity {
     this.#pointers = new Map(Object.entries(bind));
   }
 
-  /** `json` must be valid. Throws a `RejectError` if the message has no valid key. */
-  of(id: string | null, type: string, json: string): { key: string; fingerprint: string | null } {
-    // JSON.parse rounds large numbers, and shows a reviver their source only from Node 21 on.
-    const tag = (token: string) => (token.startsWith('"') ? `"s${token.slice(1)}` : `"n${plain(token)}"`);
-    const payload = JSON.parse(json.replace(STRING_OR_NUMBER, tag)) as Tagged;
+  /** Returns true if messages of two types would get the same key from the same values. */
+  collidesWith(other: Identity): boolean {
+    const isBuiltIn = (part: string, index: number) => index % 2 === 1 && /^event_(id|type)$/.test(part);
+    return isDeepStrictEqual(this.#parts, other.#parts) && !this.#parts.some(isBuiltIn);
+  }
+
+  /**
+   * `json` must be valid. Throws a `RejectError` if the message has no valid key. `comparesNothing` says that
+   * the fingerprint has names, and that the payload has none of them.
+   */
+  of(
+    id: string | null,
+    type: string,
+    json: string,
+  ): { key: string; fingerprint: string | null; comparesNothing: boolean } {
+    const payload = parseExactly(json);
     let content = canonical(payload, 0);
-    const value = (name: string): Tagged => {
+    const value = (name: string): Tagged | undefined => {
       if (name === "event_id") return id && `s${id}`;
       if (name === "event_type") return `s${type}`;
       return find(payload, this.#pointers.get(name) ?? `/${name}`);
     };
     const key = this.#render(value);
-    if (this.#fingerprint?.length === 0) return { key, fingerprint: null };
-    if (this.#fingerprint) {
-      content = canonical(Object.fromEntries(this.#fingerprint.map((name) => [`s${name}`, value(name)])), -1);
-    }
-    return { key, fingerprint: createHash("sha256").update(content).digest("hex") };
+    const names = this.#fingerprint;
+    if (names?.length === 0) return { key, fingerprint: null, comparesNothing: false };
+    if (names)
+      content = canonical(Object.fromEntries(names.map((name) => [`s${name}`, value(name) ?? null])), -1);
+    const comparesNothing = names?.every((name) => value(name) === undefined) ?? false;
+    return { key, fingerprint: sha256(content), comparesNothing };
   }
 
-  #render(value: (name: string) => Tagged): string {
+  #render(value: (name: string) => Tagged | undefined): string {
     let key = this.#parts[0] ?? "";
     for (let index = 1; index < this.#parts.length; index += 2) {
       const [name = "", suffix = "", next] = this.#parts.slice(index);
@@ -86,19 +99,43 @@ export class Identity {
       }
       key += text + suffix;
     }
-    const characters = [...key].length;
-    if (characters > KEY_CHARACTERS_MAX) {
-      throw new RejectError(`the key has ${characters} characters, but the limit is ${KEY_CHARACTERS_MAX}`);
-    }
-    return key;
+    return checkKey(key);
   }
 }
 
-function find(value: Tagged, pointer: string): Tagged {
+/** Returns the business key, or throws a `RejectError`. */
+export function checkKey(key: string): string {
+  if (typeof key !== "string" || !key || key.includes("\0") || !key.isWellFormed()) {
+    throw new RejectError("the key must be non-empty text without NUL");
+  }
+  const characters = [...key].length;
+  if (characters > KEY_CHARACTERS_MAX) {
+    throw new RejectError(`the key has ${characters} characters, but the limit is ${KEY_CHARACTERS_MAX}`);
+  }
+  return key;
+}
+
+/** Returns the fingerprint of valid JSON. */
+export function fingerprintOf(json: string): string {
+  return sha256(canonical(parseExactly(json), 0));
+}
+
+function sha256(text: string): string {
+  return createHash("sha256").update(text).digest("hex");
+}
+
+/** JSON.parse rounds large numbers, and shows a reviver their source only from Node 21 on. */
+function parseExactly(json: string): Tagged {
+  const tag = (token: string) => (token.startsWith('"') ? `"s${token.slice(1)}` : `"n${plain(token)}"`);
+  return JSON.parse(json.replace(STRING_OR_NUMBER, tag)) as Tagged;
+}
+
+function find(payload: Tagged, pointer: string): Tagged | undefined {
+  let value: Tagged | undefined = payload;
   for (const token of pointer.split("/").slice(1)) {
-    if (value === null || typeof value !== "object") return null;
-    if (Array.isArray(value)) value = /^(0|[1-9]\d*)$/.test(token) ? (value[Number(token)] ?? null) : null;
-    else value = value[`s${token.replaceAll("~1", "/").replaceAll("~0", "~")}`] ?? null;
+    if (value === null || typeof value !== "object") return undefined;
+    if (Array.isArray(value)) value = /^(0|[1-9]\d*)$/.test(token) ? value[Number(token)] : undefined;
+    else value = value[`s${token.replaceAll("~1", "/").replaceAll("~0", "~")}`];
   }
   return value;
 }

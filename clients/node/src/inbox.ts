@@ -1,176 +1,314 @@
-// The marker protocol: the marker and the handler's change commit in one transaction.
-import { databaseCode, isRefusal, UNIQUE_VIOLATIONS } from "./errors.js";
-import { Identity, type KeyOptions } from "./identity.js";
-import { RejectError, type Result } from "./result.js";
-import { PAYLOAD_BYTES_MAX, type Store } from "./store.js";
+// An idempotent consumer: it checks a message, runs its handler once, and decides what a failure means.
+import { createHash } from "node:crypto";
+import type { Isolation } from "./driver.js";
+import { errorKind } from "./errors.js";
+import { PAYLOAD_BYTES_MAX } from "./event.js";
+import { Failures, type RetryOptions } from "./failures.js";
+import { checkKey, fingerprintOf, Identity, type KeyOptions } from "./identity.js";
+import { decode, encode } from "./json.js";
+import { type Marker, Markers } from "./markers.js";
+import { ConflictError, PartlyAppliedError, RejectError, type Result, RetryLaterError } from "./result.js";
+import { type Begin, Scope, type Work } from "./scope.js";
+import type { Store } from "./store.js";
+import { type Logger, Warnings } from "./warnings.js";
 
 // consign's own marker for a pushed message has the consumer's name. Under that name, the handler would take
 // every request for a duplicate.
 const PUSHED_SUFFIX = ":pushed";
 const NAME_CHARACTERS_MAX = 64 - PUSHED_SUFFIX.length;
 const MESSAGE_ID_BYTES_MAX = 255;
-const FAILURES_MAX = 5;
-const FAILING_KEYS_MAX = 1000;
-
-const INSERT_MARKER = `INSERT INTO @consumed_operation (consumer_name, business_key, event_id, fingerprint)
-  VALUES (?, ?, ?, ?)`;
-const SELECT_MARKER =
-  "SELECT fingerprint FROM @consumed_operation WHERE consumer_name = ? AND business_key = ?";
-const BROKEN_TRANSACTION =
-  "the transaction ended inside the handler: do not roll back or hide a database error";
+const QUOTED_CHARACTERS_MAX = 80;
 
 export interface Message {
   id: string | null | undefined;
   type: string | null | undefined;
   body: Uint8Array;
+  /** The inbox always sets this, with lower-case names. A pushed message has the request's headers. */
+  headers?: Readonly<Record<string, string>>;
 }
 
-/** Makes the business change in `tx`. It must not commit or roll back. */
+/** The headers may be those of a broker's client: the handler gets bytes and numbers as text. */
+export type BrokerMessage = Omit<Message, "headers"> & { headers?: object | null };
+
+/** Makes the business change in `tx`, which stops working when the handler returns or throws. */
 export type Handler<Tx, Payload> = (tx: Tx, payload: Payload, message: Message) => Promise<unknown>;
 
 export interface HandlerOptions<Payload> extends KeyOptions {
   /** Validates the parsed JSON, as a zod schema does. If it throws, the message is rejected. */
   schema?: { parse(payload: unknown): Payload };
+  /** Default: the inbox's. */
+  isolation?: Isolation;
+  /** Says that another type has the same key on purpose, so that only the first of the two is applied. */
+  sharedKey?: boolean;
+  /** Says that a payload may have none of the fingerprint's names. */
+  optionalFingerprint?: boolean;
+  /** Says that the handler may succeed without using its transaction. */
+  optionalTransaction?: boolean;
 }
 
-export interface InboxOptions {
-  /** Receives a line for each message that is not acknowledged. Default: `console`. */
-  logger?: { warn(message: string, error: unknown): void };
+export interface InboxOptions extends RetryOptions {
+  /** Receives warnings, and a line for each message that is not acknowledged. Default: the store's. */
+  logger?: Logger;
+  /** The isolation level of the inbox's transactions. Default: the database's setting. */
+  isolation?: Isolation;
+  /** Acknowledges a message whose type has no handler. By default, that message fails. */
+  skipUnknownTypes?: boolean;
 }
 
-/** A valid message, and how far its transaction has come. */
+export interface OnceOptions<Tx> {
+  /** What a duplicate must share. Default: nothing is compared. */
+  values?: object;
+  /** The message's id, which is stored in the marker. */
+  id?: string;
+  /** An open transaction to join. Default: the store's current transaction, or else a new one. */
+  tx?: Tx;
+  /** Says that the work may succeed without using its transaction. */
+  optionalTransaction?: boolean;
+}
+
+interface Registration<Tx> {
+  options: HandlerOptions<unknown>;
+  identity: Identity;
+  begin: Begin<Tx>;
+  handler: Handler<Tx, unknown>;
+}
+
+/** A valid message. */
 interface Delivery<Tx> {
-  name: string;
-  key: string;
-  id: string | null;
-  fingerprint: string | null;
-  run(tx: Tx): Promise<unknown>;
-  phase: "marker" | "handler" | "commit";
+  marker: Marker;
+  begin: Begin<Tx>;
+  work: Work<Tx, unknown>;
+}
+
+class UnknownTypeError extends Error {
+  override name = "UnknownTypeError";
 }
 
 /** An idempotent consumer. `name` is that of the `[[consumer]]` in consign's config. */
 export class Inbox<Tx> {
-  readonly #handlers = new Map<string, [Identity, Handler<Tx, unknown>, (payload: unknown) => unknown]>();
-  readonly #failures = new Map<string, number>();
-  readonly #logger: NonNullable<InboxOptions["logger"]>;
+  /** @internal */
+  readonly markers: Markers<Tx>;
+  readonly #handlers = new Map<string, Registration<Tx>>();
+  readonly #failures: Failures;
+  readonly #warnings: Warnings;
+  readonly #begin: Begin<Tx>;
+  readonly #skipsUnknownTypes: boolean;
 
   constructor(
     readonly name: string,
     readonly store: Store<Tx>,
-    { logger = console }: InboxOptions = {},
+    options: InboxOptions = {},
   ) {
     if (!name || [...name].length > NAME_CHARACTERS_MAX) {
       throw new RangeError(`the consumer's name must have 1 to ${NAME_CHARACTERS_MAX} characters`);
     }
-    this.#logger = logger;
+    this.#failures = new Failures(options);
+    this.#warnings = new Warnings(options.logger ?? store.warnings.logger);
+    this.#begin = store.begin(options.isolation);
+    this.#skipsUnknownTypes = options.skipUnknownTypes ?? false;
+    this.markers = new Markers(store, this.#warnings, name);
   }
 
   /** Registers the handler of one event type. */
   on<Payload = unknown>(type: string, options: HandlerOptions<Payload>, handler: Handler<Tx, Payload>): this {
-    if (this.#handlers.has(type))
+    if (this.#handlers.has(type)) {
       throw new Error(`consumer "${this.name}" already has a handler for "${type}"`);
-    const parse = (payload: unknown) => (options.schema ? options.schema.parse(payload) : payload);
-    this.#handlers.set(type, [new Identity(options), handler as Handler<Tx, unknown>, parse]);
+    }
+    const identity = new Identity(options);
+    const begin = options.isolation ? this.store.begin(options.isolation) : this.#begin;
+    for (const [otherType, other] of this.#handlers) {
+      if (options.sharedKey || other.options.sharedKey || !identity.collidesWith(other.identity)) continue;
+      this.#warn(
+        `"${otherType}" and "${type}" have the same key "${options.key}", so the later event counts as a ` +
+          "duplicate of the earlier one: name the operation in each key, or set sharedKey",
+      );
+    }
+    this.#handlers.set(type, { options, identity, begin, handler: handler as Handler<Tx, unknown> });
     return this;
   }
 
   /** Applies a message from your own broker loop. `action` says what to do with it. Never throws. */
-  handle(message: Message): Promise<Result> {
+  handle(message: BrokerMessage): Promise<Result> {
     return this.receive(message, false);
   }
 
+  /**
+   * Runs `work` in a transaction with a marker for `key`. Returns true if it ran, and false for a duplicate.
+   * Throws the error of `work` or the database, a `ConflictError` or a `PartlyAppliedError`. In a joined
+   * transaction, a failure rolls back the marker and the work, and nothing else.
+   */
+  async once(
+    key: string,
+    work: (tx: Tx) => Promise<unknown>,
+    options: OnceOptions<Tx> = {},
+  ): Promise<boolean> {
+    const fingerprint = options.values ? fingerprintOf(encode(options.values)) : null;
+    const marker = { name: this.name, key: checkKey(key), id: checkId(options.id), fingerprint };
+    const tx = options.tx ?? this.store.current();
+    const begin = tx === undefined ? this.#begin : await this.store.join(tx);
+    // The work may use the transaction that was passed, which the store cannot watch.
+    const isWatched = options.tx === undefined && !options.optionalTransaction;
+    const watched = isWatched ? this.#watch("the work of once()", work) : work;
+    return this.markers.apply(marker, begin, tx !== undefined, watched);
+  }
+
   /** @internal */
-  async receive(message: Message, pushed: boolean): Promise<Result> {
-    let delivery: Delivery<Tx> | undefined;
+  async receive(message: BrokerMessage, pushed: boolean): Promise<Result> {
+    let marker: Marker | undefined;
     let result: Result;
     try {
-      delivery = this.prepare(message, pushed);
-      result = await this.apply(delivery, (work) => this.store.transaction(work));
+      const delivery = this.prepare(message, pushed);
+      if (!delivery) return { action: "ack", outcome: "applied", reason: `skipped: ${noHandler(message)}` };
+      marker = delivery.marker;
+      const hasRun = await this.markers.apply(marker, delivery.begin, false, delivery.work);
+      result = { action: "ack", outcome: hasRun ? "applied" : "duplicate" };
     } catch (error) {
-      result = this.#judge(delivery, error, pushed);
+      result = await this.#judge(message, marker, error, pushed);
     }
-    if (delivery && result.action !== "retry") this.#failures.delete(delivery.key);
+    if (result.action !== "retry")
+      this.#failures.settle(subject(message, marker), result.outcome === "applied");
     if (result.action !== "ack") {
-      const id = JSON.stringify(message.id?.slice(0, 80));
-      this.#logger.warn(
-        `consumer "${this.name}": ${result.action} message ${id}: ${result.reason}`,
-        result.error,
-      );
+      const line = `consumer "${this.name}": ${result.action} message ${quote(message.id)}: ${result.reason}`;
+      this.#warnings.logger.warn(line, result.error);
     }
     return result;
   }
 
-  /** @internal */
-  prepare(message: Message, pushed: boolean): Delivery<Tx> {
-    const [id, type, bytes] = [message.id || null, message.type ?? "", message.body.length];
-    const registered = this.#handlers.get(type);
-    if (!registered) {
-      throw new RejectError(`there is no handler for the event type ${JSON.stringify(type.slice(0, 80))}`);
-    }
+  /** @internal Returns `undefined` for a message to skip. */
+  prepare(received: BrokerMessage, pushed: boolean): Delivery<Tx> | undefined {
+    const type = received.type ?? "";
+    const registration = this.#handlers.get(type);
+    if (!registration && this.#skipsUnknownTypes) return undefined;
+    const id = checkId(received.id);
+    if (!registration) throw new UnknownTypeError(noHandler(received));
+    const bytes = received.body.length;
     if (bytes > PAYLOAD_BYTES_MAX) {
       throw new RejectError(`the payload has ${bytes} bytes, but the limit is ${PAYLOAD_BYTES_MAX}`);
     }
-    if (id && (Buffer.byteLength(id) > MESSAGE_ID_BYTES_MAX || id.includes("\0"))) {
-      throw new RejectError(`the message id is not text of up to ${MESSAGE_ID_BYTES_MAX} bytes without NUL`);
-    }
-    const [identity, handler, parse] = registered;
+    const { options, identity, begin, handler } = registration;
     const notJson = "the payload is not valid JSON in UTF-8";
-    const json = orReject(notJson, () => new TextDecoder("utf-8", { fatal: true }).decode(message.body));
+    const json = orReject(notJson, () => decode(received.body));
     const parsed = orReject(notJson, (): unknown => JSON.parse(json));
-    const marker = identity.of(id, type, json);
-    const payload = orReject("the payload is invalid for the handler", () => parse(parsed));
-    const name = pushed ? this.name + PUSHED_SUFFIX : this.name;
-    return { ...marker, name, id, run: (tx) => handler(tx, payload, message), phase: "marker" };
-  }
-
-  /** @internal `begin` opens a transaction, or a savepoint in a test. */
-  async apply(delivery: Delivery<Tx>, begin: Store<Tx>["transaction"]): Promise<Result> {
-    const { name, key, id, fingerprint } = delivery;
-    const readMarker = async (tx: Tx) => (await this.store.query(tx, SELECT_MARKER, [name, key]))[0];
-    try {
-      await begin(async (tx) => {
-        await this.store.query(tx, INSERT_MARKER, [name, key, id, fingerprint]);
-        delivery.phase = "handler";
-        await delivery.run(tx);
-        // After an error that the handler caught, COMMIT can report success for a rolled-back transaction.
-        if ((await readMarker(tx).catch(() => undefined)) === undefined) throw new Error(BROKEN_TRANSACTION);
-        delivery.phase = "commit";
-      });
-      return { action: "ack", outcome: "applied" };
-    } catch (error) {
-      if (delivery.phase !== "marker" || !UNIQUE_VIOLATIONS.has(databaseCode(error) ?? "")) throw error;
+    const { key, fingerprint, comparesNothing } = identity.of(id, type, json);
+    const parse = () => (options.schema ? options.schema.parse(parsed) : parsed);
+    const payload = orReject("the payload is invalid for the handler", parse);
+    if (comparesNothing && !options.optionalFingerprint) {
+      this.#warn(
+        `a payload of "${type}" has none of the fingerprint's names (${options.fingerprint?.join(", ")}), so ` +
+          "a conflict would count as a duplicate: correct the names, or set optionalFingerprint",
+      );
     }
-    const stored = await begin(readMarker);
-    if (stored === undefined) throw new Error("the marker was deleted while it was being read");
-    if (fingerprint === null || fingerprint === stored) return { action: "ack", outcome: "duplicate" };
-    const reason = "the business key was already applied with other content";
-    return { action: "reject", outcome: "conflict", reason, error: new RejectError(reason) };
+    const message = { ...received, headers: textHeaders(received.headers ?? {}) };
+    const work = (tx: Tx) => handler(tx, payload, message);
+    return {
+      marker: { name: pushed ? this.name + PUSHED_SUFFIX : this.name, key, id, fingerprint },
+      begin,
+      work: options.optionalTransaction ? work : this.#watch(`the handler of "${type}"`, work),
+    };
   }
 
-  #judge(delivery: Delivery<Tx> | undefined, error: unknown, pushed: boolean): Result {
+  /** Warns if the work succeeds without a statement, because it has probably written somewhere else. */
+  #watch(what: string, work: Work<Tx, unknown>): Work<Tx, unknown> {
+    return async (tx) => {
+      const root = Scope.current(this.store.driver)?.root;
+      const before = root?.statements;
+      await work(tx);
+      if (!this.store.driver.guard || root?.statements !== before) return;
+      this.#warn(
+        `${what} did not use its transaction, so a retry can repeat its effects: write through tx, or set ` +
+          "optionalTransaction",
+      );
+    };
+  }
+
+  async #judge(
+    message: BrokerMessage,
+    marker: Marker | undefined,
+    error: unknown,
+    pushed: boolean,
+  ): Promise<Result> {
     const reject = (reason: string): Result => ({ action: "reject", outcome: "rejected", reason, error });
-    const retry = (reason: string): Result => ({ action: "retry", outcome: "failed", reason, error });
-    if (error instanceof RejectError) return reject(error.message);
-    const code = databaseCode(error);
-    const kind = error instanceof Error ? error.name : typeof error;
-    if (code && delivery?.phase !== "marker" && isRefusal(code)) {
-      return reject(`the database refused the change (error ${code})`);
+    const retry = (
+      reason: string,
+      retryAfterMs = pushed ? undefined : this.#failures.firstDelayMs,
+    ): Result => {
+      return { action: "retry", outcome: "failed", reason, error, retryAfterMs };
+    };
+    if (error instanceof ConflictError) {
+      return { action: "reject", outcome: "conflict", reason: error.message, error };
     }
-    if (code || delivery?.phase !== "handler") return retry(`the transaction failed (${code ?? kind})`);
-    // consign counts the attempts of a pushed message.
-    if (pushed || this.#countFailure(delivery.key) < FAILURES_MAX)
-      return retry(`the handler failed (${kind})`);
-    return reject(`the handler failed (${kind}) ${FAILURES_MAX} times`);
+    const isRejection = error instanceof RejectError;
+    if (error instanceof PartlyAppliedError || (isRejection && !marker)) return reject(error.message);
+    const probe = await this.markers.probe(marker);
+    if (probe === "provisional") return reject(new PartlyAppliedError().message);
+    if (isRejection) return reject(error.message);
+    if (error instanceof RetryLaterError) return retry(error.message, error.delayMs);
+    const kind = errorKind(error);
+    if (probe === "unavailable") return retry(`the database is failing (${kind})`);
+    const reason = error instanceof UnknownTypeError ? error.message : `the attempt failed (${kind})`;
+    // consign counts the attempts of a pushed message. A final marker makes the next attempt a duplicate.
+    if (pushed || probe === "final") return retry(reason);
+    const verdict = this.#failures.record({ ...subject(message, marker), kind });
+    switch (verdict.action) {
+      case "retry":
+        return retry(reason, verdict.delayMs);
+      case "shared":
+        return retry(
+          `${reason}; the failure is shared with other messages, so it is retried`,
+          verdict.delayMs,
+        );
+      case "reject":
+        return reject(`${reason}; the message has failed ${verdict.count} times`);
+    }
   }
 
-  #countFailure(key: string): number {
-    const count = (this.#failures.get(key) ?? 0) + 1;
-    this.#failures.delete(key);
-    this.#failures.set(key, count);
-    const [oldest = ""] = this.#failures.keys();
-    if (this.#failures.size > FAILING_KEYS_MAX) this.#failures.delete(oldest);
-    return count;
+  #warn(text: string): void {
+    this.#warnings.once(`consumer "${this.name}": ${text}`);
   }
+}
+
+/** Identifies a message for the count of its failures. Without a handler, it has no business key. */
+function subject(
+  { id, type, body }: BrokerMessage,
+  marker: Marker | undefined,
+): { type: string; key: string } {
+  return {
+    type: (type ?? "").slice(0, MESSAGE_ID_BYTES_MAX),
+    key:
+      marker?.key ??
+      (id ||
+        createHash("sha256")
+          .update(body ?? "")
+          .digest("hex")),
+  };
+}
+
+function checkId(id: string | null | undefined): string | null {
+  if (id && (Buffer.byteLength(id) > MESSAGE_ID_BYTES_MAX || id.includes("\0"))) {
+    throw new RejectError(`the message id is not text of up to ${MESSAGE_ID_BYTES_MAX} bytes without NUL`);
+  }
+  return id || null;
+}
+
+/** @internal */
+export function textHeaders(headers: object): Record<string, string> {
+  const text = (value: unknown): string => {
+    if (typeof value === "string") return value;
+    if (Array.isArray(value)) return value.map(text).join(", ");
+    return ArrayBuffer.isView(value) ? new TextDecoder().decode(value as Uint8Array) : encode(value);
+  };
+  const isIterable = Symbol.iterator in headers; // a Map, or the Headers of fetch
+  const entries = isIterable ? [...(headers as Iterable<[string, unknown]>)] : Object.entries(headers);
+  const present = entries.filter(([, value]) => value !== undefined && value !== null);
+  return Object.fromEntries(present.map(([name, value]) => [name.toLowerCase(), text(value)]));
+}
+
+function noHandler({ type }: BrokerMessage): string {
+  return `there is no handler for the event type ${quote(type)}`;
+}
+
+function quote(text: string | null | undefined): string {
+  return JSON.stringify(text?.slice(0, QUOTED_CHARACTERS_MAX) ?? null);
 }
 
 function orReject<T>(reason: string, read: () => T): T {

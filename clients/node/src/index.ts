@@ -1,6 +1,23 @@
-// The stores are in consign-outbox/pg, /mysql2 and /prisma, and the test helpers in consign-outbox/testing.
-export { expressHandler, fetchHandler } from "./http.js";
+// The stores are in consign-outbox/pg, /mysql2, /prisma, /drizzle, /kysely, /knex and /typeorm, and the test
+// helpers in consign-outbox/testing.
+//
+// The package is built only as CommonJS, which ES modules can import too. With a second build, a process could
+// load two copies of each error class and of the current transaction.
+export type { Dialect, Driver, Guard, Isolation } from "./driver.js";
+export type { OutboxEvent } from "./event.js";
+export type { RetryOptions } from "./failures.js";
+export { expressHandler, fetchHandler, rawHandler, type Reply } from "./http.js";
 export type { KeyOptions } from "./identity.js";
-export { type Handler, type HandlerOptions, Inbox, type InboxOptions, type Message } from "./inbox.js";
-export { RejectError, type Result } from "./result.js";
-export { type Driver, type OutboxEvent, Store, type StoreOptions } from "./store.js";
+export {
+  type BrokerMessage,
+  type Handler,
+  type HandlerOptions,
+  Inbox,
+  type InboxOptions,
+  type Message,
+  type OnceOptions,
+} from "./inbox.js";
+export { rawJson, type RawJson } from "./json.js";
+export { ConflictError, PartlyAppliedError, RejectError, type Result, RetryLaterError } from "./result.js";
+export { Store, type StoreOptions, type TransactionOptions } from "./store.js";
+export type { Logger } from "./warnings.js";

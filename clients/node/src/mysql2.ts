@@ -1,5 +1,7 @@
-import type { Connection, Pool, ResultSetHeader, RowDataPacket } from "mysql2/promise";
-import { type Driver, Store, type StoreOptions } from "./store.js";
+import type { Connection, Pool, QueryOptions, ResultSetHeader, RowDataPacket } from "mysql2/promise";
+import { type Driver, type Guard, override, refused } from "./driver.js";
+import { requireLibrary } from "./libraries.js";
+import { Store, type StoreOptions } from "./store.js";
 
 // Status flags of the MySQL protocol.
 const IN_TRANSACTION = 1;
@@ -7,11 +9,18 @@ const AUTOCOMMIT = 2;
 
 /** Returns a store on `mysql2/promise`. Its transaction is a connection on which BEGIN has run. */
 export function mysqlStore(pool: Pool, options?: StoreOptions): Store<Connection> {
-  const driver: Driver<Connection> = {
+  requireLibrary("mysql2", pool, "getConnection");
+  return new Store(mysqlDriver(pool), options);
+}
+
+/** @internal */
+export function mysqlDriver(pool: Pool): Driver<Connection> {
+  return {
     dialect: "mysql",
-    async transaction(work) {
+    async transaction(work, isolation) {
       const connection = await pool.getConnection();
       try {
+        if (isolation) await connection.query(`SET TRANSACTION ISOLATION LEVEL ${isolation}`);
         await connection.beginTransaction();
         const value = await work(connection);
         await connection.commit();
@@ -26,6 +35,7 @@ export function mysqlStore(pool: Pool, options?: StoreOptions): Store<Connection
       }
     },
     async isInTransaction(connection) {
+      requireLibrary("mysql2", connection, "execute");
       const [{ serverStatus }] = await connection.query<ResultSetHeader>("DO 0");
       return (serverStatus & (IN_TRANSACTION | AUTOCOMMIT)) !== AUTOCOMMIT;
     },
@@ -35,6 +45,28 @@ export function mysqlStore(pool: Pool, options?: StoreOptions): Store<Connection
       const [rows] = (await result) as [ResultSetHeader | RowDataPacket[], unknown];
       return Array.isArray(rows) ? rows : [];
     },
+    execute: async (connection, sql, values) =>
+      (await connection.execute<ResultSetHeader>(sql, values))[0].affectedRows,
+    guard: guardConnection,
   };
-  return new Store(driver, options);
+}
+
+function guardConnection(connection: Connection, guard: Guard): Connection {
+  const textOf = (statement: string | QueryOptions) =>
+    typeof statement === "string" ? statement : statement.sql;
+  const run = (statement: string | QueryOptions, send: () => Promise<unknown>) =>
+    guard.run(textOf(statement), (sql) => (sql === textOf(statement) ? send() : connection.query(sql)));
+  const control = (sql: string) => async () => void (await run(sql, () => connection.query(sql)));
+  return override(connection, {
+    ...refused(guard, "release", "end", "close", "destroy", "reset", "changeUser"),
+    query: (sql: string, values?: []) => run(sql, () => connection.query(sql, values)),
+    execute: (sql: string, values?: []) => run(sql, () => connection.execute(sql, values)),
+    async prepare(sql: string) {
+      const prepared = await guard.run("", () => connection.prepare(sql));
+      return override(prepared, { execute: (values: []) => run(sql, () => prepared.execute(values)) });
+    },
+    beginTransaction: control("BEGIN"),
+    commit: control("COMMIT"),
+    rollback: control("ROLLBACK"),
+  });
 }

@@ -1,18 +1,30 @@
 import type { ClientBase, Pool } from "pg";
-import { type Driver, Store, type StoreOptions } from "./store.js";
+import { type Driver, type Guard, override, refused } from "./driver.js";
+import { databaseCode } from "./errors.js";
+import { requireLibrary } from "./libraries.js";
+import { Store, type StoreOptions } from "./store.js";
+
+const NO_ACTIVE_TRANSACTION = "25P01";
 
 /** Returns a store on node-postgres. Its transaction is a client on which BEGIN has run. */
 export function pgStore(pool: Pool, options?: StoreOptions): Store<ClientBase> {
-  const driver: Driver<ClientBase> = {
+  requireLibrary("pg", pool, "connect");
+  return new Store(pgDriver(pool), options);
+}
+
+/** @internal */
+export function pgDriver(pool: Pool): Driver<ClientBase> {
+  return {
     dialect: "postgres",
-    async transaction(work) {
+    detectsRollback: true,
+    async transaction(work, isolation) {
       const client = await pool.connect();
       // Without a listener, a lost connection would end the process. The query that it affects still fails.
       const ignore = () => {};
       client.on("error", ignore);
       let isBroken = false;
       try {
-        await client.query("BEGIN");
+        await client.query(isolation ? `BEGIN ISOLATION LEVEL ${isolation}` : "BEGIN");
         const value = await work(client);
         const { command } = await client.query("COMMIT");
         if (command !== "COMMIT") throw new Error("PostgreSQL rolled back, because a statement had failed");
@@ -25,9 +37,45 @@ export function pgStore(pool: Pool, options?: StoreOptions): Store<ClientBase> {
         if (!isBroken) client.off("error", ignore);
       }
     },
-    // A pool has `totalCount`. Older versions of pg do not report the status.
-    isInTransaction: (client) => !("totalCount" in client) && client.getTransactionStatus?.() !== "I",
+    async isInTransaction(client) {
+      requireLibrary("pg", client, "query");
+      if ("totalCount" in client) return false; // a pool
+      if (client.getTransactionStatus) return client.getTransactionStatus() !== "I";
+      // Older versions of pg do not report the status.
+      try {
+        await client.query("SAVEPOINT consign_check; RELEASE SAVEPOINT consign_check");
+        return true;
+      } catch (error) {
+        if (databaseCode(error) === NO_ACTIVE_TRANSACTION) return false;
+        throw error;
+      }
+    },
     query: async (client, sql, values) => (await client.query<Record<string, unknown>>(sql, values)).rows,
+    execute: async (client, sql, values) => (await client.query(sql, values)).rowCount ?? 0,
+    guard: (client, guard) =>
+      override(client, { ...refused(guard, "release", "end"), query: guardedQuery(client, guard) }),
   };
-  return new Store(driver, options);
+}
+
+/** A config object, or a cursor or a stream, which has `submit`. */
+interface Statement {
+  text?: string;
+  submit?: unknown;
+}
+
+function guardedQuery(client: ClientBase, guard: Guard) {
+  const send = client.query.bind(client) as (...values: unknown[]) => Promise<unknown>;
+  return (statement: string | Statement, ...rest: unknown[]): unknown => {
+    const isText = typeof statement === "string";
+    const sql = isText ? statement : (statement.text ?? "");
+    const sendAs = (text: string) => send(text === sql ? statement : text, ...rest);
+    const callback = rest.find((each) => typeof each === "function") as
+      ((error: unknown) => void) | undefined;
+    if (!callback) return !isText && statement.submit ? sendAs(guard.check(sql)) : guard.run(sql, sendAs);
+    try {
+      return sendAs(guard.check(sql));
+    } catch (error) {
+      return process.nextTick(callback, error);
+    }
+  };
 }

@@ -1,4 +1,6 @@
-import { type Driver, Store, type StoreOptions } from "./store.js";
+import { type Driver, type Guard, override } from "./driver.js";
+import { requireLibrary } from "./libraries.js";
+import { Store, type StoreOptions } from "./store.js";
 
 /** The part of Prisma's transaction client that the store uses. The Prisma schema needs no model for it. */
 export interface RawClient {
@@ -10,23 +12,127 @@ export interface PrismaStoreOptions extends StoreOptions {
   dialect: "postgres" | "mysql";
 }
 
+interface Transactor<Tx> {
+  $transaction<T>(work: (tx: Tx) => Promise<T>, options?: unknown): Promise<T>;
+}
+
+type Method = (...values: unknown[]) => unknown;
+/** A string, the strings of a tagged template, or the result of `Prisma.sql`. */
+type Statement = string | readonly string[] | { strings: readonly string[] };
+
+const ISOLATIONS = {
+  "read committed": "ReadCommitted",
+  "repeatable read": "RepeatableRead",
+  serializable: "Serializable",
+};
+
 /** Returns a store on Prisma 7. Its transaction is the client that `$transaction` passes to its function. */
 export function prismaStore<Tx extends RawClient>(
   prisma: { $transaction<T>(work: (tx: Tx) => Promise<T>): Promise<T> },
   options: PrismaStoreOptions,
 ): Store<Tx> {
+  requireLibrary("Prisma", prisma, "$transaction");
+  const root: Transactor<Tx> = prisma;
   const driver: Driver<Tx> = {
     dialect: options.dialect,
-    transaction: (work) => prisma.$transaction(work),
+    transaction: (work, isolation) =>
+      root.$transaction(work, isolation && { isolationLevel: ISOLATIONS[isolation] }),
     // Prisma prepares every raw statement, but MySQL cannot prepare SAVEPOINT.
-    savepoint: (tx, work) => (tx as Tx & typeof prisma).$transaction(work),
-    isInTransaction: (tx) => !("$connect" in tx && tx.$connect),
+    savepoint: (tx, work) => (tx as Tx & Transactor<Tx>).$transaction(work),
+    isInTransaction(tx) {
+      requireLibrary("Prisma", tx, "$executeRawUnsafe");
+      return !("$connect" in tx && tx.$connect);
+    },
     async query(tx, sql, values) {
       if (sql.startsWith("SELECT"))
         return (await tx.$queryRawUnsafe(sql, ...values)) as Record<string, unknown>[];
       await tx.$executeRawUnsafe(sql, ...values);
       return [];
     },
+    execute: (tx, sql, values) => tx.$executeRawUnsafe(sql, ...values),
+    guard: guardClient,
   };
   return new Store(driver, options);
+}
+
+/**
+ * Returns a client for code that does not take a transaction as an argument. Inside a handler or
+ * `store.transaction`, its queries run in that transaction. Anywhere else, it is `prisma`.
+ */
+export function joiningClient<Client extends object, Tx extends RawClient>(
+  prisma: Client,
+  store: Store<Tx>,
+): Client {
+  return new Proxy(prisma, {
+    get(_, name): unknown {
+      const tx = store.current();
+      // A transaction lacks methods such as $disconnect.
+      const client = tx && name in tx ? tx : prisma;
+      const member: unknown = Reflect.get(client, name);
+      return typeof member === "function" && String(name).startsWith("$") ? member.bind(client) : member;
+    },
+  });
+}
+
+function guardClient<Tx extends RawClient>(tx: Tx, guard: Guard): Tx {
+  const raw = (send: Method) => {
+    return (statement: Statement, ...values: unknown[]): unknown => {
+      const strings = typeof statement === "string" ? [statement] : statement;
+      const sql = ("strings" in strings ? strings.strings : strings).join("?");
+      const query = send.call(tx, statement, ...values) as Promise<unknown>;
+      return lazily(query, () =>
+        guard.run(sql, (text) => (text === sql ? query : tx.$executeRawUnsafe(text))),
+      );
+    };
+  };
+  const nest = async (work: ((nested: Tx) => Promise<unknown>) | Promise<unknown>[], options: unknown) => {
+    guard.check("");
+    return (tx as Tx & Transactor<Tx>).$transaction(async (nested) => {
+      if (typeof work === "function") return work(guardClient(nested, guard));
+      // Prisma would commit a list of queries by itself, on another connection.
+      const results: unknown[] = [];
+      for (const query of work) results.push(await query);
+      return results;
+    }, options);
+  };
+  return new Proxy(tx, {
+    get(_, name): unknown {
+      const member: unknown = Reflect.get(tx, name);
+      if (typeof name !== "string" || !member) return member;
+      if (name === "$transaction") return nest;
+      if (name === "$queryRawTyped") return guardMethod(tx, member as Method, guard);
+      if (/^\$(query|execute)Raw(Unsafe)?$/.test(name)) return raw(member as Method);
+      return typeof member === "object" && /^[a-z]/i.test(name) ? guardModel(member, guard) : member;
+    },
+  });
+}
+
+function guardModel(model: object, guard: Guard): object {
+  return new Proxy(model, {
+    get(_, name): unknown {
+      const member: unknown = Reflect.get(model, name);
+      return typeof member === "function" ? guardMethod(model, member as Method, guard) : member;
+    },
+  });
+}
+
+function guardMethod(owner: object, method: Method, guard: Guard): Method {
+  return (...values) => {
+    guard.check("");
+    const query = method.apply(owner, values) as Promise<unknown> | undefined;
+    // The method of an extension may return anything.
+    if (query?.[Symbol.toStringTag] !== "PrismaPromise") return query;
+    return lazily(query, () => guard.run("", () => query));
+  };
+}
+
+/** Keeps what Prisma's promises can do: they start when they are awaited, and have methods for relations. */
+function lazily(query: Promise<unknown>, run: () => Promise<unknown>): Promise<unknown> {
+  let result: Promise<unknown> | undefined;
+  const start = () => (result ??= run());
+  return override(query, {
+    then: (...handlers: []) => start().then(...handlers),
+    catch: (...handlers: []) => start().catch(...handlers),
+    finally: (...handlers: []) => start().finally(...handlers),
+  });
 }

@@ -1,137 +1,128 @@
 import { randomUUID } from "node:crypto";
-import { createRequire } from "node:module";
-import type * as OpenTelemetry from "@opentelemetry/api";
+import type { Driver, Isolation, Value } from "./driver.js";
+import { eventInsert, type OutboxEvent } from "./event.js";
+import { looksSerialized } from "./json.js";
+import { unsupportedDatabase } from "./libraries.js";
+import { type Begin, Scope, type Work } from "./scope.js";
+import { type Logger, Warnings } from "./warnings.js";
 
-export const PAYLOAD_BYTES_MAX = 2 ** 20;
-const HEADERS_BYTES_MAX = 8192;
-
-export interface OutboxEvent {
-  /** Up to 64 characters. */
-  type: string;
-  /** Written with `JSON.stringify`, up to 1 MiB. */
-  payload: unknown;
-  /** The entity that the event is about. Ordered mode keeps the order of each aggregate's events. */
-  aggregateId?: string | number | bigint;
-  aggregateType?: string;
-  aggregateVersion?: number | bigint;
-  /** Default: a random UUID. */
-  id?: string;
-  /** Message headers. The active OpenTelemetry span is added, unless you pass `traceparent`. */
-  headers?: Readonly<Record<string, string>>;
-}
+const ISOLATIONS: readonly Isolation[] = ["read committed", "repeatable read", "serializable"];
 
 export interface StoreOptions {
   /** The schema of consign's tables, if it is not the connection's default. */
   schema?: string;
+  /** Receives the warnings of the store and of its inboxes. Default: `console`. */
+  logger?: Logger;
 }
 
-/** What a store needs from a database library. Implement it for a library that has no adapter. */
-export interface Driver<Tx> {
-  dialect: "postgres" | "mysql";
-  /** Resolves only after a successful COMMIT, and rolls back if `work` throws. */
-  transaction<T>(work: (tx: Tx) => Promise<T>): Promise<T>;
-  /** Runs `work` in a savepoint, for the test helpers. Needed only if `query` cannot run SAVEPOINT. */
-  savepoint?<T>(tx: Tx, work: (tx: Tx) => Promise<T>): Promise<T>;
-  isInTransaction(tx: Tx): boolean | Promise<boolean>;
-  /** Runs a statement, and returns the rows of a SELECT. */
-  query(tx: Tx, sql: string, values: (string | number | bigint | null)[]): Promise<Record<string, unknown>[]>;
+export interface TransactionOptions {
+  /** Default: the database's setting. A nested transaction cannot have one. */
+  isolation?: Isolation;
+  /** Opens a transaction on another connection even inside a transaction, so that it commits by itself. */
+  independent?: boolean;
 }
 
-/** consign's tables in your database. `Tx` is your library's transaction. */
+/** consign's tables in your database. `Tx` is your library's transaction. Create one store for each pool. */
 export class Store<Tx> {
-  readonly #driver: Driver<Tx>;
-  readonly #prefix: string;
+  /** @internal */
+  readonly driver: Driver<Tx>;
+  /** @internal */
+  readonly prefix: string;
+  /** @internal */
+  readonly warnings: Warnings;
 
-  constructor(driver: Driver<Tx>, { schema }: StoreOptions = {}) {
+  constructor(driver: Driver<Tx>, { schema, logger = console }: StoreOptions = {}) {
     if (schema !== undefined && !/^[a-z_][a-z0-9_]{0,62}$/.test(schema)) {
       throw new TypeError(`invalid schema "${schema}": use up to 63 lower-case letters, digits and _`);
     }
-    this.#driver = driver;
-    this.#prefix = schema ? `${schema}.` : "";
+    if (!["postgres", "mysql"].includes(driver.dialect)) throw unsupportedDatabase(driver.dialect);
+    this.driver = driver;
+    this.prefix = schema ? `${schema}.` : "";
+    this.warnings = new Warnings(logger);
   }
 
-  /** Commits if `work` resolves, and rolls back if it throws. */
-  transaction<T>(work: (tx: Tx) => Promise<T>): Promise<T> {
-    return this.#driver.transaction(work);
+  /**
+   * Commits if `work` resolves, and rolls back if it throws. `tx` then stops working. Inside a handler or
+   * another transaction of this store, it is a savepoint of that transaction.
+   */
+  async transaction<T>(work: (tx: Tx) => Promise<T>, options: TransactionOptions = {}): Promise<T> {
+    const checked = async (tx: Tx) => {
+      const value = await work(tx);
+      // After an error that `work` caught, PostgreSQL answers COMMIT with a rollback and no error.
+      if (this.driver.dialect === "postgres" && !this.driver.detectsRollback)
+        await this.query(tx, "SELECT 1");
+      return value;
+    };
+    const outer = options.independent ? undefined : Scope.current(this.driver);
+    if (!outer) return this.begin(options.isolation)(checked);
+    if (options.isolation) {
+      throw new Error("a nested transaction cannot have an isolation level: set it on the outer transaction");
+    }
+    return outer.nest(checked);
+  }
+
+  /** Returns the transaction of the handler or the `transaction` call that the calling code runs in. */
+  current(): Tx | undefined {
+    return Scope.current(this.driver)?.tx;
   }
 
   /** Writes an event in the transaction `tx`, and returns the event's id. */
   async emit(tx: Tx, event: OutboxEvent): Promise<string> {
     const id = event.id ?? randomUUID();
-    const hasParent = Object.keys(event.headers ?? {}).some((name) => name.toLowerCase() === "traceparent");
-    const headers = { ...event.headers, ...(hasParent ? {} : traceContext()) };
-    const values = [
-      text("id", id, 64),
-      text("type", event.type, 64),
-      text("aggregateType", event.aggregateType, 64),
-      text("aggregateId", event.aggregateId, 128),
-      event.aggregateVersion ?? null,
-      json("the payload", event.payload, PAYLOAD_BYTES_MAX),
-      Object.keys(headers).length > 0 ? json("the JSON of the headers", headers, HEADERS_BYTES_MAX) : null,
-    ];
-    if (!(await this.#driver.isInTransaction(tx))) {
+    const [sql, values] = eventInsert(id, event, this.driver.dialect);
+    if (!(await this.driver.isInTransaction(tx))) {
       throw new Error("call emit() with the open transaction of the business change");
     }
-    const columns = "event_id, event_type, aggregate_type, aggregate_id, aggregate_version, payload, headers";
-    await this.query(tx, `INSERT INTO @outbox_event (${columns}) VALUES (?, ?, ?, ?, ?, ?, ?)`, values);
+    if (looksSerialized(event.payload)) {
+      this.warnings.once(
+        `the payload of "${event.type}" is bytes or serialized JSON, and is encoded again: pass rawJson(payload)`,
+      );
+    }
+    await this.query(tx, sql, values);
     return id;
   }
 
-  /** @internal */
-  async savepoint<T>(tx: Tx, work: (tx: Tx) => Promise<T>): Promise<T> {
-    if (this.#driver.savepoint) return this.#driver.savepoint(tx, work);
-    await this.query(tx, "SAVEPOINT consign_delivery");
+  /** @internal Returns a function that opens a new transaction, also inside another one. */
+  begin(isolation?: Isolation): Begin<Tx> {
+    if (isolation !== undefined && !ISOLATIONS.includes(isolation)) {
+      throw new TypeError(`invalid isolation level "${isolation}": use one of ${ISOLATIONS.join(", ")}`);
+    }
+    if (isolation && this.driver.transaction.length < 2) {
+      throw new TypeError("the driver cannot set an isolation level: its transaction() lacks that parameter");
+    }
+    return (work) => Scope.open(this.driver, (inner) => this.driver.transaction(inner, isolation), work);
+  }
+
+  /** @internal Returns a function that opens a savepoint in `tx`. */
+  async join(tx: Tx): Promise<Begin<Tx>> {
+    if (!(await this.driver.isInTransaction(tx))) throw new Error("tx must be an open transaction");
+    return (work) => Scope.join(this.driver, tx, work);
+  }
+
+  /** @internal Runs `work`, and then rolls it back. */
+  async tryOut(begin: Begin<Tx>, work: Work<Tx, unknown>): Promise<void> {
+    const finished = new Error("the work has finished");
     try {
-      return await work(tx);
+      await begin(async (tx) => {
+        await work(tx);
+        throw finished;
+      });
     } catch (error) {
-      await this.query(tx, "ROLLBACK TO SAVEPOINT consign_delivery");
-      throw error;
+      if (error !== finished) throw error;
     }
   }
 
   /** @internal Runs a statement with `?` for values and `@` before the table. Returns its first column. */
-  async query(
-    tx: Tx,
-    sql: string,
-    values: Parameters<Driver<Tx>["query"]>[2] = [],
-  ): Promise<(string | null)[]> {
-    let position = 0;
-    if (this.#driver.dialect === "postgres") sql = sql.replaceAll("?", () => `$${++position}`);
-    const rows = await this.#driver.query(tx, sql.replace("@", this.#prefix), values);
+  async query(tx: Tx, sql: string, values: Value[] = []): Promise<(string | null)[]> {
+    const rows = await this.driver.query(tx, this.render(sql), values);
     const cells = rows.map((row) => Object.values(row)[0] as string | Uint8Array | null);
-    return cells.map((cell) => (cell instanceof Uint8Array ? Buffer.from(cell).toString() : cell));
+    return cells.map((cell) => (ArrayBuffer.isView(cell) ? Buffer.from(cell).toString() : cell));
   }
-}
 
-/** MySQL without strict mode would truncate a longer value. */
-function text(name: string, value: string | number | bigint | undefined, limit: number): string | null {
-  if (value === undefined) return null;
-  const characters = [...String(value)].length;
-  if (characters < 1 || characters > limit) {
-    throw new RangeError(`${name} has ${characters} characters, but must have 1 to ${limit}`);
+  /** @internal */
+  render(sql: string): string {
+    let position = 0;
+    const isNumbered = this.driver.dialect === "postgres" && !this.driver.placeholder;
+    return (isNumbered ? sql.replaceAll("?", () => `$${++position}`) : sql).replace("@", this.prefix);
   }
-  return String(value);
-}
-
-function json(what: string, value: unknown, bytesMax: number): string {
-  const encoded = JSON.stringify(value ?? null);
-  const bytes = Buffer.byteLength(encoded);
-  if (bytes > bytesMax) throw new RangeError(`${what} has ${bytes} bytes, but the limit is ${bytesMax}`);
-  return encoded;
-}
-
-const telemetry = (() => {
-  try {
-    return createRequire(import.meta.url)("@opentelemetry/api") as typeof OpenTelemetry;
-  } catch {
-    return undefined; // an optional dependency
-  }
-})();
-
-function traceContext(): Record<string, string> {
-  const span = telemetry?.trace.getActiveSpan()?.spanContext();
-  if (!span || !telemetry?.isSpanContextValid(span)) return {};
-  const traceparent = `00-${span.traceId}-${span.spanId}-${span.traceFlags.toString(16).padStart(2, "0")}`;
-  const tracestate = span.traceState?.serialize();
-  return tracestate ? { traceparent, tracestate } : { traceparent };
 }

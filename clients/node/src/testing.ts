@@ -3,38 +3,40 @@ import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
 import type { Inbox } from "./inbox.js";
+import { encode } from "./json.js";
 import type { Store } from "./store.js";
 
 /** Runs a test in a transaction, and rolls it back. */
-export async function withRollback<Tx>(store: Store<Tx>, test: (tx: Tx) => Promise<unknown>): Promise<void> {
-  const finished = new Error("the test has finished");
-  try {
-    await store.transaction(async (tx) => {
-      await test(tx);
-      throw finished;
-    });
-  } catch (error) {
-    if (error !== finished) throw error;
-  }
+export function withRollback<Tx>(store: Store<Tx>, test: (tx: Tx) => Promise<unknown>): Promise<void> {
+  return store.tryOut(store.begin(), test);
 }
 
 /**
  * Delivers a new message twice in the test's transaction, as a broker may, and returns the first outcome.
- * Throws the handler's error, or a `RejectError` for an invalid message or a conflict.
+ * Throws the handler's error, the error that COMMIT would raise, or a `RejectError` for an invalid message or
+ * a conflict.
  */
 export async function deliver<Tx>(
   inbox: Inbox<Tx>,
   tx: Tx,
   type: string,
   payload: unknown,
+  headers?: Readonly<Record<string, string>>,
 ): Promise<"applied" | "duplicate"> {
-  const message = { id: randomUUID(), type, body: Buffer.from(JSON.stringify(payload)) };
-  const savepoint = <T>(work: (tx: Tx) => Promise<T>) => inbox.store.savepoint(tx, work);
-  const first = await inbox.apply(inbox.prepare(message, false), savepoint);
-  if (first.action !== "ack") throw first.error;
-  const second = await inbox.apply(inbox.prepare(message, false), savepoint);
-  assert.equal(second.outcome, "duplicate");
-  return first.outcome;
+  const { store, markers } = inbox;
+  const message = { id: randomUUID(), type, body: Buffer.from(encode(payload)), headers };
+  const delivery = inbox.prepare(message, false);
+  assert(delivery, `consumer "${inbox.name}" has no handler for "${type}", and would skip the message`);
+  const begin = await store.join(tx);
+  const work = async (inner: Tx) => {
+    await delivery.work(inner);
+    if (store.driver.dialect !== "postgres") return;
+    // The rollback makes the constraints deferred again.
+    await store.tryOut(begin, (each) => store.query(each, "SET CONSTRAINTS ALL IMMEDIATE"));
+  };
+  const hasRun = await markers.apply(delivery.marker, begin, true, work);
+  assert(!(await markers.apply(delivery.marker, begin, true, work)), "the handler ran twice");
+  return hasRun ? "applied" : "duplicate";
 }
 
 /** Asserts that the outbox has exactly one event with this type, and this payload if given. Returns it. */
@@ -49,7 +51,7 @@ export async function assertEmitted<Tx>(
     type,
   ]);
   const payloads = texts.map((text): unknown => JSON.parse(text || "null"));
-  const expected: unknown = payload === undefined ? undefined : JSON.parse(JSON.stringify(payload));
+  const expected: unknown = payload === undefined ? undefined : JSON.parse(encode(payload));
   const matching = payloads.filter((each) => expected === undefined || isDeepStrictEqual(each, expected));
   assert(
     matching.length === 1,

@@ -3,7 +3,7 @@ import { defineConfig, globalIgnores } from "eslint/config";
 import ts from "typescript-eslint";
 
 export default defineConfig(globalIgnores(["**/dist", "**/generated"]), {
-  files: ["**/*.ts"],
+  files: ["**/*.ts", "**/*.cts"],
   extends: [js.configs.recommended, ts.configs.recommendedTypeChecked],
   languageOptions: { parserOptions: { projectService: true } },
 });

@@ -1,0 +1,148 @@
+// Payloads, headers, request bodies, and objects of the wrong library.
+import assert from "node:assert/strict";
+import { createHmac, randomBytes } from "node:crypto";
+import { once } from "node:events";
+import { createRequire } from "node:module";
+import type { AddressInfo } from "node:net";
+import * as imported from "consign-outbox";
+import { type Driver, expressHandler, Inbox, rawHandler, rawJson, Store } from "consign-outbox";
+import { prismaStore } from "consign-outbox/prisma";
+import { assertEmitted, withRollback } from "consign-outbox/testing";
+import express from "express";
+import { dialect, inTransaction, url } from "../library.js";
+import { fail, type Fixture, newId, schema, test } from "./fixture.js";
+
+const KEY = randomBytes(32);
+const SECRET = `whsec_${KEY.toString("base64")}`;
+
+export function testInputs<Tx>(fixture: Fixture<Tx>): void {
+  const { store } = fixture;
+  const stored = async (payload: unknown, type = newId()) => {
+    let found: unknown;
+    await withRollback(store, async (tx) => {
+      await store.emit(tx, { type, payload, aggregateId: 1n, aggregateVersion: 2n });
+      found = await assertEmitted(store, tx, type);
+    });
+    return found;
+  };
+
+  test("a payload may have a bigint, a Map, a Set, a Date and serialized JSON", async () => {
+    const payload = [2n ** 63n, new Map([["a", 1]]), new Set([1]), new Date(0), rawJson(Buffer.from("[1]"))];
+
+    assert.deepEqual(await stored(payload), [
+      "9223372036854775808",
+      { a: 1 },
+      [1],
+      "1970-01-01T00:00:00.000Z",
+      [1],
+    ]);
+  });
+
+  test("a payload that is encoded twice is reported once for its type", async () => {
+    for (const payload of ['{"a":1}', Buffer.from("{}")]) {
+      const type = newId();
+      await stored(payload, type);
+      await stored(payload, type);
+      await stored("[plain text]");
+
+      assert.equal(fixture.takeWarnings("rawJson").length, 1);
+    }
+  });
+
+  test("a handler gets a broker's headers as text", async () => {
+    let seen: unknown;
+    const inbox = new Inbox("node", store).on("Sold", { optionalTransaction: true }, (_, __, message) =>
+      Promise.resolve((seen = message.headers)),
+    );
+    const headers = { Tenant: Buffer.from("é"), count: 2, absent: undefined };
+
+    await inbox.handle({ id: newId(), type: "Sold", body: Buffer.from("1"), headers });
+
+    assert.deepEqual(seen, { tenant: "é", count: "2" });
+  });
+
+  test("once throws errors that a caller can tell apart", async () => {
+    const [key, inbox] = [newId(), new Inbox("node", store)];
+    await inbox.once(key, (tx) => fixture.write(tx, key), { values: { amount: 1 } });
+
+    await assert.rejects(inbox.once(key, fail, { values: { amount: 2 } }), imported.ConflictError);
+  });
+
+  test("an endpoint takes the raw body that a parser has kept, and says when it is missing", async () => {
+    const effect = newId();
+    const inbox = new Inbox("node", store).on("Sold", {}, (tx) => fixture.write(tx, effect));
+    const keep = express.json({ verify: (request, _, rawBody) => void Object.assign(request, { rawBody }) });
+    const server = express()
+      .post("/kept", keep, expressHandler(inbox, SECRET))
+      .post("/lost", express.json(), expressHandler(inbox, SECRET))
+      .listen(0, "127.0.0.1");
+    await once(server, "listening");
+    const origin = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+    const post = (path: string) =>
+      fetch(origin + path, { method: "POST", headers: sign("{ }"), body: "{ }" });
+    const receive = rawHandler(inbox, SECRET);
+
+    assert.equal((await post("/kept")).status, 204);
+    assert.match(await (await post("/lost")).text(), /rawBody/);
+    assert.equal((await receive(sign("{ }"), Buffer.from("{ }"))).status, 204);
+    assert.equal((await receive(sign("{ }"), Buffer.from("{}"))).status, 401);
+    assert.match((await receive(sign("{ }"), undefined)).body, /rawBody/);
+    assert.deepEqual(await fixture.counts(effect), [2]);
+    server.close();
+  });
+
+  test("require and import load the same classes", () => {
+    assert.equal(
+      (createRequire(import.meta.url)("consign-outbox") as typeof imported).RejectError,
+      imported.RejectError,
+    );
+  });
+
+  test("an object of another library and another database are refused by name", async () => {
+    const emit = (tx: unknown) => store.emit(tx as Tx, { type: "Sold", payload: 1 });
+    const prisma = { $transaction: fail, $executeRawUnsafe: fail };
+
+    await assert.rejects(emit({ sequelize: {} }), /belongs to Sequelize.*Driver/);
+    await assert.rejects(emit(undefined), /no such object \(undefined\)/);
+    assert.throws(() => prismaStore(prisma, { dialect: "sqlite" as "mysql" }), /"sqlite" is not supported/);
+    if (process.argv[2] === "prisma") return;
+    await assert.rejects(emit(prisma), /belongs to Prisma; use prismaStore/);
+  });
+
+  if (process.argv[2] === "pg") {
+    test("a driver with only the required members applies a message once", async () => {
+      const client = new (await import("pg")).Client(url);
+      await client.connect();
+      const driver: Driver<typeof client> = {
+        dialect,
+        transaction(work) {
+          return inTransaction(
+            (sql) => client.query(sql),
+            () => work(client),
+          );
+        },
+        isInTransaction: () => true,
+        query: async (tx, sql, values) => (await tx.query<Record<string, unknown>>(sql, values)).rows,
+      };
+      const minimal = new Store(driver, { schema });
+      const [key, inbox] = [newId(), new Inbox("node", minimal)];
+      const call = (amount: number) => inbox.once(key, () => Promise.resolve(), { values: { amount } });
+
+      assert.deepEqual([await call(1), await call(1)], [true, false]);
+      await assert.rejects(call(2), imported.ConflictError);
+      assert.throws(() => new Inbox("node", minimal, { isolation: "serializable" }), /isolation level/);
+    });
+  }
+}
+
+function sign(body: string): Record<string, string> {
+  const [id, timestamp] = [newId(), String(Math.floor(Date.now() / 1000))];
+  const digest = createHmac("sha256", KEY).update(`${id}.${timestamp}.${body}`).digest("base64");
+  return {
+    "Content-Type": "application/json",
+    "Consign-Event-Type": "Sold",
+    "Webhook-Id": id,
+    "Webhook-Timestamp": timestamp,
+    "Webhook-Signature": `v1,${digest}`,
+  };
+}

@@ -1,0 +1,51 @@
+// What Prisma's client can do beyond the other libraries.
+import assert from "node:assert/strict";
+import { Inbox } from "consign-outbox";
+import { joiningClient, prismaStore } from "consign-outbox/prisma";
+import type { PrismaClient } from "../generated/postgres/client.js";
+import { dialect } from "../library.js";
+import { fail, type Fixture, newAccountId, newId, schema, test } from "./fixture.js";
+
+export function testPrisma<Tx>(fixture: Fixture<Tx>): void {
+  const prisma = fixture.library.autocommit as PrismaClient;
+  const store = prismaStore(prisma, { dialect, schema });
+  const db = joiningClient(prisma, store);
+  const create = (id: number) => db.account.create({ data: { id, points: 0 } });
+
+  test("the joining client writes in the current transaction, and otherwise by itself", async () => {
+    const [id, inbox] = [newAccountId(), new Inbox("node", store)];
+    const work = async () => {
+      await create(id);
+      await db.$transaction((tx) => tx.account.create({ data: { id: id + 1, points: 0 } }));
+      await db.$transaction([create(id + 2), db.$executeRaw`UPDATE account SET points = 1 WHERE id = ${id}`]);
+    };
+    const count = () => db.account.count({ where: { id: { gte: id, lte: id + 2 } } });
+
+    await assert.rejects(
+      inbox.once(newId(), () => work().then(fail)),
+      /failed on request/,
+    );
+    assert.equal(await count(), 0);
+    await inbox.once(newId(), work);
+    assert.equal(await count(), 3);
+  });
+
+  test("an extension's hook can query in the transaction of its statement", async () => {
+    const id = newAccountId();
+    const extended = prisma.$extends({
+      query: {
+        account: {
+          async create({ args, query }): Promise<unknown> {
+            await extendedStore.current()?.account.count();
+            return query(args);
+          },
+        },
+      },
+    });
+    const extendedStore = prismaStore(extended, { dialect, schema });
+
+    await extendedStore.transaction((tx) => tx.account.create({ data: { id, points: 0 } }));
+
+    assert.equal(await prisma.account.count({ where: { id } }), 1);
+  });
+}

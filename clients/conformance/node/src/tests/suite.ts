@@ -1,0 +1,16 @@
+// The tests that concern only Node. Each runs on every library.
+import { describe } from "node:test";
+import type { Library } from "../library.js";
+import { Fixture } from "./fixture.js";
+import { testInputs } from "./inputs.js";
+import { testPrisma } from "./prisma.js";
+import { testTransactions } from "./transactions.js";
+
+export async function runTests<Tx>(library: Library<Tx>): Promise<void> {
+  const fixture = await Fixture.connect(library);
+  await describe(process.argv[2], { timeout: 600_000 }, () => {
+    testTransactions(fixture);
+    testInputs(fixture);
+    if (process.argv[2] === "prisma") testPrisma(fixture);
+  });
+}

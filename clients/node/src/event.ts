@@ -1,0 +1,105 @@
+// Turns an event into the INSERT for the outbox.
+import { createRequire } from "node:module";
+import type * as OpenTelemetry from "@opentelemetry/api";
+import type { Dialect, Value } from "./driver.js";
+import { encode } from "./json.js";
+
+export const PAYLOAD_BYTES_MAX = 2 ** 20;
+const HEADERS_BYTES_MAX = 8192;
+const DELAY_MS_MAX = 365 * 24 * 60 * 60 * 1000;
+
+// The database's clock decides, as it does for the relay.
+const AFTER_MICROSECONDS = {
+  postgres: "statement_timestamp() + CAST(? AS DOUBLE PRECISION) * INTERVAL '1 microsecond'",
+  mysql: "NOW(6) + INTERVAL ? MICROSECOND",
+};
+
+export interface OutboxEvent {
+  /** Up to 64 characters. */
+  type: string;
+  /**
+   * Up to 1 MiB, written as by `JSON.stringify`. A bigint becomes a string, a Map an object, and a Set an
+   * array. For serialized JSON, pass `rawJson(text)`.
+   */
+  payload: unknown;
+  /** The entity that the event is about. Ordered mode keeps the order of each aggregate's events. */
+  aggregateId?: string | number | bigint | null;
+  aggregateType?: string | null;
+  aggregateVersion?: number | bigint | null;
+  /** Default: a random UUID. */
+  id?: string;
+  /** Message headers. The active OpenTelemetry span is added, unless you pass `traceparent`. */
+  headers?: Readonly<Record<string, string>>;
+  /** The time before which the event is not published, up to 365 days. */
+  delayMs?: number;
+  /** Replaces the routing key of the event's route. Up to 255 characters. */
+  routingKey?: string;
+  /** Sent as a header, and available in routing keys. Up to 128 characters. */
+  businessKey?: string;
+}
+
+export function eventInsert(id: string, event: OutboxEvent, dialect: Dialect): [sql: string, Value[]] {
+  const hasParent = Object.keys(event.headers ?? {}).some((name) => name.toLowerCase() === "traceparent");
+  const headers = { ...event.headers, ...(hasParent ? {} : traceContext()) };
+  const optional = {
+    route_key: text("routingKey", event.routingKey, 255),
+    business_key: text("businessKey", event.businessKey, 128),
+    available_at: microseconds(event.delayMs ?? null),
+  };
+  const row = {
+    event_id: text("id", id, 64),
+    event_type: text("type", event.type, 64),
+    aggregate_type: text("aggregateType", event.aggregateType, 64),
+    aggregate_id: text("aggregateId", event.aggregateId, 128),
+    aggregate_version: event.aggregateVersion ?? null,
+    payload: json("the payload", event.payload, PAYLOAD_BYTES_MAX),
+    headers: Object.keys(headers).length ? json("the JSON of the headers", headers, HEADERS_BYTES_MAX) : null,
+    // A table may lack the columns that its producers do not use.
+    ...Object.fromEntries(Object.entries(optional).filter(([, value]) => value !== null)),
+  };
+  const columns = Object.keys(row);
+  const values = columns.map((column) => (column === "available_at" ? AFTER_MICROSECONDS[dialect] : "?"));
+  const sql = `INSERT INTO @outbox_event (${columns.join(", ")}) VALUES (${values.join(", ")})`;
+  return [sql, Object.values(row)];
+}
+
+/** MySQL without strict mode would truncate a longer value. */
+function text(name: string, value: Value | undefined, limit: number): string | null {
+  if (value === undefined || value === null) return null;
+  const characters = [...String(value)].length;
+  if (characters < 1 || characters > limit) {
+    throw new RangeError(`${name} has ${characters} characters, but must have 1 to ${limit}`);
+  }
+  return String(value);
+}
+
+function json(what: string, value: unknown, bytesMax: number): string {
+  const encoded = encode(value);
+  const bytes = Buffer.byteLength(encoded);
+  if (bytes > bytesMax) throw new RangeError(`${what} has ${bytes} bytes, but the limit is ${bytesMax}`);
+  return encoded;
+}
+
+function microseconds(delayMs: number | null): number | null {
+  if (delayMs === null) return null;
+  if (!(delayMs >= 0 && delayMs <= DELAY_MS_MAX)) {
+    throw new RangeError(`delayMs is ${delayMs}, but must be from 0 to ${DELAY_MS_MAX} (365 days)`);
+  }
+  return Math.round(delayMs * 1000);
+}
+
+const telemetry = (() => {
+  try {
+    return createRequire(__filename)("@opentelemetry/api") as typeof OpenTelemetry;
+  } catch {
+    return undefined; // an optional dependency
+  }
+})();
+
+function traceContext(): Record<string, string> {
+  const span = telemetry?.trace.getActiveSpan()?.spanContext();
+  if (!span || !telemetry?.isSpanContextValid(span)) return {};
+  const traceparent = `00-${span.traceId}-${span.spanId}-${span.traceFlags.toString(16).padStart(2, "0")}`;
+  const tracestate = span.traceState?.serialize();
+  return tracestate ? { traceparent, tracestate } : { traceparent };
+}

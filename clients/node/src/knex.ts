@@ -1,0 +1,71 @@
+import { type Dialect, type Driver, type Guard, override, refused, type Value } from "./driver.js";
+import { requireLibrary, unsupportedDatabase } from "./libraries.js";
+import { Store, type StoreOptions } from "./store.js";
+
+/** The parts of a Knex instance and of its client that the store uses. */
+interface Internals<Tx> {
+  client: Client<Tx>;
+  transaction<T>(work: (tx: Tx) => Promise<T>, config?: object): Promise<T>;
+  raw(sql: string, values: Value[]): Promise<unknown>;
+}
+interface Client<Tx> {
+  dialect: string;
+  query(connection: unknown, query: string | { sql: string }): Promise<unknown>;
+  transaction(work: (tx: Tx) => unknown, ...rest: unknown[]): unknown;
+}
+
+type Rows = Record<string, unknown>[];
+type PostgresResult = { rows: Rows; rowCount: number };
+type MysqlResult = [Rows | { affectedRows: number }];
+
+const DIALECTS: Record<string, Dialect | undefined> = { postgresql: "postgres", mysql: "mysql" };
+/** The original of each guarded client. */
+const originals = new WeakMap<object, unknown>();
+
+/** Returns a store on Knex. Its transaction is a `Knex.Transaction`. */
+export function knexStore<Tx extends { isTransaction?: boolean }>(
+  knex: { transactionProvider(): () => Promise<Tx> },
+  options?: StoreOptions,
+): Store<Tx> {
+  requireLibrary("Knex", knex, "client");
+  const internals = (value: object) => value as Internals<Tx>;
+  const dialect = DIALECTS[internals(knex).client.dialect];
+  if (!dialect) throw unsupportedDatabase(internals(knex).client.dialect);
+  const send = async (tx: Tx, sql: string, values: Value[]): Promise<PostgresResult> => {
+    const result = await internals(tx).raw(sql, values);
+    if (dialect === "postgres") return result as PostgresResult;
+    const [rows] = result as MysqlResult;
+    return Array.isArray(rows) ? { rows, rowCount: rows.length } : { rows: [], rowCount: rows.affectedRows };
+  };
+  const driver: Driver<Tx> = {
+    dialect,
+    placeholder: "?",
+    transaction: (work, isolationLevel) => internals(knex).transaction(work, { isolationLevel }),
+    // Guarding changes a transaction object, so a joined transaction needs a nested one.
+    savepoint: (tx, work) => internals(tx).transaction(work),
+    isInTransaction(tx) {
+      requireLibrary("Knex", tx, "client");
+      return tx.isTransaction === true;
+    },
+    query: async (tx, sql, values) => (await send(tx, sql, values)).rows,
+    execute: async (tx, sql, values) => (await send(tx, sql, values)).rowCount,
+    guard: (tx, guard) => override(guardClient(tx, guard), refused(guard, "commit", "rollback")),
+  };
+  return new Store(driver, options);
+}
+
+/** Knex sends its own COMMIT through the original client. */
+function guardClient<Tx extends object>(tx: Tx, guard: Guard): Tx {
+  const transaction = tx as Internals<Tx>;
+  const client = (originals.get(transaction.client) ?? transaction.client) as Client<Tx>;
+  const guarded = Object.create(client) as Client<Tx>;
+  guarded.query = (connection, query) => {
+    const statement = typeof query === "string" ? { sql: query } : query;
+    return guard.run(statement.sql, (sql) => client.query(connection, sql === statement.sql ? query : sql));
+  };
+  guarded.transaction = (work, ...rest) =>
+    client.transaction((nested) => work(guardClient(nested, guard)), ...rest);
+  originals.set(guarded, client);
+  transaction.client = guarded;
+  return tx;
+}

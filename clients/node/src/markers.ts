@@ -1,0 +1,142 @@
+// The marker protocol: the marker and the application's change commit in one transaction.
+//
+// The marker has a provisional fingerprint until the work has succeeded. If something commits it earlier, as
+// MySQL does before TRUNCATE, every process can see that the work did not finish.
+import { randomBytes, randomUUID } from "node:crypto";
+import { databaseCode } from "./errors.js";
+import { ConflictError, PartlyAppliedError } from "./result.js";
+import type { Begin, Work } from "./scope.js";
+import type { Store } from "./store.js";
+import type { Warnings } from "./warnings.js";
+
+const PROVISIONAL = "partial:";
+// insufficient_privilege on PostgreSQL; ER_TABLEACCESS_DENIED_ERROR and ER_COLUMNACCESS_DENIED_ERROR on MySQL.
+const ACCESS_DENIED = ["42501", "1142", "1143"];
+const MARKER_LOST = "the transaction ended inside the handler: do not roll back or hide a database error";
+
+const OF_KEY = "consumer_name = ? AND business_key = ?";
+const INSERT = `INSERT INTO @consumed_operation (consumer_name, business_key, event_id, fingerprint)
+  VALUES (?, ?, ?, ?)`;
+const SELECT = `SELECT fingerprint FROM @consumed_operation WHERE ${OF_KEY}`;
+const FINALIZE = `UPDATE @consumed_operation SET fingerprint = ? WHERE ${OF_KEY} AND fingerprint = ?`;
+// The impossible condition keeps MySQL from locking a gap.
+const UPDATE_NOTHING = `${FINALIZE} AND 1 = 0`;
+
+export interface Marker {
+  name: string;
+  key: string;
+  id: string | null;
+  fingerprint: string | null;
+}
+
+/** `unavailable` means that the database cannot store a marker now. */
+export type Probe = "absent" | "provisional" | "final" | "unavailable";
+
+export class Markers<Tx> {
+  #canUpdate: boolean | undefined;
+
+  constructor(
+    private readonly store: Store<Tx>,
+    private readonly warnings: Warnings,
+    private readonly consumer: string,
+  ) {}
+
+  /**
+   * Runs `work` unless the marker exists, and returns whether it ran. Throws a `ConflictError`, a
+   * `PartlyAppliedError`, or the error of `work` or the database. `isJoined` says that `begin` is a savepoint.
+   */
+  async apply(
+    marker: Marker,
+    begin: Begin<Tx>,
+    isJoined: boolean,
+    work: Work<Tx, unknown>,
+  ): Promise<boolean> {
+    const canUpdate = (this.#canUpdate ??= await this.#tryUpdate(begin));
+    const first = canUpdate ? PROVISIONAL + randomBytes(28).toString("hex") : marker.fingerprint;
+    let hasInsertFailed = false;
+    let stored: string | null | undefined;
+    try {
+      const hasRun = await begin(async (tx) => {
+        const isNew = await this.#insert(tx, { ...marker, fingerprint: first }).catch((error: unknown) => {
+          hasInsertFailed = true;
+          throw error;
+        });
+        if (!isNew) {
+          stored = await this.#read(tx, marker);
+          return false;
+        }
+        await work(tx);
+        await this.#finalize(tx, marker, first);
+        return true;
+      });
+      if (hasRun) return true;
+    } catch (error) {
+      if (!hasInsertFailed) throw error;
+      // The snapshot of a joined MySQL transaction may be older than the marker.
+      const lock = isJoined && this.store.driver.dialect === "mysql" ? " LOCK IN SHARE MODE" : "";
+      stored = await begin((tx) => this.#read(tx, marker, lock)).catch(() => undefined);
+      if (stored === undefined) throw error;
+    }
+    if (stored === undefined) throw new Error("the marker was deleted while it was being read");
+    if (stored?.startsWith(PROVISIONAL)) throw new PartlyAppliedError();
+    if (marker.fingerprint !== null && marker.fingerprint !== stored) throw new ConflictError();
+    return false;
+  }
+
+  /** Finds out what a failed attempt has left, and whether the database works. */
+  async probe(marker: Marker | undefined): Promise<Probe> {
+    let found: Probe = "absent";
+    try {
+      await this.store.tryOut(this.store.begin(), async (tx) => {
+        const stored = marker && (await this.#read(tx, marker));
+        if (stored !== undefined) found = stored?.startsWith(PROVISIONAL) ? "provisional" : "final";
+        else await this.store.query(tx, INSERT, [this.consumer, `probe:${randomUUID()}`, null, null]);
+      });
+    } catch {
+      if (found === "absent") return "unavailable";
+    }
+    return found;
+  }
+
+  async #tryUpdate(begin: Begin<Tx>): Promise<boolean> {
+    try {
+      await this.store.tryOut(begin, (tx) => this.store.query(tx, UPDATE_NOTHING, [null, "", "", ""]));
+      return true;
+    } catch (error) {
+      if (!ACCESS_DENIED.includes(databaseCode(error) ?? "")) throw error;
+    }
+    this.warnings.once(
+      `consumer "${this.consumer}" cannot detect a partly applied message, because its account may not ` +
+        `update markers: run GRANT UPDATE ON ${this.store.prefix}consumed_operation TO the account, and restart`,
+    );
+    return false;
+  }
+
+  /** Returns false, or throws, if the marker exists. */
+  async #insert(tx: Tx, { name, key, id, fingerprint }: Marker): Promise<boolean> {
+    const { driver } = this.store;
+    const values = [name, key, id, fingerprint];
+    if (driver.dialect === "postgres" && driver.execute) {
+      return (await driver.execute(tx, this.store.render(`${INSERT} ON CONFLICT DO NOTHING`), values)) === 1;
+    }
+    await this.store.query(tx, INSERT, values);
+    return true;
+  }
+
+  /** Throws unless the transaction still has the marker that it inserted with the fingerprint `first`. */
+  async #finalize(tx: Tx, marker: Marker, first: string | null): Promise<void> {
+    const { driver } = this.store;
+    const values = [marker.fingerprint, marker.name, marker.key, first];
+    const isProvisional = first !== marker.fingerprint;
+    if (isProvisional && driver.execute) {
+      if ((await driver.execute(tx, this.store.render(FINALIZE), values)) !== 1) throw new Error(MARKER_LOST);
+      return;
+    }
+    if ((await this.#read(tx, marker)) !== first) throw new Error(MARKER_LOST);
+    if (isProvisional) await this.store.query(tx, FINALIZE, values);
+  }
+
+  async #read(tx: Tx, { name, key }: Marker, lock = ""): Promise<string | null | undefined> {
+    return (await this.store.query(tx, SELECT + lock, [name, key]))[0];
+  }
+}

@@ -1,0 +1,234 @@
+// A running transaction or savepoint: it guards the application's statements, and nests further transactions.
+import { AsyncLocalStorage } from "node:async_hooks";
+import { findControl } from "./control.js";
+import type { Driver, Guard } from "./driver.js";
+import { databaseCode } from "./errors.js";
+
+export type Work<Tx, T> = (tx: Tx) => Promise<T>;
+/** Runs the work in a transaction or in a savepoint. */
+export type Begin<Tx> = <T>(work: Work<Tx, T>) => Promise<T>;
+
+// MySQL rolls back the whole transaction at a deadlock, and commits each later statement by itself.
+// P2034 is Prisma's code for it.
+const MYSQL_DEADLOCKS = ["1213", "P2034"];
+const ENDED =
+  "the transaction has ended: await every step that uses it, or start unrelated work with " +
+  "store.transaction(work, { independent: true })";
+
+/** The scopes that the calling code runs in, the innermost last. */
+const context = new AsyncLocalStorage<readonly Scope<unknown>[]>();
+/** The transaction whose statement the calling code is part of, as an ORM's hook is. */
+const sending = new AsyncLocalStorage<object>();
+/** For each transaction that the application opened, the end of the savepoints that wait for it. */
+const joinQueues = new WeakMap<object, Promise<unknown>>();
+let savepointCount = 0;
+
+export class Scope<Tx> implements Guard {
+  /** The guarded transaction. */
+  tx: Tx;
+  /** The number of statements that the guard has seen. Only the root counts them. */
+  statements = 0;
+  readonly root: Scope<Tx>;
+  #isOpen = true;
+  #failure: { message: string; cause?: unknown } | undefined;
+  #child: Scope<Tx> | undefined;
+  /** Set if code outside this savepoint has run a statement in it, which a rollback would undo unnoticed. */
+  #hasOuterStatement = false;
+  /** The savepoint that stands for the application's own BEGIN. */
+  #begun: string | undefined;
+  #children: Promise<unknown> = Promise.resolve();
+  #sent: Promise<unknown> = Promise.resolve();
+
+  private constructor(
+    readonly driver: Driver<Tx>,
+    /** The library's own transaction, which `#run` replaces with the one that `begin` provides. */
+    private raw: Tx,
+    readonly parent?: Scope<Tx>,
+    /** The application's transaction, if the root is a savepoint in it. */
+    readonly joined?: Tx,
+  ) {
+    this.tx = raw;
+    this.root = parent?.root ?? this;
+  }
+
+  /** Runs `work` in a new transaction. */
+  static open<Tx, T>(driver: Driver<Tx>, begin: Begin<Tx>, work: Work<Tx, T>): Promise<T> {
+    return new Scope(driver, undefined as Tx).#run(begin, work);
+  }
+
+  /** Runs `work` in a savepoint of `tx`, which the store or the application has opened. */
+  static join<Tx, T>(driver: Driver<Tx>, tx: Tx, work: Work<Tx, T>): Promise<T> {
+    const owner = Scope.#find<Tx>((scope) => scope.tx === tx || scope.joined === tx);
+    const current = owner && Scope.#find<Tx>((scope) => scope.root === owner.root);
+    const running = current && current.#running();
+    if (running) return running.nest(work);
+    const scope = new Scope(driver, tx, undefined, tx);
+    const previous = joinQueues.get(tx as object) ?? Promise.resolve();
+    const result = previous.then(() => scope.#run((inner) => scope.#savepoint(tx, inner), work));
+    joinQueues.set(tx as object, settled(result));
+    return result;
+  }
+
+  /** Returns the scope that the calling code belongs to, even a failed one, whose steps must not commit. */
+  static current<Tx>(driver: Driver<Tx>): Scope<Tx> | undefined {
+    const scope = Scope.#find<Tx>((each) => each.driver === driver);
+    return scope && scope.#running();
+  }
+
+  static #find<Tx>(matches: (scope: Scope<unknown>) => boolean): Scope<Tx> | undefined {
+    return context.getStore()?.findLast(matches) as Scope<Tx> | undefined;
+  }
+
+  /** Runs `work` in a savepoint, after the earlier ones, because savepoints cannot overlap. */
+  nest<T>(work: Work<Tx, T>): Promise<T> {
+    const result = this.#children.then(async () => {
+      this.#requireOpen();
+      const child = new Scope(this.driver, this.raw, this);
+      this.#child = child;
+      try {
+        await this.root.#sent;
+        return await child.#run((inner) => child.#savepoint(this.raw, inner), work);
+      } catch (cause) {
+        const message = "a nested transaction failed, and its rollback undid a concurrent statement";
+        if (child.#hasOuterStatement) this.#failure ??= { message, cause };
+        throw cause;
+      } finally {
+        this.#child = undefined;
+      }
+    });
+    this.#children = settled(result);
+    return result;
+  }
+
+  check(sql: string): string {
+    const scope = this.#caller();
+    this.#requireOpen();
+    scope.#requireOpen();
+    this.root.statements++;
+    for (let child = scope.#child; child; child = child.#child) child.#hasOuterStatement = true;
+    const control = findControl(sql, this.driver.dialect);
+    const begun = scope.#begun;
+    if (control === undefined) return sql;
+    if (control === "begin" && !begun) {
+      scope.#begun = newSavepoint();
+      return `SAVEPOINT ${scope.#begun}`;
+    }
+    if (control === "other") return this.refuse("a statement that starts or ends a transaction");
+    if (control === "begin") return this.refuse("a second BEGIN");
+    if (!begun) return this.refuse(control.toUpperCase());
+    scope.#begun = undefined;
+    return `${control === "commit" ? "RELEASE" : "ROLLBACK TO"} SAVEPOINT ${begun}`;
+  }
+
+  async run<T>(sql: string, send: (sql: string) => PromiseLike<T>): Promise<T> {
+    const text = this.check(sql);
+    const { root } = this;
+    const isMysql = this.driver.dialect === "mysql";
+    const sendInTurn = async () => {
+      root.#requireIntact();
+      try {
+        return await send(text);
+      } catch (cause) {
+        const message = "the database rolled back the transaction after a deadlock";
+        if (isMysql && MYSQL_DEADLOCKS.includes(databaseCode(cause) ?? ""))
+          root.#failure ??= { message, cause };
+        throw cause;
+      }
+    };
+    // A statement that waited in the library's queue would commit after another one's deadlock.
+    const mustWait = isMysql && sending.getStore() !== root;
+    const result = mustWait ? root.#sent.then(() => sending.run(root, sendInTurn)) : sendInTurn();
+    root.#sent = settled(root.#sent, result);
+    return result;
+  }
+
+  refuse(call: string): never {
+    const message = `${call} is not allowed in consign's transaction: return to commit, or throw to roll back`;
+    const scope = this.#caller();
+    // The application may hide the error, and go on as if its call had worked.
+    if (this.#isOpen && scope.#isOpen) scope.#failure ??= { message };
+    throw new Error(message);
+  }
+
+  async #run<T>(begin: Begin<Tx>, work: Work<Tx, T>): Promise<T> {
+    try {
+      return await begin(async (raw) => {
+        this.raw = raw;
+        this.tx = this.driver.guard ? await this.driver.guard(raw, this) : raw;
+        const outer = (context.getStore() ?? []).filter((scope) => scope.root.#isOpen);
+        let value: T;
+        try {
+          value = await context.run([...outer, this as Scope<unknown>], async () => work(this.tx));
+        } catch (error) {
+          this.#failure ??= { message: ENDED };
+          throw error;
+        } finally {
+          await this.#close();
+        }
+        if (this.#begun) this.#failure ??= { message: "a BEGIN inside the transaction has no COMMIT" };
+        this.#requireIntact();
+        return value;
+      });
+    } catch (error) {
+      this.#failure ??= { message: ENDED };
+      throw error;
+    }
+  }
+
+  /** Waits for everything that must reach the connection before COMMIT or ROLLBACK. */
+  async #close(): Promise<void> {
+    for (let children; children !== this.#children; await children) children = this.#children;
+    this.#isOpen = false;
+    await this.root.#sent;
+  }
+
+  async #savepoint<T>(raw: Tx, work: Work<Tx, T>): Promise<T> {
+    if (this.driver.savepoint) return this.driver.savepoint(raw, work);
+    const name = newSavepoint();
+    const send = (command: string) => this.driver.query(raw, `${command} ${name}`, []);
+    await send("SAVEPOINT");
+    try {
+      const value = await work(raw);
+      await send("RELEASE SAVEPOINT");
+      return value;
+    } catch (error) {
+      await send("ROLLBACK TO SAVEPOINT").catch((cause: unknown) => {
+        this.root.#failure ??= { message: "the transaction ended inside a nested transaction", cause };
+      });
+      throw error;
+    }
+  }
+
+  /** Returns the scope of the code that runs a statement, which may use the `tx` of an outer scope. */
+  #caller(): Scope<Tx> {
+    const found = Scope.#find<Tx>((scope) => scope.root === this.root);
+    return (found && found.#running()) ?? this;
+  }
+
+  /** Steps that outlive a successful scope belong to its parent. */
+  #running(): Scope<Tx> | undefined {
+    if (this.#isOpen || this.#failure) return this;
+    return this.parent && this.parent.#running();
+  }
+
+  #requireOpen(): void {
+    this.#requireIntact();
+    if (!this.#isOpen) throw new Error(ENDED);
+  }
+
+  #requireIntact(): void {
+    if (this.parent) this.parent.#requireIntact();
+    if (!this.#failure) return;
+    const { message, ...options } = this.#failure;
+    throw new Error(message, options);
+  }
+}
+
+function newSavepoint(): string {
+  return `consign_${++savepointCount}`;
+}
+
+/** Keeps no result alive. */
+async function settled(...promises: Promise<unknown>[]): Promise<void> {
+  await Promise.allSettled(promises);
+}

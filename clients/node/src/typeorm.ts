@@ -1,0 +1,56 @@
+import { type Dialect, type Driver, refused, type Value } from "./driver.js";
+import { requireLibrary, unsupportedDatabase } from "./libraries.js";
+import { Store, type StoreOptions } from "./store.js";
+
+/** The parts of TypeORM's data source and query runner that the store uses. */
+interface Internals<Tx> {
+  transaction<T>(work: (tx: Tx) => Promise<T>): Promise<T>;
+  transaction<T>(isolation: string, work: (tx: Tx) => Promise<T>): Promise<T>;
+  createEntityManager(runner: Runner): Tx;
+}
+interface Runner {
+  broadcaster: object;
+  query(
+    sql: string,
+    values?: Value[],
+    isStructured?: boolean,
+  ): Promise<{ records: Record<string, unknown>[]; affected?: number }>;
+}
+
+const DIALECTS: Record<string, Dialect | undefined> = {
+  postgres: "postgres",
+  mysql: "mysql",
+  mariadb: "mysql",
+};
+
+/** Returns a store on TypeORM. Its transaction is an `EntityManager` whose transaction has started. */
+export function typeormStore<Tx extends { queryRunner?: { isTransactionActive: boolean } }>(
+  dataSource: { manager: Tx; options: { type: string } },
+  options?: StoreOptions,
+): Store<Tx> {
+  requireLibrary("TypeORM", dataSource, "createEntityManager");
+  const dialect = DIALECTS[dataSource.options.type];
+  if (!dialect) throw unsupportedDatabase(dataSource.options.type);
+  const source = dataSource as unknown as Internals<Tx>;
+  const runnerOf = (tx: Tx) => tx.queryRunner as unknown as Runner;
+  const driver: Driver<Tx> = {
+    dialect,
+    transaction: (work, isolation) =>
+      isolation ? source.transaction(isolation.toUpperCase(), work) : source.transaction(work),
+    isInTransaction(tx) {
+      requireLibrary("TypeORM", tx, "query");
+      return tx.queryRunner?.isTransactionActive ?? false;
+    },
+    query: async (tx, sql, values) => (await runnerOf(tx).query(sql, values, true)).records,
+    execute: async (tx, sql, values) => (await runnerOf(tx).query(sql, values, true)).affected ?? 0,
+    guard(tx, guard) {
+      const runner = runnerOf(tx);
+      const guarded = Object.assign(Object.create(runner) as Runner, refused(guard, "release"));
+      guarded.query = (sql, ...rest) => guard.run(sql, (checked) => runner.query(checked, ...rest));
+      // Entity subscribers get their query runner from the broadcaster.
+      guarded.broadcaster = Reflect.construct(runner.broadcaster.constructor, [guarded]) as object;
+      return source.createEntityManager(guarded);
+    },
+  };
+  return new Store(driver, options);
+}
