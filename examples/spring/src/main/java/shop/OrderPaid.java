@@ -1,0 +1,3 @@
+package shop;
+
+public record OrderPaid(long id, long account, long amount) {}
