@@ -114,6 +114,11 @@ def test_constructed_store_keeps_jackson_3_or_names_the_alternative(
 
 
 @on_servers
+def test_configured_codec_works_without_a_mapper_bean(spring: SpringService) -> None:
+    assert spring.check("without-mapper") == {"orderId": 1, "shippedOn": "2030-01-02"}
+
+
+@on_servers
 def test_applications_own_beans_replace_the_configured_ones(spring: SpringService) -> None:
     assert spring.check("own-beans") == [["store"], ["inbox"]]
 

@@ -37,7 +37,8 @@ class OnSpring implements Library {
         var store = new SpringStore(dataSource, transactionManager, options);
         var context = new AnnotationConfigApplicationContext();
         context.registerBean(PlatformTransactionManager.class, () -> transactionManager);
-        context.registerBean(OnSpring.class, () -> new OnSpring(store, new JdbcTemplate(dataSource), transactionManager));
+        var jdbc = new JdbcTemplate(dataSource);
+        context.registerBean(OnSpring.class, () -> new OnSpring(store, jdbc, transactionManager));
         context.refresh();
         return context.getBean(Library.class);
     }

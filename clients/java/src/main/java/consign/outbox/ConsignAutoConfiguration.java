@@ -1,6 +1,8 @@
 package consign.outbox;
 
+import com.fasterxml.jackson.databind.DeserializationFeature;
 import com.fasterxml.jackson.databind.ObjectMapper;
+import com.fasterxml.jackson.databind.SerializationFeature;
 import javax.sql.DataSource;
 import org.springframework.aop.Advisor;
 import org.springframework.beans.factory.BeanFactory;
@@ -44,8 +46,11 @@ public class ConsignAutoConfiguration {
             if (mapper != null) {
                 return new Jackson2Codec(mapper);
             } else if (String.valueOf(SpringBootVersion.getVersion()).matches("[23]\\..*")) {
-                // These versions declare a mapper only if spring-web is on the class path.
-                return new Jackson2Codec(new ObjectMapper().findAndRegisterModules());
+                // These versions declare a mapper only if spring-web is on the class path. The settings are theirs.
+                return new Jackson2Codec(new ObjectMapper().findAndRegisterModules()
+                    .disable(SerializationFeature.WRITE_DATES_AS_TIMESTAMPS)
+                    .disable(SerializationFeature.WRITE_DURATIONS_AS_TIMESTAMPS)
+                    .disable(DeserializationFeature.FAIL_ON_UNKNOWN_PROPERTIES));
             }
         }
         return new DefaultCodec();

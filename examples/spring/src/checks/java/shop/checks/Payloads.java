@@ -1,5 +1,6 @@
 package shop.checks;
 
+import consign.outbox.Codec;
 import consign.outbox.ConsignAutoConfiguration;
 import consign.outbox.Event;
 import consign.outbox.Inbox;
@@ -55,6 +56,14 @@ class Payloads {
         var store = isConstructed ? new SpringStore(dataSource, transactions) : configured;
         var event = Event.of("Shipped", new Shipped(1, LocalDate.of(2030, 1, 2))).withId(id);
         return Outcome.of(() -> new TransactionTemplate(transactions).execute(status -> store.emit(event)));
+    }
+
+    /** Writes a payload in an application that has no mapper bean. */
+    @PostMapping("/checks/without-mapper")
+    String withoutMapper() {
+        try (var context = new AnnotationConfigApplicationContext(ConsignAutoConfiguration.class)) {
+            return context.getBean(Codec.class).write(new Shipped(1, LocalDate.of(2030, 1, 2)));
+        }
     }
 
     /** Returns the names of the stores and inboxes in an application that declares its own. */
