@@ -6,25 +6,18 @@ import consign.outbox.Inbox;
 import consign.outbox.Key;
 import consign.outbox.PushRoute;
 import consign.outbox.SpringStore;
-import javax.sql.DataSource;
 import org.springframework.beans.factory.annotation.Value;
 import org.springframework.boot.SpringApplication;
 import org.springframework.boot.WebApplicationType;
 import org.springframework.boot.autoconfigure.SpringBootApplication;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnWebApplication;
 import org.springframework.context.annotation.Bean;
-import org.springframework.transaction.PlatformTransactionManager;
 import org.springframework.web.servlet.function.RouterFunction;
 import org.springframework.web.servlet.function.ServerResponse;
 
 /** The shop in Java. See docs/guides/java.md. */
 @SpringBootApplication
 public class Application {
-    @Bean
-    SpringStore store(DataSource dataSource, PlatformTransactionManager transactionManager) {
-        return new SpringStore(dataSource, transactionManager);
-    }
-
     @Bean
     Inbox inbox(SpringStore store, Shop shop) {
         var key = Key.of("order:{orderId}:paid").withFingerprint("userId", "amount");

@@ -6,7 +6,6 @@ import com.rabbitmq.client.Delivery;
 import consign.outbox.Inbox;
 import java.io.IOException;
 import java.net.URISyntaxException;
-import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.LockSupport;
 
 /** Reads the queue itself. RabbitMQ's client reconnects after it loses the broker. */
@@ -30,7 +29,8 @@ record QueueReader(Inbox inbox, Channel channel) {
         var message = delivery.getProperties();
         long tag = delivery.getEnvelope().getDeliveryTag();
         while (true) {
-            switch (inbox.handle(message.getMessageId(), message.getType(), delivery.getBody()).action()) {
+            var result = inbox.handle(message.getMessageId(), message.getType(), delivery.getBody());
+            switch (result.action()) {
                 case ACK -> {
                     channel.basicAck(tag, false);
                     return;
@@ -39,7 +39,7 @@ record QueueReader(Inbox inbox, Channel channel) {
                     channel.basicReject(tag, false);
                     return;
                 }
-                case RETRY -> LockSupport.parkNanos(TimeUnit.SECONDS.toNanos(1));
+                case RETRY -> LockSupport.parkNanos(result.retryAfter().toNanos());
             }
         }
     }

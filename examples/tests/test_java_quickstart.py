@@ -1,0 +1,77 @@
+"""Follows the quick start of the Java guide, with the files and commands that the page prints."""
+
+import os
+import re
+import signal
+import socket
+import subprocess
+from contextlib import ExitStack, suppress
+from pathlib import Path
+
+import pytest
+
+from projects import JVM, ROOT, plain_url
+from servers import DEADLINE_SECONDS, Database, Processes, reserved_port, variable
+from variants_java import PACKAGE, jdbc_url
+
+pytestmark = pytest.mark.servers
+
+FILE = re.compile(r"^`(\S+)`:\n\n<!-- file: \S+ -->\n```\w+\n(.*?)^```$", re.MULTILINE | re.DOTALL)
+COMMANDS = re.compile(r"^```(?:sh|console)\n(.*?)^```$", re.MULTILINE | re.DOTALL)
+
+
+def kill_group(process: subprocess.Popen[bytes]) -> None:
+    with suppress(ProcessLookupError):
+        os.killpg(process.pid, signal.SIGKILL)
+
+
+def is_listening(port: int) -> bool:
+    with socket.socket() as probe:
+        return probe.connect_ex(("127.0.0.1", port)) == 0
+
+
+@pytest.mark.parametrize(
+    "database", ["mysql", pytest.param("postgres", marks=pytest.mark.full)], indirect=True
+)
+def test_each_sale_gets_one_invoice(database: Database, tmp_path: Path) -> None:
+    PACKAGE.prepare()  # with the variables below, this is the first step
+    processes = Processes()
+    variables = {
+        "DATABASE_URL": plain_url(database.url),
+        "JDBC_URL": jdbc_url(database.url),
+        "PATH": os.pathsep.join([str(Path(variable("BINARY")).parent), os.environ["PATH"]]),
+        "JAVA_TOOL_OPTIONS": " ".join(JVM),
+    }
+
+    def start(commands: str) -> None:
+        # Maven starts a second process, so each terminal is a process group.
+        process = processes.start(["setsid", "sh", "-ec", commands], tmp_path, variables)
+        cleanup.callback(kill_group, process)
+
+    def run(command: str) -> str:
+        return subprocess.check_output(["sh", "-ec", command], text=True, timeout=DEADLINE_SECONDS)
+
+    with ExitStack() as cleanup:
+        port = cleanup.enter_context(reserved_port())
+        cleanup.callback(processes.kill_all)
+        section = (ROOT / "docs/guides/java.md").read_text().split("\n## Quick start\n")[1].split("\n## ")[0]
+        # Only the port changes, so that test runs can share a machine.
+        section = section.replace("8000", str(port))
+        for name, content in FILE.findall(section):
+            (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
+            (tmp_path / name).write_text(content)
+        _, consign, service, sell, session = COMMANDS.findall(section)
+        show, invoices = session.removeprefix("$ ").splitlines()
+
+        start(consign)
+        processes.until("the signing key", (tmp_path / "webhook.key").exists)
+        start(service)
+        processes.until("the build", (tmp_path / "target/classes/sales/Sales.class").exists)
+        processes.until("the service", lambda: is_listening(port))
+        schema = "DATABASE()" if database.is_mysql else "current_schema()"
+        outbox = f"table_schema = {schema} AND table_name = 'outbox_event'"
+        tables = f"SELECT 1 FROM information_schema.tables WHERE {outbox}"
+        processes.until("consign's tables", lambda: database.rows(tables), [(1,)])
+        run(sell)
+
+        processes.until("the invoice", lambda: run(show), invoices)
