@@ -21,8 +21,8 @@ export interface Reply {
 }
 
 /**
- * Returns the endpoint as a function of a POST request's headers and raw body, for Fastify, NestJS and any
- * other server.
+ * Returns the endpoint as a function of a POST request's headers and raw body, for Fastify and any other
+ * server.
  */
 export function rawHandler<Tx>(
   inbox: Inbox<Tx>,
@@ -47,8 +47,8 @@ export function fetchHandler<Tx>(inbox: Inbox<Tx>, secret: string): (request: Re
 }
 
 /**
- * Returns a handler for Express or `node:http`. The signature covers the raw body, so add the route before
- * `express.json()`, or keep the bytes in `request.rawBody`.
+ * Returns a handler for Express, NestJS or `node:http`. The signature covers the raw body, so add the route
+ * before `express.json()`, or keep the bytes in `request.rawBody`.
  */
 export function expressHandler<Tx>(
   inbox: Inbox<Tx>,

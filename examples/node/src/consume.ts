@@ -4,12 +4,13 @@ import amqp from "amqplib";
 import { inbox } from "./shop.js";
 
 async function settle(channel: amqp.Channel, delivery: amqp.ConsumeMessage): Promise<void> {
-  const { messageId, type } = delivery.properties as { messageId?: string; type?: string };
+  const properties = delivery.properties as { messageId?: string; type?: string; headers?: object };
+  const { messageId: id, type, headers } = properties;
   for (;;) {
-    const { action } = await inbox.handle({ id: messageId, type, body: delivery.content });
-    if (action === "ack") return channel.ack(delivery);
-    if (action === "reject") return channel.reject(delivery, false);
-    await setTimeout(1000);
+    const result = await inbox.handle({ id, type, headers, body: delivery.content });
+    if (result.action === "ack") return channel.ack(delivery);
+    if (result.action === "reject") return channel.reject(delivery, false);
+    await setTimeout(result.retryAfterMs);
   }
 }
 

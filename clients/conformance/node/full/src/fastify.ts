@@ -9,7 +9,8 @@ export async function listenWithFastify<Tx>(inbox: Inbox<Tx>, secret: string): P
   await app.register((scope, _, done) => {
     scope.removeAllContentTypeParsers(); // only for the routes of this scope
     scope.addContentTypeParser("*", { parseAs: "buffer" }, (_, body, parsed) => parsed(null, body));
-    scope.post<{ Body: Buffer }>(path, async (request, reply) => {
+    // At its own limit, Fastify closes the connection, and the sender may miss the status 413.
+    scope.post<{ Body: Buffer }>(path, { bodyLimit: 2 * 1024 * 1024 }, async (request, reply) => {
       const { status, headers, body } = await receive(request.headers, request.body);
       return reply.code(status).headers(headers).send(body);
     });

@@ -1,10 +1,10 @@
 // CommonJS, as in a project that NestJS generates.
 import "reflect-metadata";
 import type { AddressInfo } from "node:net";
-import { Controller, Module, Post, type RawBodyRequest, Req, Res } from "@nestjs/common";
+import { Controller, Module, Post, Req, Res } from "@nestjs/common";
 import { NestFactory } from "@nestjs/core";
 import type { NestExpressApplication } from "@nestjs/platform-express";
-import { type Inbox, rawHandler } from "consign-outbox";
+import { expressHandler, type Inbox } from "consign-outbox";
 import type { Request, Response } from "express";
 
 export async function listenWithNest<Tx>(inbox: Inbox<Tx>, secret: string): Promise<number> {
@@ -12,12 +12,11 @@ export async function listenWithNest<Tx>(inbox: Inbox<Tx>, secret: string): Prom
 
   @Controller(path)
   class EventsController {
-    private readonly receive = rawHandler(inbox, secret);
+    private readonly receive = expressHandler(inbox, secret);
 
     @Post()
-    async post(@Req() request: RawBodyRequest<Request>, @Res() response: Response): Promise<void> {
-      const { status, headers, body } = await this.receive(request.headers, request.rawBody);
-      response.status(status).set(headers).send(body);
+    post(@Req() request: Request, @Res() response: Response): void {
+      this.receive(request, response);
     }
   }
 

@@ -29,7 +29,8 @@ function testLateSteps<Tx>(fixture: Fixture<Tx>): void {
     assert.equal((await handle()).outcome, "failed");
     open();
 
-    for (const step of steps) await assert.rejects(step, causedBy(/transaction has ended/));
+    // TypeORM's own refusal comes first.
+    for (const step of steps) await assert.rejects(step, causedBy(/transaction has ended|already released/));
     assert.deepEqual(await fixture.counts(effect), [0]);
     assert.deepEqual(await fixture.rows(`SELECT 1 FROM account WHERE id = ${account}`), []);
   });
