@@ -1,5 +1,6 @@
 """The HTTP adapters. Each test runs on every adapter of its variant."""
 
+import json
 from datetime import timedelta
 
 import pytest
@@ -38,6 +39,21 @@ def test_consigns_own_marker_does_not_hide_a_pushed_message(service: Service) ->
     assert (f"{service.name}:pushed", headers["webhook-id"]) in [
         row[:2] for row in service.markers(order.key)
     ]
+
+
+def test_handler_gets_the_events_own_headers(service: Service) -> None:
+    cases = [
+        ({"Consign-Headers": json.dumps({"Tenant": "café", "other": 5})}, "café"),
+        ({"Consign-Headers": json.dumps({"tenant": "event"}), "Tenant": "request"}, "request"),
+        *(({"Consign-Headers": damaged, "Tenant": "kept"}, "kept") for damaged in ("{", "null", "[" * 4000)),
+    ]
+    for adapter in service.variant.adapters:
+        for headers, tenant in cases:
+            order = Order()
+            order["record"] = f"INSERT INTO note VALUES ('{order['id']}', '{{tenant}}')"
+
+            assert service.push(adapter, order, service.sign(encode(order)) | headers)[0] == 204
+            assert service.notes(order) == [tenant], adapter
 
 
 def test_wrong_signature_is_refused(service: Service) -> None:

@@ -4,6 +4,7 @@ import (
 	"crypto/hmac"
 	"crypto/sha256"
 	"encoding/base64"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -38,7 +39,7 @@ func (in *Inbox[Tx]) HTTPHandler(secret string) (http.Handler, error) {
 		if len(body) > maxPayloadBytes {
 			http.Error(w, "the body is larger than 1 MiB", http.StatusRequestEntityTooLarge)
 			return
-		} else if err != nil { // status 400 would make the message a dead letter
+		} else if err != nil {
 			http.Error(w, "cannot read the body", http.StatusRequestTimeout)
 			return
 		} else if err := verify(key, r.Header, body); err != nil {
@@ -48,11 +49,7 @@ func (in *Inbox[Tx]) HTTPHandler(secret string) (http.Handler, error) {
 		eventType, _ := url.PathUnescape(r.Header.Get("Consign-Event-Type")) // no handler has the empty type
 		// Idempotency-Key has the same value as webhook-id, but the signature does not cover it.
 		message := Message{r.Header.Get("webhook-id"), eventType, body}
-		headers := make(map[string]string, len(r.Header))
-		for name, values := range r.Header {
-			headers[name] = strings.Join(values, ", ")
-		}
-		result := in.receive(r.Context(), message, headers, true)
+		result := in.receive(r.Context(), message, pushedHeaders(r.Header), true)
 		switch result.Action() {
 		case Ack:
 			w.WriteHeader(http.StatusNoContent)
@@ -65,6 +62,22 @@ func (in *Inbox[Tx]) HTTPHandler(secret string) (http.Handler, error) {
 			http.Error(w, result.Reason, http.StatusInternalServerError)
 		}
 	}), nil
+}
+
+// pushedHeaders returns the event's own headers, which consign sends as a JSON object, and those of the request.
+func pushedHeaders(request http.Header) map[string]string {
+	var event map[string]any
+	_ = json.Unmarshal([]byte(request.Get("Consign-Headers")), &event) // most events have none
+	headers := make(map[string]string, len(event)+len(request))
+	for name, value := range event {
+		if text, ok := value.(string); ok {
+			headers[strings.ToLower(name)] = text
+		}
+	}
+	for name, values := range request {
+		headers[strings.ToLower(name)] = strings.Join(values, ", ")
+	}
+	return headers
 }
 
 func verify(key []byte, header http.Header, body []byte) error {

@@ -36,7 +36,7 @@ type Message struct {
 type Metadata struct {
 	ID   string
 	Type string
-	// Headers have lower-case names. For a pushed message, they are those of the HTTP request.
+	// Headers have lower-case names. A pushed message has those of its event and of its HTTP request.
 	Headers map[string]string
 }
 

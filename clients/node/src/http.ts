@@ -90,12 +90,25 @@ function endpoint<Tx>(inbox: Inbox<Tx>, secret: string) {
       return reply(401, "the timestamp is more than five minutes off");
     }
     const type = unescape(headers["consign-event-type"] ?? "");
-    const result = await inbox.receive({ id, type, body, headers }, true);
+    const message = { id, type, body, headers: { ...eventHeaders(headers), ...headers } };
+    const result = await inbox.receive(message, true);
     if (result.action === "ack") return reply(204, "");
     if (result.action === "reject") return reply(422, result.reason);
     if (result.retryAfterMs === undefined) return reply(500, result.reason);
     return reply(500, result.reason, { "retry-after": String(Math.ceil(result.retryAfterMs / 1000)) });
   };
+}
+
+/** Returns the event's own headers, which consign sends as a JSON object. */
+function eventHeaders(request: Record<string, string>): Record<string, string> {
+  let event: unknown;
+  try {
+    event = JSON.parse(request["consign-headers"] ?? "{}");
+  } catch {
+    return {};
+  }
+  if (typeof event !== "object" || event === null || Array.isArray(event)) return {};
+  return textHeaders(new Map(Object.entries(event).filter(([, value]) => typeof value === "string")));
 }
 
 function reply(status: number, body: string, headers: Record<string, string> = {}): Reply {

@@ -3,6 +3,7 @@
 import base64
 import hashlib
 import hmac
+import json
 import math
 import re
 import time
@@ -71,12 +72,24 @@ class Endpoint:
         headers: Mapping[str, str],
         body: bytes,
     ) -> Reply:
-        return self.refuse(method, headers, body) or _reply(handle(*_identify(headers), body, headers))
+        return self.refuse(method, headers, body) or _reply(handle(*_message(headers, body)))
 
 
-def _identify(headers: Mapping[str, str]) -> tuple[str, str]:
+def _message(headers: Mapping[str, str], body: bytes) -> tuple[str, str, bytes, Mapping[str, str]]:
+    event_type = unquote(headers.get("consign-event-type", ""))
     # Idempotency-Key has the same value as webhook-id, but the signature does not cover it.
-    return headers["webhook-id"], unquote(headers.get("consign-event-type", ""))
+    return headers["webhook-id"], event_type, body, {**_event_headers(headers), **headers}
+
+
+def _event_headers(headers: Mapping[str, str]) -> dict[str, str]:
+    """Returns the event's own headers, which consign sends as a JSON object."""
+    try:
+        entries = json.loads(headers.get("consign-headers", "{}"))
+    except (ValueError, RecursionError):
+        return {}
+    if not isinstance(entries, dict):
+        return {}
+    return {name.lower(): value for name, value in entries.items() if isinstance(value, str)}
 
 
 def _reply(result: Result) -> Reply:
@@ -145,7 +158,7 @@ class AsgiApp:
             has_more = message.get("more_body", False)
         body = bytes(chunks)
         refusal = self._endpoint.refuse(scope["method"], headers, body)
-        reply = refusal or _reply(await self._handle(*_identify(headers), body, headers))
+        reply = refusal or _reply(await self._handle(*_message(headers, body)))
         encoded = [(name.lower().encode(), value.encode()) for name, value in reply.headers.items()]
         await send({"type": "http.response.start", "status": reply.status.value, "headers": encoded})
         await send({"type": "http.response.body", "body": reply.text})

@@ -62,6 +62,7 @@ final class PushEndpoint {
             return new Reply(401, "the timestamp is more than five minutes off");
         }
         String type = headers.getOrDefault("Consign-Event-Type", "").replaceAll("%(?!\\p{XDigit}{2})", "%25");
+        eventHeaders(headers.getOrDefault("Consign-Headers", "{}")).forEach(headers::putIfAbsent);
         var result = inbox.receive(inbox.new Delivery(id, URLDecoder.decode(type, UTF_8), body, headers, true));
         int status = switch (result.action()) {
             case ACK -> 204;
@@ -74,6 +75,19 @@ final class PushEndpoint {
             reply.headers().put("Retry-After", Long.toString(seconds));
         }
         return reply;
+    }
+
+    /** Returns the event's own headers, which consign sends as a JSON object. */
+    private static Map<String, String> eventHeaders(String json) {
+        var headers = new HashMap<String, String>();
+        if (Json.isValid(json) && Json.parse(json) instanceof Map<?, ?> object) {
+            object.forEach((name, value) -> {
+                if (value instanceof String text) {
+                    headers.put((String) name, text);
+                }
+            });
+        }
+        return headers;
     }
 
     private byte[] sign(String prefix, byte[] body) {
