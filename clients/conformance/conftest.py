@@ -1,14 +1,16 @@
 import subprocess
 from collections.abc import Callable, Iterator
-from contextlib import ExitStack, closing
+from contextlib import ExitStack
 from functools import cache
+from typing import cast
 from uuid import uuid4
 
 import pytest
 
-from projects import PROGRAMS, plain_url
-from servers import Database, Link, Processes, variable
-from service import VARIANTS, Service
+from projects import Variant, plain_url
+from servers import Database, variable
+from service import Service, running
+from variants import VARIANTS
 
 CONFIG = """
 store = {{ url = "{url}"{schema} }}
@@ -21,9 +23,27 @@ TABLES = [
     "CREATE TABLE effect (order_id VARCHAR(32) NOT NULL)",
     "CREATE TABLE account (id INT PRIMARY KEY, points INT NOT NULL CHECK (points <= 1000))",
     "CREATE TABLE card (account_id INT NOT NULL, FOREIGN KEY (account_id) REFERENCES account (id))",
+    "CREATE TABLE note (order_id VARCHAR(32) NOT NULL, content VARCHAR(255))",
+    "CREATE TABLE scratch (id INT)",
     "INSERT INTO account VALUES (1, 0)",
 ]
 POSTGRES_TABLES = ["CREATE TABLE seat (id INT UNIQUE DEFERRABLE INITIALLY DEFERRED)"]
+
+
+def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
+    """Deselects the variants of `service` that a marker such as `only(database="mysql")` excludes."""
+
+    def applies(item: pytest.Item) -> bool:
+        for marker in item.iter_markers("only"):
+            assert isinstance(item, pytest.Function)
+            variant, kind = cast(tuple[Variant, str], item.callspec.params["service"])
+            actual = {"language": variant.language, "library": variant.library, "database": kind}
+            if any(actual[name] not in allowed.split() for name, allowed in marker.kwargs.items()):
+                return False
+        return True
+
+    config.hook.pytest_deselected(items=[item for item in items if not applies(item)])
+    items[:] = filter(applies, items)
 
 
 @pytest.fixture(scope="session")
@@ -47,17 +67,23 @@ def databases(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Callable[[st
 
 @pytest.fixture(
     scope="session",
-    params=[(variant, kind) for variant in VARIANTS for kind in variant.databases],
+    params=[
+        pytest.param((variant, kind), marks=[pytest.mark.full] if variant.full else [])
+        for variant in VARIANTS
+        for kind in variant.databases
+    ],
     ids=lambda each: f"{each[0].language}-{each[0].library}-{each[1]}",
 )
 def service(request: pytest.FixtureRequest, databases: Callable[[str], Database]) -> Iterator[Service]:
     """The tests of a variant share its process, because starting the programs takes most of the time."""
     variant, kind = request.param
-    PROGRAMS[variant.language].prepare()
-    database = databases(kind)
-    server = (str(database.url.host), database.url.port or (3306 if database.is_mysql else 5432))
-    with closing(Link(*server)) as link, ExitStack() as cleanup:
-        service = Service(variant, database, link, Processes())
-        cleanup.callback(service.processes.kill_all)
-        service.start()
+    variant.program.prepare()
+    with running(variant, databases(kind)) as service:
         yield service
+
+
+@pytest.fixture(autouse=True)
+def new_inbox(request: pytest.FixtureRequest) -> None:
+    """An inbox remembers failures and warnings, so each test gets its own."""
+    if "service" in request.fixturenames:
+        request.getfixturevalue("service").create()

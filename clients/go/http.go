@@ -4,9 +4,11 @@ import (
 	"crypto/hmac"
 	"crypto/sha256"
 	"encoding/base64"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"net/http"
 	"net/url"
 	"slices"
@@ -37,7 +39,7 @@ func (in *Inbox[Tx]) HTTPHandler(secret string) (http.Handler, error) {
 		if len(body) > maxPayloadBytes {
 			http.Error(w, "the body is larger than 1 MiB", http.StatusRequestEntityTooLarge)
 			return
-		} else if err != nil { // status 400 would make the message a dead letter
+		} else if err != nil {
 			http.Error(w, "cannot read the body", http.StatusRequestTimeout)
 			return
 		} else if err := verify(key, r.Header, body); err != nil {
@@ -46,16 +48,36 @@ func (in *Inbox[Tx]) HTTPHandler(secret string) (http.Handler, error) {
 		}
 		eventType, _ := url.PathUnescape(r.Header.Get("Consign-Event-Type")) // no handler has the empty type
 		// Idempotency-Key has the same value as webhook-id, but the signature does not cover it.
-		result := in.receive(r.Context(), Message{r.Header.Get("webhook-id"), eventType, body}, true)
+		message := Message{r.Header.Get("webhook-id"), eventType, body}
+		result := in.receive(r.Context(), message, pushedHeaders(r.Header), true)
 		switch result.Action() {
 		case Ack:
 			w.WriteHeader(http.StatusNoContent)
 		case Reject:
 			http.Error(w, result.Reason, http.StatusUnprocessableEntity)
 		case Retry:
+			if later := (*RetryLaterError)(nil); errors.As(result.Err, &later) {
+				w.Header().Set("Retry-After", fmt.Sprintf("%.0f", math.Ceil(result.RetryAfter.Seconds())))
+			}
 			http.Error(w, result.Reason, http.StatusInternalServerError)
 		}
 	}), nil
+}
+
+// pushedHeaders returns the event's own headers, which consign sends as a JSON object, and those of the request.
+func pushedHeaders(request http.Header) map[string]string {
+	var event map[string]any
+	_ = json.Unmarshal([]byte(request.Get("Consign-Headers")), &event) // most events have none
+	headers := make(map[string]string, len(event)+len(request))
+	for name, value := range event {
+		if text, ok := value.(string); ok {
+			headers[strings.ToLower(name)] = text
+		}
+	}
+	for name, values := range request {
+		headers[strings.ToLower(name)] = strings.Join(values, ", ")
+	}
+	return headers
 }
 
 func verify(key []byte, header http.Header, body []byte) error {

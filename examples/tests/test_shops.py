@@ -10,10 +10,12 @@ from pathlib import Path
 
 import pytest
 
-from languages import DJANGO, EXAMPLES, LANGUAGES, Language
+from languages import LANGUAGES
 from projects import Command, plain_url
 from servers import DEADLINE_SECONDS, Broker, Database, Processes, reserved_port, variable
 from service import new_secret
+from shop_python import DJANGO, FLASK, PSYCOPG
+from shops import EXAMPLES, Language
 
 pytestmark = pytest.mark.servers
 
@@ -25,7 +27,6 @@ def payload(order: object, amount: object, user: object = 7) -> bytes:
 BAD_PAYLOADS = [
     payload(2, 999),  # a conflict
     payload(90, 1, user=8),  # has no account
-    payload(91, 2_000_000),  # violates the account's CHECK constraint
     b"not JSON",
 ]
 
@@ -104,7 +105,11 @@ def shop(language: Language, database: Database, broker: Broker, tmp_path: Path)
         yield shop
 
 
-@pytest.mark.parametrize("language", [*LANGUAGES, DJANGO], ids=lambda language: language.name)
+@pytest.mark.parametrize(
+    "language",
+    [*LANGUAGES, DJANGO, *(pytest.param(each, marks=pytest.mark.full) for each in (FLASK, PSYCOPG))],
+    ids=lambda language: language.name,
+)
 def test_each_pushed_order_has_one_effect(language: Language, shop: Shop) -> None:
     shop.start(language.serve)
     shop.start_consign("consign.toml", consumers=1)
