@@ -100,7 +100,8 @@ impl Servers {
 fn needed_services(options: &Options) -> Vec<Service> {
     if !options.includes(Step::Test) {
         let kafka = options.includes(Step::Frameworks).then_some(Service::Kafka);
-        FOR_PYTEST.into_iter().chain(kafka).collect()
+        let rocketmq = (options.includes(Step::Frameworks) && options.full).then_some(Service::Rocketmq);
+        FOR_PYTEST.into_iter().chain(kafka).chain(rocketmq).collect()
     } else if options.full || options.runs_selected_tests() {
         [&ONE_OF_EACH[..], &FOR_FULL_RUN].concat()
     } else {

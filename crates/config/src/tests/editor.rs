@@ -11,8 +11,7 @@ fn the_schema_accepts_the_examples_and_rejects_unknown_keys_and_wrong_types() {
     let fits = |text: &str| validator.is_valid(&toml::from_str(text).unwrap());
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
     let entries = |folder| std::fs::read_dir(folder).into_iter().flatten().map(|entry| entry.unwrap().path());
-    let others = ["examples/python/quickstart", "packaging"].map(|folder| root.join(folder));
-    let files = entries(root.join("examples")).chain(others).flat_map(entries);
+    let files = entries(root.join("examples")).chain([root.join("packaging")]).flat_map(entries);
     let files = files.filter(|file| file.extension().is_some_and(|it| it == "toml"));
     let texts = files.map(|file| std::fs::read_to_string(file).unwrap());
     let configs: Vec<String> = texts.filter(|text| text.contains("\n[destination.")).collect();
