@@ -18,8 +18,8 @@ export interface Driver<Tx> {
    */
   transaction<T>(work: (tx: Tx) => Promise<T>, isolation?: Isolation): Promise<T>;
   /**
-   * Set this if `transaction` throws when PostgreSQL answers COMMIT with a rollback. Otherwise the store finds
-   * an aborted transaction with one more statement.
+   * Set this if `transaction` throws when PostgreSQL answers COMMIT with a rollback. Otherwise the store
+   * finds an aborted transaction with one more statement.
    */
   detectsRollback?: boolean;
   /** Runs `work` in a savepoint. Needed only if `query` cannot run SAVEPOINT. */

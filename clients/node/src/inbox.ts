@@ -194,8 +194,8 @@ export class Inbox<Tx> {
     const payload = orReject("the payload is invalid for the handler", parse);
     if (comparesNothing && !options.optionalFingerprint) {
       this.#warn(
-        `a payload of "${type}" has none of the fingerprint's names (${options.fingerprint?.join(", ")}), so ` +
-          "a conflict would count as a duplicate: correct the names, or set optionalFingerprint",
+        `a payload of "${type}" has none of the fingerprint's names (${options.fingerprint?.join(", ")}), ` +
+          "so a conflict would count as a duplicate: correct the names, or set optionalFingerprint",
       );
     }
     const message = { ...received, headers: textHeaders(received.headers ?? {}) };

@@ -1,8 +1,8 @@
 // The stores are in consign-outbox/pg, /mysql2, /prisma, /drizzle, /kysely, /knex and /typeorm, and the test
 // helpers in consign-outbox/testing.
 //
-// The package is built only as CommonJS, which ES modules can import too. With a second build, a process could
-// load two copies of each error class and of the current transaction.
+// The package is built only as CommonJS, which ES modules can import too. With a second build, a process
+// could load two copies of each error class and of the current transaction.
 export type { Dialect, Driver, Guard, Isolation } from "./driver.js";
 export type { OutboxEvent } from "./event.js";
 export type { RetryOptions } from "./failures.js";

@@ -10,7 +10,7 @@ import type { Store } from "./store.js";
 import type { Warnings } from "./warnings.js";
 
 const PROVISIONAL = "partial:";
-// insufficient_privilege on PostgreSQL; ER_TABLEACCESS_DENIED_ERROR and ER_COLUMNACCESS_DENIED_ERROR on MySQL.
+// A missing privilege on PostgreSQL, and for a table or a column on MySQL.
 const ACCESS_DENIED = ["42501", "1142", "1143"];
 const MARKER_LOST = "the transaction ended inside the handler: do not roll back or hide a database error";
 
@@ -43,7 +43,7 @@ export class Markers<Tx> {
 
   /**
    * Runs `work` unless the marker exists, and returns whether it ran. Throws a `ConflictError`, a
-   * `PartlyAppliedError`, or the error of `work` or the database. `isJoined` says that `begin` is a savepoint.
+   * `PartlyAppliedError`, or the error of `work` or the database. `isJoined` means a savepoint.
    */
   async apply(
     marker: Marker,
@@ -53,16 +53,23 @@ export class Markers<Tx> {
   ): Promise<boolean> {
     const canUpdate = (this.#canUpdate ??= await this.#tryUpdate(begin));
     const first = canUpdate ? PROVISIONAL + randomBytes(28).toString("hex") : marker.fingerprint;
-    let hasInsertFailed = false;
+    // The snapshot of a joined MySQL transaction may be older than the marker.
+    const isMysql = this.store.driver.dialect === "mysql";
+    const read = (tx: Tx) => this.#read(tx, marker, isJoined && isMysql ? " LOCK IN SHARE MODE" : "");
+    let isAborted = false;
     let stored: string | null | undefined;
     try {
       const hasRun = await begin(async (tx) => {
-        const isNew = await this.#insert(tx, { ...marker, fingerprint: first }).catch((error: unknown) => {
-          hasInsertFailed = true;
-          throw error;
-        });
-        if (!isNew) {
-          stored = await this.#read(tx, marker);
+        try {
+          if (!(await this.#insert(tx, { ...marker, fingerprint: first }))) {
+            stored = await read(tx);
+            return false;
+          }
+        } catch (error) {
+          // An error aborts the transaction only on PostgreSQL.
+          isAborted = !isMysql;
+          if (isMysql) stored = await read(tx).catch(() => undefined);
+          if (stored === undefined) throw error;
           return false;
         }
         await work(tx);
@@ -71,10 +78,8 @@ export class Markers<Tx> {
       });
       if (hasRun) return true;
     } catch (error) {
-      if (!hasInsertFailed) throw error;
-      // The snapshot of a joined MySQL transaction may be older than the marker.
-      const lock = isJoined && this.store.driver.dialect === "mysql" ? " LOCK IN SHARE MODE" : "";
-      stored = await begin((tx) => this.#read(tx, marker, lock)).catch(() => undefined);
+      if (!isAborted) throw error;
+      stored = await begin(read).catch(() => undefined);
       if (stored === undefined) throw error;
     }
     if (stored === undefined) throw new Error("the marker was deleted while it was being read");
@@ -100,14 +105,14 @@ export class Markers<Tx> {
 
   async #tryUpdate(begin: Begin<Tx>): Promise<boolean> {
     try {
-      await this.store.tryOut(begin, (tx) => this.store.query(tx, UPDATE_NOTHING, [null, "", "", ""]));
+      await begin((tx) => this.store.query(tx, UPDATE_NOTHING, [null, "", "", ""]));
       return true;
     } catch (error) {
       if (!ACCESS_DENIED.includes(databaseCode(error) ?? "")) throw error;
     }
     this.warnings.once(
-      `consumer "${this.consumer}" cannot detect a partly applied message, because its account may not ` +
-        `update markers: run GRANT UPDATE ON ${this.store.prefix}consumed_operation TO the account, and restart`,
+      `consumer "${this.consumer}" cannot detect a partly applied message, because its account may not update ` +
+        `markers: run GRANT UPDATE ON ${this.store.prefix}consumed_operation TO the account, and restart`,
     );
     return false;
   }

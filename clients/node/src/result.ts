@@ -18,8 +18,8 @@ export class PartlyAppliedError extends RejectError {
 
   constructor(options?: ErrorOptions) {
     super(
-      "partly applied: a failed attempt committed its marker; check the effects, and then either delete the " +
-        "marker from consumed_operation and requeue the message, or discard the dead letter",
+      "partly applied: a failed attempt committed its marker; check the effects, and then either delete " +
+        "the marker from consumed_operation and requeue the message, or discard the dead letter",
       options,
     );
   }

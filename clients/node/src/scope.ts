@@ -130,8 +130,8 @@ export class Scope<Tx> implements Guard {
         return await send(text);
       } catch (cause) {
         const message = "the database rolled back the transaction after a deadlock";
-        if (isMysql && MYSQL_DEADLOCKS.includes(databaseCode(cause) ?? ""))
-          root.#failure ??= { message, cause };
+        const isDeadlock = isMysql && MYSQL_DEADLOCKS.includes(databaseCode(cause) ?? "");
+        if (isDeadlock) root.#failure ??= { message, cause };
         throw cause;
       }
     };
@@ -143,7 +143,7 @@ export class Scope<Tx> implements Guard {
   }
 
   refuse(call: string): never {
-    const message = `${call} is not allowed in consign's transaction: return to commit, or throw to roll back`;
+    const message = `${call} is not allowed in this transaction: return to commit, or throw to roll back`;
     const scope = this.#caller();
     // The application may hide the error, and go on as if its call had worked.
     if (this.#isOpen && scope.#isOpen) scope.#failure ??= { message };

@@ -75,7 +75,7 @@ export class Store<Tx> {
     }
     if (looksSerialized(event.payload)) {
       this.warnings.once(
-        `the payload of "${event.type}" is bytes or serialized JSON, and is encoded again: pass rawJson(payload)`,
+        `the payload of "${event.type}" is bytes or serialized JSON, and is encoded again: use rawJson()`,
       );
     }
     await this.query(tx, sql, values);

@@ -1,4 +1,4 @@
-// Jest loads modules itself, without a config here, and gives them other globals than Node's own modules have.
+// Jest loads modules itself, and gives them other globals than Node's own modules have.
 import { randomUUID } from "node:crypto";
 import { afterAll, expect, jest, test } from "@jest/globals";
 import { Inbox, RejectError } from "consign-outbox";

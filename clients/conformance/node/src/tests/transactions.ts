@@ -146,7 +146,8 @@ function testNesting<Tx>(fixture: Fixture<Tx>): void {
       const seesLaterCommit = async (tx: Tx) => {
         await library.execute(tx, select);
         await fixture.rows(
-          `INSERT INTO ${prefix}outbox_event (event_id, event_type, payload) VALUES ('${effect}', '${effect}', '1')`,
+          `INSERT INTO ${prefix}outbox_event (event_id, event_type, payload)
+            VALUES ('${effect}', '${effect}', '1')`,
         );
         return assertEmitted(store, tx, effect).then(
           () => true,
@@ -181,6 +182,21 @@ function testNesting<Tx>(fixture: Fixture<Tx>): void {
 
       assert.equal(await inbox.once(key, fail, { tx }), false);
     });
+  });
+
+  test("a duplicate does not undo a concurrent statement of the application's transaction", async () => {
+    const [key, effect] = [newId(), newId()];
+    await new Inbox("node", store).once(key, (tx) => fixture.write(tx, key));
+    let writes = 0;
+
+    await library.transaction(async (tx) => {
+      let isDone = false;
+      const once = new Inbox("node", store).once(key, fail, { tx }).finally(() => (isDone = true));
+      for (; !isDone; writes++) await fixture.write(tx, effect);
+      assert.equal(await once, false);
+    });
+
+    assert.deepEqual(await fixture.counts(effect), [writes]);
   });
 
   test("once refuses to join where no transaction is open", async () => {
