@@ -48,7 +48,7 @@ pub fn lacks_aggregate(consumer: &DeclaredConsumer, change: &DeclaredChange) -> 
 }
 
 /// Stands for a space in the route key of a circuit's scope, so that the scope's last space always ends the event type.
-/// It is a no-break space, which reads the same in a log.
+/// It is a no-break space, which reads the same in a terminal.
 pub const SPACE_IN_ROUTE_KEY: &str = "\u{a0}";
 
 /// The code of an unroutable outcome if a policy or an encryption key denies the publish. It is AMQP's `ACCESS_REFUSED`.

@@ -112,10 +112,11 @@ fn stuck_events_finding(config: &Config, outbox: &str, group: &Group, truncated:
     let is_unroutable =
         matches!(FailureReason::parse(&group.error).root_cause(), FailureReason::Unroutable(_))
             && !consign_core::internal::is_denial(&group.error);
-    let has_topics = config
+    let reads = config
         .destinations
         .iter()
-        .any(|(name, it)| group.target.as_deref() == Some(name.as_str()) && it.reads() == Reads::Groups);
+        .find(|(name, _)| group.target.as_deref() == Some(name.as_str()))
+        .map(|(_, destination)| destination.reads());
     match group.cause {
         Cause::NoRoute => Finding::error(
             "events-without-route",
@@ -124,11 +125,11 @@ fn stuck_events_finding(config: &Config, outbox: &str, group: &Group, truncated:
             "add the route or the destination to the config of the relays, then send them SIGHUP for a route or restart \
              them for a destination; the events wait until then",
         ),
-        Cause::Failed | Cause::Held if is_unroutable => graded(
+        Cause::Failed | Cause::Held if is_unroutable && reads != Some(Reads::Nothing) => graded(
             "events-failing",
             subject,
             text,
-            if has_topics {
+            if reads == Some(Reads::Groups) {
                 "add the topic to `topic` of the destination and run `consign topology apply`, or correct the `key` of \
                  the route; the relay retries by itself"
             } else {

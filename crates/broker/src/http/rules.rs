@@ -143,6 +143,13 @@ impl Response {
         self.complete.then(|| Json::Text(String::from_utf8_lossy(unmarked(&self.body)).trim().into()))
     }
 
+    /// Judges by the body, because Flask, Django and Express label any text as HTML.
+    fn is_web_page(&self) -> bool {
+        let body = unmarked(&self.body).trim_ascii_start();
+        let starts_with = |tag: &[u8]| body.get(..tag.len()).is_some_and(|it| it.eq_ignore_ascii_case(tag));
+        starts_with(b"<!doctype html") || starts_with(b"<html")
+    }
+
     /// Returns the part of the body that a reason may quote: none if it contains a configured credential.
     fn shown_body(&self, options: &Options) -> &[u8] {
         let body = &self.body[..options.answer_bytes.min(self.body.len())];
@@ -250,6 +257,17 @@ pub(super) fn interpret(options: &Options, receiver: Receiver, response: &Respon
     let is_push = receiver == Receiver::Handler;
     let meaning = match (rule, status) {
         (Some(rule), _) => rule.meaning,
+        (None, 200..=299) if is_push && response.is_web_page() => {
+            let reason = reason(" with a web page, which must be a proxy's or a login's; check the URL");
+            return Reply::Open(Outcome::Unknown(UnknownReason::Inconclusive(reason)));
+        }
+        // The handler asks to retry this message later. A limit on all requests comes with 429 or 503.
+        (None, 500) if is_push && retry_after.is_some() => {
+            return Reply::Open(Outcome::Doubtful {
+                reason: reason(" and `Retry-After`"),
+                again: retry_after,
+            });
+        }
         (None, _) if receiver.is_success(status) => Meaning::Decided(Verdict::Confirmed),
         (None, 302 | SEE_OTHER) if receiver != Receiver::Provider && retry_after.is_none() => {
             let reason = reason(" (redirects are not followed; check the URL, and exempt it from any login)");
@@ -294,7 +312,7 @@ pub(super) fn interpret(options: &Options, receiver: Receiver, response: &Respon
         }),
         Meaning::Refused => Reply::Undone(Outcome::Refused { reason: reason(""), retry_after }),
         Meaning::Unroutable => {
-            let text = reason(" (check `url`; redirects are not followed)");
+            let text = reason(" (check the URL; redirects are not followed)");
             Reply::Undone(Outcome::Unroutable { code: status, text })
         }
         Meaning::Unknown if retry_after.is_some() => {

@@ -114,6 +114,36 @@ fn only_2xx_and_422_are_the_answer_of_a_pushs_handler() {
 }
 
 #[test]
+fn a_web_page_does_not_apply_a_push() {
+    let options = options("https://shop.example");
+    let confirms = |receiver, body| {
+        let response = response(200, &[("content-type", "text/html")], body);
+        matches!(rules::interpret(&options, receiver, &response, false), Reply::Decided(_))
+    };
+
+    for page in ["<!DOCTYPE html>\n<html>Welcome to nginx!", "\u{feff}\n<HTML lang=en>Back soon"] {
+        assert!(!confirms(Receiver::Handler, page), "{page}");
+        assert!(confirms(Receiver::Provider, page), "{page}");
+    }
+    for text in ["", "ok", "<ok/>", r#""<html>""#] {
+        assert!(confirms(Receiver::Handler, text), "{text}");
+    }
+}
+
+#[test]
+fn a_handlers_request_for_a_later_retry_concerns_only_its_message() {
+    let options = options("https://shop.example");
+    let reply = |status| {
+        rules::interpret(&options, Receiver::Handler, &response(status, &[("retry-after", "90")], ""), false)
+    };
+
+    assert!(
+        matches!(reply(500), Reply::Open(Outcome::Doubtful { again: Some(it), .. }) if it.as_secs() == 90)
+    );
+    assert!(matches!(reply(503), Reply::Open(Outcome::Unknown(UnknownReason::Answered { .. }))));
+}
+
+#[test]
 fn a_rule_overrides_the_meaning_of_a_status_for_pushes_too() {
     let mut options = options("https://shop.example");
     let rule = |status, meaning| AnswerRule {

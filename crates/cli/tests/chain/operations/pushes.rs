@@ -22,6 +22,7 @@ pub const SENT_PUSHES: &str =
 type Exchange = (String, Vec<u8>, u16);
 
 /// An endpoint. It answers 422 to a body with the word `reject`, and 500 to one with `fail`, until it is fixed.
+/// With the word `later`, it also asks for a retry in an hour.
 pub struct Handler {
     pub url: String,
     state: Arc<Mutex<State>>,
@@ -100,10 +101,9 @@ async fn serve(mut stream: BufReader<TcpStream>, state: Arc<Mutex<State>>) -> Op
             state.exchanges.push((head, body, status));
             status
         };
-        stream
-            .write_all(format!("HTTP/1.1 {status} Test\r\ncontent-length: 0\r\n\r\n").as_bytes())
-            .await
-            .ok()?;
+        let retry_after = if text.contains("later") { "retry-after: 3600\r\n" } else { "" };
+        let response = format!("HTTP/1.1 {status} Test\r\n{retry_after}content-length: 0\r\n\r\n");
+        stream.write_all(response.as_bytes()).await.ok()?;
     }
 }
 
@@ -333,6 +333,21 @@ async fn a_redirect_to_a_login_page_does_not_apply_a_push() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_gateway_that_rejects_all_pushes_dead_letters_none() {
     tokio::join!(pushes_outlast_a_gateway_that_answers(400), pushes_outlast_a_gateway_that_answers(402));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_request_for_a_later_retry_delays_no_other_push() {
+    let handler = Handler::start().await;
+    let deployment = pushing(Database::Sqlite, &handler, "attempts_max = 1\nretry_delay_seconds = 0").await;
+    deployment.insert_event("early", "Billed", r#"["fail until later"]"#).await;
+    let _program = Child::start("run", &deployment.config, &[]);
+    let postponed = "SELECT COUNT(*) FROM outbox_event WHERE status = 'NEW' AND last_error LIKE '%500%'";
+    deployment.until(WAIT_LIMIT, postponed, 1).await;
+
+    deployment.insert_event("other", "Billed", "[1]").await;
+
+    deployment.until(WAIT_LIMIT, SENT_PUSHES, 1).await;
+    assert_eq!((handler.bodies(500).len(), handler.bodies(200).len()), (1, 1));
 }
 
 #[tokio::test(flavor = "multi_thread")]
