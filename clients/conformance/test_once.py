@@ -44,6 +44,17 @@ def test_handler_and_once_share_their_markers(service: Service) -> None:
     assert once(service, order, values={"amount": 100}) == DUPLICATE
 
 
+def test_key_that_two_functions_share_is_reported_once(service: Service) -> None:
+    first, second = Order(), Order()
+    assert [once(service, first) for _ in range(2)] == [RAN, DUPLICATE]
+    assert once(service, second, join=True) == RAN
+    assert service.warnings("two functions") == []
+
+    assert [once(service, first, join=True), once(service, second)] == [DUPLICATE] * 2
+
+    assert len(service.warnings("two functions", service.name)) == 1
+
+
 def test_failure_is_thrown_and_never_counted(service: Service) -> None:
     service.create_impatient(attempts_max=1)
     order = Order(then="fail")

@@ -251,6 +251,11 @@ def test_once_throws_the_failure_of_a_flush_and_keeps_the_caller_from_committing
 
 
 @on_servers
+def test_retry_in_a_failed_transaction_is_not_taken_for_partly_applied(spring: SpringService) -> None:
+    assert "already rollback-only" in spring.check("retry-in-transaction", key=uuid4().hex)["error"]
+
+
+@on_servers
 def test_once_finds_a_marker_that_is_newer_than_the_joined_transactions_snapshot(
     spring: SpringService,
 ) -> None:

@@ -8,6 +8,8 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"reflect"
+	"slices"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -75,7 +77,22 @@ func (s *Store[Tx]) Emit(ctx context.Context, tx Tx, event Event) (string, error
 		slog.WarnContext(ctx, "the payload is already JSON and was encoded twice, as a JSON string: pass it as "+
 			"json.RawMessage to store it as it is", "type", event.Type, "payload", fmt.Sprintf("%T", event.Payload))
 	}
+	if hidesAllFields(event.Payload) && s.warnings.isFirst("fields", event.Type) {
+		slog.WarnContext(ctx, "the payload has no exported field and was stored as {}: start its field names with "+
+			"a capital letter", "type", event.Type, "payload", fmt.Sprintf("%T", event.Payload))
+	}
 	return event.ID, nil
+}
+
+// hidesAllFields reports whether the value is a struct with fields, all of which [json.Marshal] skips as unexported.
+func hidesAllFields(value any) bool {
+	target := reflect.Indirect(reflect.ValueOf(value))
+	if target.Kind() != reflect.Struct || target.NumField() == 0 ||
+		slices.ContainsFunc(reflect.VisibleFields(target.Type()), reflect.StructField.IsExported) {
+		return false
+	}
+	text, _ := json.Marshal(value) // the type may have its own encoding
+	return string(text) == "{}"
 }
 
 // isSerialized reports whether the payload is a string or a byte slice that holds a JSON object or array.

@@ -59,6 +59,7 @@ type Inbox[Tx any] struct {
 	handlers map[string]handler[Tx]
 	updates  atomic.Pointer[bool] // whether the account may update markers, once that is known
 	warnings warnings
+	callers  callers
 	inboxOptions
 }
 

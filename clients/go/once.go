@@ -4,6 +4,7 @@ import (
 	"context"
 	"database/sql"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"strings"
 	"unicode/utf8"
@@ -45,11 +46,17 @@ func (in *Inbox[Tx]) Once(
 }
 
 // OnceIn is [Inbox.Once] in a savepoint of your transaction, whose isolation level applies. The marker commits
-// with tx. A duplicate leaves tx usable. An error undoes the marker and the changes of work.
+// with tx. A duplicate leaves tx usable. An error undoes the marker and the changes of work. If the database has
+// ended the transaction, as MySQL does at a deadlock, OnceIn closes tx, so that its Commit fails.
 func (in *Inbox[Tx]) OnceIn(
 	ctx context.Context, tx Tx, key string, work func(context.Context, Tx) error, opts ...OnceOption,
 ) (ran bool, err error) {
-	return in.once(ctx, in.store.savepointsIn(tx, sql.TxOptions{}), key, work, opts)
+	ran, err = in.once(ctx, in.store.savepointsIn(tx, sql.TxOptions{}), key, work, opts)
+	// The earlier changes of tx are gone, and each later statement would commit by itself.
+	if driver, ok := in.store.driver.(abortingDriver[Tx]); ok && errors.Is(err, errEnded) {
+		driver.Abort(tx)
+	}
+	return ran, err
 }
 
 func (in *Inbox[Tx]) once(
@@ -63,6 +70,10 @@ func (in *Inbox[Tx]) once(
 	var err error
 	if op.identity, err = options.identify(key); err != nil {
 		return false, fmt.Errorf("consign: %w", err)
+	}
+	if places := in.callers.collision(key, work); places != "" && in.warnings.isFirst("callers", places) {
+		in.warn(ctx, "Once got the same key with two functions, so only one of them runs: name the operation in "+
+			"each key, or pass the same function", "functions", places)
 	}
 	outcome, err := in.apply(ctx, &op, b)
 	switch outcome {
@@ -93,6 +104,9 @@ func (o onceOptions) identify(key string) (identity, error) {
 	text, err := json.Marshal(o.values)
 	if err != nil {
 		return id, fmt.Errorf("cannot write the values as JSON: %w", err)
+	}
+	if hidesAllFields(o.values) {
+		return id, fmt.Errorf("%T has no exported field, so its values cannot be compared", o.values)
 	}
 	_, canonical, err := parse(text)
 	id.fingerprint = digest(canonical)

@@ -126,6 +126,8 @@ func (d sqlDriver) TransactWith(ctx context.Context, options sql.TxOptions, work
 	return tx.Commit()
 }
 
+func (sqlDriver) Abort(tx *sql.Tx) { _ = tx.Rollback() }
+
 func (sqlDriver) Exec(ctx context.Context, tx *sql.Tx, query string, args ...any) error {
 	_, err := tx.ExecContext(ctx, query, args...)
 	return err

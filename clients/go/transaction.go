@@ -110,6 +110,11 @@ type guardingDriver[Tx any] interface {
 	Guard(ctx context.Context, tx Tx, g *guard.Guard) Tx
 }
 
+// abortingDriver can close a transaction that the application owns.
+type abortingDriver[Tx any] interface {
+	Abort(tx Tx)
+}
+
 // lend gives the transaction to application code. It reports whether the code is known not to have used it.
 func (s *Store[Tx]) lend(
 	ctx context.Context, tx Tx, options sql.TxOptions, work func(context.Context, Tx) error,

@@ -56,6 +56,24 @@ func TestShutdownAndADeadlineThatHasAlreadyPassedDoNotCount(t *testing.T) {
 	Equal(t, inbox.Handle(expired, f.Message()).Outcome, consign.Failed)
 }
 
+func TestStructWithoutExportedFieldsIsReported(t *testing.T) {
+	f := newSQL(t)
+	hidden := struct{ amount int }{100}
+
+	for _, payload := range []any{struct{}{}, struct{ Amount int }{100}, &hidden} {
+		Equal(t, f.Warnings("no exported field"), 0)
+		Equal(t, f.Store.Transact(t.Context(), func(tx *sql.Tx) error {
+			_, err := f.Store.Emit(t.Context(), tx, consign.Event{Type: f.ID, Payload: payload})
+			return err
+		}), nil)
+	}
+	_, err := consign.NewInbox(f.ID, f.Store).Once(t.Context(), f.ID,
+		func(context.Context, *sql.Tx) error { return nil }, consign.WithValues(hidden))
+
+	Equal(t, f.Warnings("no exported field"), 1)
+	Fails(t, err, "no exported field")
+}
+
 func TestPayloadThatIsEncodedTwiceIsReportedOnce(t *testing.T) {
 	cases := []struct {
 		payload  any

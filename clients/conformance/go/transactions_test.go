@@ -95,6 +95,26 @@ func TestGoroutineGetsItsOwnTransactionAfterItsHandlerSucceeded(t *testing.T) {
 	Equal(t, f.Notes(), "late")
 }
 
+func TestBatchCannotCommitAfterOneCallEndedItsTransaction(t *testing.T) {
+	f := newSQL(t)
+	inbox := consign.NewInbox(f.ID, f.Store)
+
+	err := f.Store.Transact(t.Context(), func(tx *sql.Tx) error {
+		for _, note := range []string{"first", "deadlocked", "last"} {
+			_, _ = inbox.OnceIn(t.Context(), tx, note, func(ctx context.Context, tx *sql.Tx) error {
+				if note == "deadlocked" { // MySQL rolls back the transaction of a deadlock's victim
+					return errors.Join(f.Exec(ctx, tx, "ROLLBACK"), errFailed)
+				}
+				return f.Exec(ctx, tx, f.Insert(note))
+			})
+		}
+		return nil
+	})
+
+	Equal(t, err, sql.ErrTxDone)
+	Equal(t, f.Notes(), "")
+}
+
 func TestWriteAfterARollbackIsNotRepeated(t *testing.T) {
 	endings := []error{nil}
 	if IsPostgres { // on MySQL, an error after a rollback looks like a deadlock

@@ -49,10 +49,12 @@ def handle(*message: Any) -> Result:
 
 
 def once(key: str, values: Any, order: fixture.Order, after: list[str] | None) -> bool:
-    with fixture.deferring_errors() as catching, nullcontext() if after is None else transaction.atomic():
+    if after is None:
+        return inbox.once(key, lambda: handler(order), values=values)
+    with fixture.deferring_errors() as catching, transaction.atomic():
         with catching:
             has_run = inbox.once(key, lambda: handler(order), values=values)
-        for statement in after or []:
+        for statement in after:
             execute(statement)
     return has_run
 

@@ -51,6 +51,12 @@ func (d driver) Guard(ctx context.Context, tx *gorm.DB, g *guard.Guard) *gorm.DB
 	return guarded
 }
 
+func (driver) Abort(tx *gorm.DB) {
+	if committer, ok := tx.Statement.ConnPool.(gorm.TxCommitter); ok {
+		_ = committer.Rollback()
+	}
+}
+
 func (d driver) Exec(ctx context.Context, tx *gorm.DB, query string, args ...any) error {
 	_, err := d.ExecCount(ctx, tx, query, args...)
 	return err

@@ -1,5 +1,6 @@
 // An idempotent consumer: it checks a message, runs its handler once, and decides what a failure means.
 import { createHash } from "node:crypto";
+import { Callers } from "./callers.js";
 import type { Isolation } from "./driver.js";
 import { errorKind } from "./errors.js";
 import { PAYLOAD_BYTES_MAX } from "./event.js";
@@ -23,7 +24,7 @@ export interface Message {
   id: string | null | undefined;
   type: string | null | undefined;
   body: Uint8Array;
-  /** The inbox always sets this, with lower-case names. A pushed message has the request's headers. */
+  /** Always set by the inbox, with lower-case names. A pushed message has the event's and the request's. */
   headers?: Readonly<Record<string, string>>;
 }
 
@@ -89,6 +90,7 @@ export class Inbox<Tx> {
   /** @internal */
   readonly markers: Markers<Tx>;
   readonly #handlers = new Map<string, Registration<Tx>>();
+  readonly #callers = new Callers();
   readonly #failures: Failures;
   readonly #warnings: Warnings;
   readonly #begin: Begin<Tx>;
@@ -144,6 +146,13 @@ export class Inbox<Tx> {
   ): Promise<boolean> {
     const fingerprint = options.values ? fingerprintOf(encode(options.values)) : null;
     const marker = { name: this.name, key: checkKey(key), id: checkId(options.id), fingerprint };
+    const sources = this.#callers.collision(key, work);
+    if (sources) {
+      this.#warn(
+        `once() got the same key with two functions, ${sources.map(quote).join(" and ")}, so only one of them ` +
+          "runs: name the operation in each key, or pass the same function",
+      );
+    }
     const tx = options.tx ?? this.store.current();
     const begin = tx === undefined ? this.#begin : await this.store.join(tx);
     // The work may use the transaction that was passed, which the store cannot watch.

@@ -1,5 +1,6 @@
 import { type Driver, type Guard, override } from "./driver.js";
 import { requireLibrary } from "./libraries.js";
+import { Scope } from "./scope.js";
 import { Store, type StoreOptions } from "./store.js";
 
 /** The part of Prisma's transaction client that the store uses. The Prisma schema needs no model for it. */
@@ -16,6 +17,18 @@ interface Transactor<Tx> {
   $transaction<T>(work: (tx: Tx) => Promise<T>, options?: unknown): Promise<T>;
 }
 
+interface Extensible<Tx> {
+  /** Absent on a client with extensions. */
+  $on?: unknown;
+  $extends(extension: { query: { $allOperations(operation: Operation): unknown } }): Transactor<Tx>;
+}
+interface Operation {
+  operation: string;
+  args: unknown;
+  query: (args: unknown) => unknown;
+  __internalParams?: { transaction?: { kind: string } };
+}
+
 type Method = (...values: unknown[]) => unknown;
 /** A string, the strings of a tagged template, or the result of `Prisma.sql`. */
 type Statement = string | readonly string[] | { strings: readonly string[] };
@@ -26,13 +39,18 @@ const ISOLATIONS = {
   serializable: "Serializable",
 };
 
+const READ = /^(find|count|aggregate|groupBy)/;
+const MOVED_WRITE =
+  "an extension has moved this write into another transaction, where it would commit by itself: give the " +
+  "store a client without that extension, and run the extension's statements through tx";
+
 /** Returns a store on Prisma 7. Its transaction is the client that `$transaction` passes to its function. */
 export function prismaStore<Tx extends RawClient>(
   prisma: { $transaction<T>(work: (tx: Tx) => Promise<T>): Promise<T> },
   options: PrismaStoreOptions,
 ): Store<Tx> {
   requireLibrary("Prisma", prisma, "$transaction");
-  const root: Transactor<Tx> = prisma;
+  const root = watchExtensions<Tx>(prisma, () => Scope.active(driver)?.fail(MOVED_WRITE));
   const driver: Driver<Tx> = {
     dialect: options.dialect,
     transaction: (work, isolation) =>
@@ -70,6 +88,23 @@ export function joiningClient<Client extends object, Tx extends RawClient>(
       const client = tx && name in tx ? tx : prisma;
       const member: unknown = Reflect.get(client, name);
       return typeof member === "function" && String(name).startsWith("$") ? member.bind(client) : member;
+    },
+  });
+}
+
+/**
+ * Calls `onMovedWrite` if an extension passes a write to `$transaction([…])`, as Prisma's example for row-level
+ * security does. That call ignores the running transaction: prisma/prisma#20678.
+ */
+function watchExtensions<Tx>(prisma: Transactor<Tx>, onMovedWrite: () => void): Transactor<Tx> {
+  const client = prisma as Transactor<Tx> & Partial<Extensible<Tx>>;
+  if (client.$on || !client.$extends) return prisma;
+  return client.$extends({
+    query: {
+      $allOperations({ operation, args, query, __internalParams }) {
+        if (__internalParams?.transaction?.kind === "batch" && !READ.test(operation)) onMovedWrite();
+        return query(args);
+      },
     },
   });
 }

@@ -1,5 +1,6 @@
 // A running transaction or savepoint: it guards the application's statements, and nests further transactions.
 import { AsyncLocalStorage } from "node:async_hooks";
+import { setImmediate } from "node:timers/promises";
 import { findControl } from "./control.js";
 import type { Driver, Guard } from "./driver.js";
 import { databaseCode } from "./errors.js";
@@ -75,6 +76,12 @@ export class Scope<Tx> implements Guard {
     return scope && scope.#running();
   }
 
+  /** Returns the scope that the calling code belongs to, unless its transaction has ended. */
+  static active<Tx>(driver: Driver<Tx>): Scope<Tx> | undefined {
+    const scope = Scope.current(driver);
+    return scope && scope.root.#isOpen ? scope : undefined;
+  }
+
   static #find<Tx>(matches: (scope: Scope<unknown>) => boolean): Scope<Tx> | undefined {
     return context.getStore()?.findLast(matches) as Scope<Tx> | undefined;
   }
@@ -143,7 +150,11 @@ export class Scope<Tx> implements Guard {
   }
 
   refuse(call: string): never {
-    const message = `${call} is not allowed in this transaction: return to commit, or throw to roll back`;
+    this.fail(`${call} is not allowed in this transaction: return to commit, or throw to roll back`);
+  }
+
+  /** Throws, and makes the transaction of the calling code fail. */
+  fail(message: string): never {
     const scope = this.#caller();
     // The application may hide the error, and go on as if its call had worked.
     if (this.#isOpen && scope.#isOpen) scope.#failure ??= { message };
@@ -159,6 +170,7 @@ export class Scope<Tx> implements Guard {
         let value: T;
         try {
           value = await context.run([...outer, this as Scope<unknown>], async () => work(this.tx));
+          if (!this.parent) await this.#finishSteps();
         } catch (error) {
           this.#failure ??= { message: ENDED };
           throw error;
@@ -172,6 +184,14 @@ export class Scope<Tx> implements Guard {
     } catch (error) {
       this.#failure ??= { message: ENDED };
       throw error;
+    }
+  }
+
+  /** Lets steps that the work did not await, as in `forEach(async …)`, finish their series of statements. */
+  async #finishSteps(): Promise<void> {
+    for (let seen = 0; seen !== this.statements; await setImmediate()) {
+      seen = this.statements;
+      await this.#sent;
     }
   }
 

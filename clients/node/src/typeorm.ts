@@ -1,12 +1,17 @@
 import { type Dialect, type Driver, refused, type Value } from "./driver.js";
 import { requireLibrary, unsupportedDatabase } from "./libraries.js";
+import { Scope } from "./scope.js";
 import { Store, type StoreOptions } from "./store.js";
 
 /** The parts of TypeORM's data source and query runner that the store uses. */
 interface Internals<Tx> {
+  subscribers: object[];
+  createQueryRunner(): Runner & { manager: Transactor<Tx>; release(): Promise<void> };
+  createEntityManager(runner: Runner): Tx;
+}
+interface Transactor<Tx> {
   transaction<T>(work: (tx: Tx) => Promise<T>): Promise<T>;
   transaction<T>(isolation: string, work: (tx: Tx) => Promise<T>): Promise<T>;
-  createEntityManager(runner: Runner): Tx;
 }
 interface Runner {
   broadcaster: object;
@@ -23,6 +28,14 @@ const DIALECTS: Record<string, Dialect | undefined> = {
   mariadb: "mysql",
 };
 
+const WRITE = /^\s*(insert|update|delete|merge|replace|truncate)\b/i;
+const OUTSIDE_WRITE =
+  "this write would commit on another connection, outside the store's transaction: write through tx or " +
+  "store.current(), or call store.transaction(work, { independent: true })";
+
+/** The query runners whose transaction a store has opened or joined. */
+const storeRunners = new WeakSet<object>();
+
 /** Returns a store on TypeORM. Its transaction is an `EntityManager` whose transaction has started. */
 export function typeormStore<Tx extends { queryRunner?: { isTransactionActive: boolean } }>(
   dataSource: { manager: Tx; options: { type: string } },
@@ -33,10 +46,23 @@ export function typeormStore<Tx extends { queryRunner?: { isTransactionActive: b
   if (!dialect) throw unsupportedDatabase(dataSource.options.type);
   const source = dataSource as unknown as Internals<Tx>;
   const runnerOf = (tx: Tx) => tx.queryRunner as unknown as Runner;
+  // An injected repository, or a service with typeorm-transactional, takes a connection of its own.
+  const subscriber = {
+    beforeQuery({ queryRunner, query }: { queryRunner: object; query: string }): void {
+      if (!storeRunners.has(queryRunner) && WRITE.test(query)) Scope.active(driver)?.fail(OUTSIDE_WRITE);
+    },
+  };
   const driver: Driver<Tx> = {
     dialect,
-    transaction: (work, isolation) =>
-      isolation ? source.transaction(isolation.toUpperCase(), work) : source.transaction(work),
+    async transaction(work, isolation) {
+      const runner = source.createQueryRunner();
+      try {
+        const { manager } = runner;
+        return await (isolation ? manager.transaction(isolation.toUpperCase(), work) : manager.transaction(work));
+      } finally {
+        await runner.release();
+      }
+    },
     isInTransaction(tx) {
       requireLibrary("TypeORM", tx, "query");
       return tx.queryRunner?.isTransactionActive ?? false;
@@ -45,6 +71,9 @@ export function typeormStore<Tx extends { queryRunner?: { isTransactionActive: b
     execute: async (tx, sql, values) => (await runnerOf(tx).query(sql, values, true)).affected ?? 0,
     guard(tx, guard) {
       const runner = runnerOf(tx);
+      storeRunners.add(runner);
+      // `initialize` replaces this list, and may run after the store is created.
+      if (!source.subscribers.includes(subscriber)) source.subscribers.push(subscriber);
       const guarded = Object.assign(Object.create(runner) as Runner, refused(guard, "release"));
       guarded.query = (sql, ...rest) => guard.run(sql, (checked) => runner.query(checked, ...rest));
       // Entity subscribers get their query runner from the broadcaster.

@@ -7,6 +7,7 @@ from decimal import Decimal
 from enum import Enum
 
 import pytest
+import sqlmodel
 from consign_outbox import Json
 from consign_outbox.sqlalchemy import emit
 from consign_outbox.testing import assert_emitted
@@ -30,6 +31,10 @@ class Invoice:
     due: date
     size: Size
     lines: list[Line]
+
+
+class Effect(sqlmodel.SQLModel, table=True):
+    order_id: str = sqlmodel.Field(primary_key=True)
 
 
 LINE = Line(unitPrice=Decimal("1.10"), size=Size.LARGE)
@@ -70,3 +75,15 @@ def test_other_types_are_refused_by_name(session: Session) -> None:
     for payload, name in ((b"{}", "bytes"), ({1}, "set"), ([Json("1")], "Json")):
         with pytest.raises(TypeError, match=f"cannot write a {name} as JSON"):
             stored(session, payload)
+
+
+def test_sqlmodel_row_keeps_its_expired_attributes(session: Session) -> None:
+    sale = Sale()
+    row = Effect(order_id=sale.id)
+    session.add(row)
+    session.flush()
+    session.expire(row)
+
+    emit(session, sale.id, row, schema=SCHEMA)
+
+    assert_emitted(session, sale.id, {"order_id": sale.id}, schema=SCHEMA)

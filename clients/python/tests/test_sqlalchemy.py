@@ -12,7 +12,7 @@ from consign_outbox.sqlalchemy import Inbox, emit
 from consign_outbox.testing import assert_emitted, deliver
 from flask import Flask
 from flask_sqlalchemy import SQLAlchemy
-from sqlalchemy import Connection, create_engine, text
+from sqlalchemy import Connection, Engine, Update, create_engine, event, text
 from sqlalchemy.exc import IntegrityError
 from sqlalchemy.orm import Session, sessionmaker
 
@@ -70,6 +70,32 @@ def test_handler_that_ends_its_transaction_stores_nothing_even_if_it_hides_the_e
 
     assert (result.outcome, sale.stored()) == ("failed", NOTHING)
     assert result.reason.startswith("the attempt failed")
+
+
+def test_session_that_routes_reads_to_a_replica_uses_the_primary() -> None:
+    sale, replica = Sale(), create_engine(URL.set(database="no_replica"))
+
+    class RoutingSession(Session):
+        """From "Custom Vertical Partitioning" in SQLAlchemy's manual."""
+
+        def get_bind(self, mapper: Any = None, *, clause: Any = None, **_: Any) -> Engine:
+            return engine if self._flushing or isinstance(clause, Update) else replica
+
+    result = inbox_for(bill, sessionmaker(class_=RoutingSession)).handle(*sale.message)
+
+    assert (result.outcome, sale.stored()) == ("applied", ONCE)
+
+
+def test_event_can_be_written_in_a_flush_event() -> None:
+    sale = Sale()
+
+    with Session(engine) as session:
+        event.listen(session, "after_flush", lambda *_: emit(session, sale.id, {}, schema=SCHEMA))
+        session.add(Effect(order_id=sale.id))
+        session.flush()
+
+        assert_emitted(session, sale.id, {}, schema=SCHEMA)
+        session.rollback()
 
 
 def test_handler_can_use_savepoints() -> None:

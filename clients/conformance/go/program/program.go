@@ -237,11 +237,12 @@ func (p *program[Tx]) once(ctx context.Context, r request) (ran bool, err error)
 	if err := json.Unmarshal(Must(json.Marshal(r.Payload)), &o); err != nil {
 		return false, err
 	}
-	work := func(ctx context.Context, tx Tx) error { return p.handle(ctx, tx, o) }
 	if !r.Join {
+		work := func(ctx context.Context, tx Tx) error { return p.handle(ctx, tx, o) }
 		return p.inbox.Once(ctx, r.Key, work, consign.WithValues(r.Values))
 	}
 	var caught error
+	work := func(ctx context.Context, tx Tx) error { return p.handle(ctx, tx, o) }
 	err = p.store.Transact(ctx, func(tx Tx) error {
 		ran, caught = p.inbox.OnceIn(ctx, tx, r.Key, work, consign.WithValues(r.Values))
 		return p.execAll(ctx, tx, r.After)

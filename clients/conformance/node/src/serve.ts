@@ -151,10 +151,10 @@ export async function serve<Tx>(library: Library<Tx>, listen: Listen = listenWit
   }
 
   async function callOnce({ key, values, payload, join, after }: Of<"once">): Promise<unknown> {
-    const call = async (tx?: Tx) => ({
-      ran: await inbox.once(key, (each) => handler(each, payload), { values, tx }),
+    if (!join) return { ran: await inbox.once(key, (own) => handler(own, payload), { values }) };
+    const call = async (tx: Tx) => ({
+      ran: await inbox.once(key, (joined) => handler(joined, payload), { values, tx }),
     });
-    if (!join) return call();
     let reply: unknown;
     await library.transaction(async (tx) => {
       reply = await call(tx).catch((error) => ({ error: String(error) }));

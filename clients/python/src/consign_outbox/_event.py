@@ -92,6 +92,10 @@ def _convert(value: object) -> object:
     if dataclasses.is_dataclass(value) and not isinstance(value, type):
         return {field.name: getattr(value, field.name) for field in dataclasses.fields(value)}
     if dump := getattr(value, "model_dump", None):
+        if hasattr(value, "_sa_instance_state"):
+            # SQLModel's dump omits the attributes that SQLAlchemy has expired. Reading one loads it.
+            for name in getattr(type(value), "model_fields", ()):
+                getattr(value, name)
         # By default, pydantic reads a field only under its alias.
         return dump(mode="json", by_alias=True)
     raise TypeError(

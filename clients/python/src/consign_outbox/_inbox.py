@@ -8,6 +8,7 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Generic, TypedDict, TypeVar, Unpack
 
+from ._callers import Callers
 from ._driver import Driver, Guard, Transaction
 from ._duration import Duration, seconds
 from ._errors import database_code
@@ -80,6 +81,7 @@ class BaseInbox(Generic[Transaction]):
         self.name = name
         self._driver = driver
         self._warnings = Warnings()
+        self._callers = Callers()
         self._markers = Markers(driver, options.get("schema"), options.get("isolation"), self._warnings)
         self._failures = Failures(
             options.get("attempts_max", 8),
@@ -282,6 +284,11 @@ class BaseInbox(Generic[Transaction]):
             raise ValueError(f"the key must have 1 to {KEY_CHARACTERS_MAX} characters, without NUL")
         if event_id and not _is_valid_id(event_id):
             raise ValueError(f"event_id must have up to {MESSAGE_ID_BYTES_MAX} bytes, without NUL")
+        if places := self._callers.collision(key, work):
+            self._warn(
+                f"once() got the same key with two functions, {places}, so only one of them runs: "
+                "name the operation in each key, or pass the same function"
+            )
         fingerprint = fingerprint_of(encode(dict(values))) if values else None
         marker = Marker(self.name, key, event_id, fingerprint)
         joined = self._driver.current() if within is None else within

@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
 from typing import Any, NoReturn, cast
 
-from sqlalchemy import Connection, CursorResult, event, text
+from sqlalchemy import Connection, CursorResult, event, table, text, update
 from sqlalchemy.exc import UnboundExecutionError
 from sqlalchemy.orm import Session, SessionTransaction, SessionTransactionOrigin, scoped_session
 
@@ -16,6 +16,8 @@ from ._errors import unsupported
 from ._log import log
 
 _UNCOMMITTED_NAMES_MAX = 10
+# Makes a session whose `get_bind` sends reads to a replica choose the primary. It is never executed.
+_A_WRITE = update(table("outbox_event"))
 _uncommitted: weakref.WeakKeyDictionary[Session | Connection, list[str]] = weakref.WeakKeyDictionary()
 
 
@@ -115,7 +117,7 @@ def _connection(db: Session | Connection) -> Connection:
     if isinstance(db, Connection):
         return db
     try:
-        return db.connection()
+        return db.connection(bind_arguments={"clause": _A_WRITE})
     except UnboundExecutionError as error:
         # `binds` is public since SQLAlchemy 2.1.
         engines = set(getattr(db, "binds", getattr(db, "_Session__binds", {})).values())

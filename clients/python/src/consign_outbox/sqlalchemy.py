@@ -30,7 +30,8 @@ def emit(
     The caller commits. If `db` is closed without a commit or a rollback, the lost event is logged.
     """
     db = resolve(db)
-    if isinstance(db, Session):
+    # SQLAlchemy refuses a flush inside its flush events, such as `after_flush`.
+    if isinstance(db, Session) and not getattr(db, "_flushing", False):
         db.flush()  # the row locks of the business change then order an aggregate's events
     event_id = insert_event(_STATEMENTS, cast(Session, db), event_type, payload, options)
     expect_commit(db, f"the event {event_id} ({event_type})")

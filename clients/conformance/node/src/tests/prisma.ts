@@ -30,6 +30,28 @@ export function testPrisma<Tx>(fixture: Fixture<Tx>): void {
     assert.equal(await count(), 3);
   });
 
+  test("a write that an extension moves into another transaction is refused", async () => {
+    const id = newAccountId();
+    const secured = prisma.$extends({
+      query: {
+        $allModels: {
+          async $allOperations({ args, query }): Promise<unknown> {
+            return (await prisma.$transaction([prisma.$queryRaw`SELECT 1`, query(args) as never]))[1];
+          },
+        },
+      },
+    });
+    const inbox = new Inbox("node", prismaStore(secured, { dialect, schema }));
+
+    await assert.rejects(
+      inbox.once(newId(), (tx) => tx.account.create({ data: { id, points: 0 } })),
+      /an extension has moved this write/,
+    );
+
+    assert.equal(await prisma.account.count({ where: { id } }), 0);
+    assert.equal(await inbox.once(newId(), (tx) => tx.account.count()), true);
+  });
+
   test("an extension's hook can query in the transaction of its statement", async () => {
     const id = newAccountId();
     const extended = prisma.$extends({

@@ -35,6 +35,24 @@ function testLateSteps<Tx>(fixture: Fixture<Tx>): void {
     assert.deepEqual(await fixture.rows(`SELECT 1 FROM account WHERE id = ${account}`), []);
   });
 
+  test("steps that the handler did not await finish before the commit", async () => {
+    const effects = [newId(), newId()];
+    const steps: Promise<void>[] = [];
+    const handle = fixture.delivery((tx) => {
+      const writeSeveral = async (effect: string) => {
+        for (let count = 0; count < 4; count++) await fixture.write(tx, effect);
+      };
+      steps.push(...effects.map(writeSeveral));
+      return Promise.resolve();
+    });
+
+    assert.equal((await handle()).outcome, "applied");
+
+    assert.deepEqual(await fixture.counts(...effects), [4, 4]);
+    await Promise.all(steps);
+    fixture.takeWarnings("did not use");
+  });
+
   test("an event cannot be written after its transaction has ended, even during the next one", async () => {
     const type = newId();
     const ended = await store.transaction((tx) => Promise.resolve([tx] as const));

@@ -46,6 +46,6 @@ record OnJdbc(DataSource dataSource, Store store) implements Library {
     @Override
     public boolean once(Inbox inbox, Connection joined, String key, Object values, Inbox.JdbcTask<Exception> task)
             throws Exception {
-        return joined == null ? inbox.once(key, values, task) : inbox.once(joined, key, values, task);
+        return joined == null ? inbox.once(key, values, task) : inbox.once(joined, key, values, task::run);
     }
 }

@@ -78,8 +78,9 @@ class OnSpring implements Library {
     }
 
     @Override
-    public boolean once(Inbox inbox, Connection ignored, String key, Object values, Inbox.JdbcTask<Exception> task)
+    public boolean once(Inbox inbox, Connection joined, String key, Object values, Inbox.JdbcTask<Exception> task)
             throws Exception {
-        return inbox.once(key, values, () -> task.run(store.connection()));
+        return joined == null ? inbox.once(key, values, () -> task.run(store.connection()))
+            : inbox.once(key, values, () -> task.run(joined));
     }
 }

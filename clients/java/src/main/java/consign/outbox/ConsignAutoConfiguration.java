@@ -60,8 +60,10 @@ public class ConsignAutoConfiguration {
     @Lazy
     @ConditionalOnMissingBean(Store.class)
     @ConditionalOnSingleCandidate(DataSource.class)
-    SpringStore consignStore(DataSource dataSource, PlatformTransactionManager transactionManager, Codec codec,
-            Environment environment) {
+    SpringStore consignStore(DataSource dataSource, BeanFactory beans, Codec codec, Environment environment) {
+        // Another transaction manager may be Kafka's.
+        var transactionManager = beans.getBeanProvider(PlatformTransactionManager.class)
+            .getIfUnique(() -> beans.getBean("transactionManager", PlatformTransactionManager.class));
         return new SpringStore(dataSource, transactionManager, codec, environment.getProperty("consign.schema"));
     }
 

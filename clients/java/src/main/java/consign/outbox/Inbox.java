@@ -67,6 +67,7 @@ public final class Inbox {
     private final InboxOptions options;
     private final Map<String, Registration<?>> handlers = new ConcurrentHashMap<>();
     private final Warnings warnings = new Warnings(Inbox.class);
+    private final Callers callers = new Callers();
     private final Markers markers;
     private final Failures failures;
 
@@ -144,7 +145,7 @@ public final class Inbox {
         }
         var tasksError = new AtomicReference<Exception>();
         try {
-            return once(key, values, connection -> {
+            return joinOrOpen(key, values, task.getClass(), connection -> {
                 try {
                     task.run();
                 } catch (Exception error) {
@@ -161,12 +162,7 @@ public final class Inbox {
 
     /** Like {@link #once(String, Object, Task)}, for any store. A plain {@link Store} opens a new transaction. */
     public <E extends Exception> boolean once(String key, Object values, JdbcTask<E> task) throws E, SQLException {
-        boolean isJoined = store.isInTransaction();
-        if (!isJoined && store instanceof SpringStore spring && spring.isInForeignTransaction()) {
-            warnings.warn("consumer %s: once() was called in a transaction of another DataSource, whose changes do not "
-                + "commit with the marker: give the inbox a store on that DataSource", name);
-        }
-        return runOnce(isJoined ? store::inCurrentTransaction : store::inTransaction, isJoined, key, values, task);
+        return joinOrOpen(key, values, task.getClass(), task);
     }
 
     /** Joins the connection's transaction. After an exception, it has rolled back the marker and the task's changes. */
@@ -175,7 +171,25 @@ public final class Inbox {
         if (connection.getAutoCommit()) {
             throw new IllegalStateException("call once() with an open transaction, or without a connection");
         }
+        noteCaller(key, task.getClass());
         return runOnce(new Savepoints(connection), true, key, values, task);
+    }
+
+    private <E extends Exception> boolean joinOrOpen(String key, Object values, Class<?> caller, JdbcTask<E> task)
+            throws E, SQLException {
+        noteCaller(key, caller);
+        boolean isJoined = store.isInTransaction();
+        if (!isJoined && store instanceof SpringStore spring && spring.isInForeignTransaction()) {
+            warnings.warn("consumer %s: once() was called in a transaction of another DataSource, whose changes do not "
+                + "commit with the marker: give the inbox a store on that DataSource", name);
+        }
+        return runOnce(isJoined ? store::inCurrentTransaction : store::inTransaction, isJoined, key, values, task);
+    }
+
+    private void noteCaller(String key, Class<?> task) {
+        callers.collision(key, task).ifPresent(tasks -> warnings.warn("consumer %s: once() got the same key with two "
+            + "functions, %s, so only one of them runs: name the operation in each key, or call once() in one shared "
+            + "method", name, tasks));
     }
 
     private <E extends Exception> boolean runOnce(Store.Transactions transactions, boolean isJoined, String key,

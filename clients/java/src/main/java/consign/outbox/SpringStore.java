@@ -183,6 +183,11 @@ public final class SpringStore extends Store {
         HANDLING.set(this);
         try {
             return template.execute(status -> {
+                if (status.isRollbackOnly()) { // it may hold the marker of the attempt that failed
+                    throw new IllegalTransactionStateException("the transaction is already rollback-only: retry in a "
+                        + "new one. If the listener container has a transaction manager, remove it, and make the "
+                        + "listener @Transactional");
+                }
                 try {
                     T value = work.run(connection());
                     if (status.isRollbackOnly()) { // the template could roll back without an exception

@@ -109,6 +109,17 @@ class Handlers {
         }));
     }
 
+    /** Retries inside one transaction, as a listener container with a transaction manager does. */
+    @PostMapping("/checks/retry-in-transaction")
+    Map<String, Object> retryInTransaction(String key) {
+        return transactions.execute(status -> {
+            Outcome.of(() -> inbox.once(key, () -> jdbc.execute("DELETE FROM not_migrated_yet")));
+            var retry = Outcome.of(() -> inbox.once(key, () -> {}));
+            status.setRollbackOnly();
+            return retry;
+        });
+    }
+
     /** Returns what once() itself reports for an entity, in a transaction whose commit then fails or not. */
     @PostMapping("/checks/joined-entity")
     List<Map<String, Object>> joinedEntity(String key, long order) {
