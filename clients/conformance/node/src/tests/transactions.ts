@@ -227,7 +227,7 @@ function testNesting<Tx>(fixture: Fixture<Tx>): void {
   });
 
   test("a handler that never uses its transaction is reported once, unless that is declared", async () => {
-    const elsewhere = () => fixture.write(library.autocommit, newId());
+    const elsewhere = () => fixture.rows(`INSERT INTO effect (order_id) VALUES ('${newId()}')`);
     const inbox = new Inbox("node", store).on("Sold", {}, elsewhere);
     inbox.on("Declared", { optionalTransaction: true }, elsewhere);
 
