@@ -187,6 +187,11 @@ pub trait Conversation: Send {
     /// Builds the request and connects, without sending anything.
     fn connect(&mut self) -> impl Future<Output = Result<(), Outcome>> + Send;
 
+    /// Returns true if the receiver is a consumer's handler, although the event is no stored push.
+    fn is_handler(&self) -> bool {
+        false
+    }
+
     /// Called before sending if an earlier call may have arrived. Some answers then refer to that call.
     fn follows_earlier_copy(&mut self) {}
 
@@ -236,7 +241,8 @@ impl Attempt {
             within: provider.left(),
         };
         // Record the call as in doubt, and learn about earlier calls.
-        let request = Fingerprint::new(&self.event, self.terms.second_copy == SecondCopy::Harmless);
+        let mut request = Fingerprint::new(&self.event, self.terms.second_copy == SecondCopy::Harmless);
+        request.is_push |= provider.is_handler();
         let (key, past) = match log.depart_checked(&call, &request).await {
             Ok(known) => known.map_err(|conflict| conflict.outcome())?,
             Err(error) => {

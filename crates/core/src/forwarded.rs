@@ -16,7 +16,7 @@ const JSON_BYTES_MAX: usize = 4096;
 const OMITTED_PREFIXES: [&str; 6] =
     ["consign-", "cloudEvents:", "ce_", "traceparent", "tracestate", "content-type"];
 
-/// Returns the application's headers, without those that do not fit. Of two with one name, the last counts.
+/// Returns the application's headers, without the largest ones if not all fit. Of two with one name, the last counts.
 pub fn forwarded_headers(headers: &Headers) -> Headers {
     let is_forwarded = |(name, value): &&(String, String)| {
         let has_prefix =
@@ -26,14 +26,17 @@ pub fn forwarded_headers(headers: &Headers) -> Headers {
     };
     let distinct: BTreeMap<&String, &String> =
         headers.iter().filter(is_forwarded).map(|(name, value)| (name, value)).collect();
-    // The opening brace. Each entry has a colon, and a comma or the closing brace.
-    let mut bytes = 1;
-    let fits = |(name, value): &(&String, &String)| {
-        let total = bytes + quoted(name).len() + quoted(value).len() + 2;
-        bytes = if total <= JSON_BYTES_MAX { total } else { bytes };
-        total <= JSON_BYTES_MAX
-    };
-    distinct.into_iter().filter(fits).map(|(name, value)| (name.clone(), value.clone())).collect()
+    // Each entry has a colon, and a comma or the closing brace.
+    let size = |(name, value): &(&String, &String)| quoted(name).len() + quoted(value).len() + 2;
+    let mut entries: Vec<_> = distinct.into_iter().collect();
+    entries.sort_by_cached_key(size);
+    let mut bytes = "{".len();
+    entries.retain(|entry| {
+        bytes += size(entry);
+        bytes <= JSON_BYTES_MAX
+    });
+    entries.sort_unstable();
+    entries.into_iter().map(|(name, value)| (name.clone(), value.clone())).collect()
 }
 
 /// Returns [`forwarded_headers`] as a JSON object in printable ASCII, or `None` if there are none.
@@ -81,10 +84,11 @@ mod tests {
     }
 
     #[test]
-    fn a_header_that_does_not_fit_displaces_no_other() {
+    fn a_large_header_displaces_no_smaller_one() {
         let fitting = "x".repeat(JSON_BYTES_MAX - r#"{"a":""}"#.len());
 
         assert_eq!(json(&[("a", &fitting)]).unwrap().len(), JSON_BYTES_MAX);
-        assert_eq!(json(&[("a", &(fitting + "x")), ("b", "1")]).unwrap(), r#"{"b":"1"}"#);
+        assert_eq!(json(&[("a", &fitting), ("b", "1")]).unwrap(), r#"{"b":"1"}"#);
+        assert_eq!(json(&[("a", &(fitting + "x"))]), None);
     }
 }

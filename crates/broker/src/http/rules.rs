@@ -22,6 +22,8 @@ use super::{Credentials, Options, Url, wall_clock};
 
 /// Default retry delay when the provider is still processing an earlier attempt.
 const IN_PROGRESS_RETRY_DELAY: Duration = Duration::from_secs(2);
+/// A maintenance page may ask for an hour, but all pushes would then wait long after the maintenance has ended.
+const PUSH_PAUSE_MAX: Duration = Duration::from_mins(1);
 
 /// Points to the result of a POST that was processed (RFC 9110, section 15.4.4).
 const SEE_OTHER: u16 = 303;
@@ -143,11 +145,17 @@ impl Response {
         self.complete.then(|| Json::Text(String::from_utf8_lossy(unmarked(&self.body)).trim().into()))
     }
 
-    /// Judges by the body, because Flask, Django and Express label any text as HTML.
+    /// The content type alone does not decide, because Flask, Django and Express label a plain "ok" as HTML.
     fn is_web_page(&self) -> bool {
+        let starts_with = |text: &[u8], start: &[u8]| {
+            text.get(..start.len()).is_some_and(|it| it.eq_ignore_ascii_case(start))
+        };
         let body = unmarked(&self.body).trim_ascii_start();
-        let starts_with = |tag: &[u8]| body.get(..tag.len()).is_some_and(|it| it.eq_ignore_ascii_case(tag));
-        starts_with(b"<!doctype html") || starts_with(b"<html")
+        let is_labelled =
+            self.header("content-type").is_some_and(|it| starts_with(it.as_bytes(), b"text/html"));
+        is_labelled && body.starts_with(b"<")
+            || starts_with(body, b"<!doctype html")
+            || starts_with(body, b"<html")
     }
 
     /// Returns the part of the body that a reason may quote: none if it contains a configured credential.
@@ -240,7 +248,10 @@ fn matching<'o>(
 pub(super) fn interpret(options: &Options, receiver: Receiver, response: &Response, is_retry: bool) -> Reply {
     let status = response.status;
     let body = response.json();
-    let retry_after = response.retry_after();
+    let is_push = receiver == Receiver::Handler;
+    let retry_after = response
+        .retry_after()
+        .map(|asked| if is_push && status != 500 { asked.min(PUSH_PAUSE_MAX) } else { asked });
     let answer = |verdict| {
         // A declined event's reason quotes the recorded body, which must not contain a credential.
         let bytes_max = match verdict {
@@ -254,7 +265,6 @@ pub(super) fn interpret(options: &Options, receiver: Receiver, response: &Respon
         Ok(rule) => rule,
         Err(remark) => return Reply::Open(Outcome::Unknown(UnknownReason::Inconclusive(reason(remark)))),
     };
-    let is_push = receiver == Receiver::Handler;
     let meaning = match (rule, status) {
         (Some(rule), _) => rule.meaning,
         (None, 200..=299) if is_push && response.is_web_page() => {

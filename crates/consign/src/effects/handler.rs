@@ -39,6 +39,10 @@ impl<C: Conversation> Conversation for HandlerConversation<'_, C> {
         self.inner.connect().await
     }
 
+    fn is_handler(&self) -> bool {
+        true
+    }
+
     fn follows_earlier_copy(&mut self) {
         self.inner.follows_earlier_copy();
     }

@@ -21,6 +21,9 @@ pub struct Fingerprint {
     pub created_at_micros: Option<i64>,
     /// Whether a duplicate call does no harm, so that this request may replace the records of another.
     pub harmless: bool,
+    /// Whether the request goes to a consumer's handler. An edit then keeps the key of an in-doubt call, which the
+    /// handler may have applied.
+    pub is_push: bool,
 }
 
 impl Fingerprint {
@@ -44,7 +47,12 @@ impl Fingerprint {
             hasher.update(field);
         }
         let digest = hex::encode(hasher.finalize());
-        Self { digest, created_at_micros: event.created_at_micros, harmless }
+        Self {
+            digest,
+            created_at_micros: event.created_at_micros,
+            harmless,
+            is_push: event.pushed_by().is_some(),
+        }
     }
 }
 

@@ -192,7 +192,8 @@ impl Call {
     fn conflict(&self, known: &Known, tables: Tables<'_>) -> Option<IdConflict> {
         let request = self.request.as_ref()?;
         let of_result = known.result_conflict(self.id(), request, tables.prepared);
-        of_result.or_else(|| known.doubt_conflict(self.id(), request))
+        let keeps_key = request.is_push && request.harmless;
+        of_result.or_else(|| known.doubt_conflict(self.id(), request).filter(|_| !keeps_key))
     }
 
     /// Returns whether the provider rejected a different request with this id, and no call is in doubt.

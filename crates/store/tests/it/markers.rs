@@ -34,7 +34,7 @@ async fn a_loose_collation_never_confuses_two_keys(place: Place) {
 
     let errors = [mark(&inbox, &other).await.unwrap_err(), inbox.marker(&other).await.unwrap_err()];
 
-    let advice = if place == Place::File { "BINARY" } else { "collation" };
+    let advice = if place == Place::File { "no COLLATE" } else { "collation" };
     for error in errors {
         assert!(matches!(&error, StoreError::Data(text) if text.contains(advice)), "{error}");
     }

@@ -121,11 +121,16 @@ fn a_web_page_does_not_apply_a_push() {
         matches!(rules::interpret(&options, receiver, &response, false), Reply::Decided(_))
     };
 
-    for page in ["<!DOCTYPE html>\n<html>Welcome to nginx!", "\u{feff}\n<HTML lang=en>Back soon"] {
+    for page in [
+        "<!DOCTYPE html>\n<html>Welcome to nginx!",
+        "\u{feff}\n<HTML lang=en>Back soon",
+        "<!-- MIT -->",
+        "<h1>Down",
+    ] {
         assert!(!confirms(Receiver::Handler, page), "{page}");
         assert!(confirms(Receiver::Provider, page), "{page}");
     }
-    for text in ["", "ok", "<ok/>", r#""<html>""#] {
+    for text in ["", "ok", r#""<html>""#] {
         assert!(confirms(Receiver::Handler, text), "{text}");
     }
 }
@@ -140,7 +145,8 @@ fn a_handlers_request_for_a_later_retry_concerns_only_its_message() {
     assert!(
         matches!(reply(500), Reply::Open(Outcome::Doubtful { again: Some(it), .. }) if it.as_secs() == 90)
     );
-    assert!(matches!(reply(503), Reply::Open(Outcome::Unknown(UnknownReason::Answered { .. }))));
+    let pause = UnknownReason::Answered { status: 503, retry_after: Some(Duration::from_mins(1)) };
+    assert_eq!(reply(503), Reply::Open(Outcome::Unknown(pause)));
 }
 
 #[test]

@@ -91,6 +91,22 @@ async fn a_rejected_event_is_a_dead_letter_of_its_consumer() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_corrected_event_keeps_the_id_that_the_handler_may_have_applied() {
+    let handler = Handler::start().await;
+    let deployment = pushing(&handler, "");
+    deployment.insert_event("e-1", "Billed", r#"["fail"]"#).await;
+    let _program = Child::start("run", &deployment.config, &[]);
+    deployment.eventually(WAIT_LIMIT, "the push has failed", async || !handler.ids().is_empty()).await;
+
+    deployment.run("UPDATE outbox_event SET payload = '[1]'").await;
+
+    deployment.until_sent(WAIT_LIMIT, 1).await;
+    let mut ids = handler.ids();
+    ids.dedup();
+    assert_eq!((ids.len(), handler.bodies(200)), (1, vec![b"[1]".to_vec()]), "{ids:?}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn the_markers_of_a_client_package_are_traced_and_reconciled() {
     let deployment = pushing(&Handler::start().await, "");
     let config = &deployment.config;

@@ -60,7 +60,10 @@ async fn a_conflict_is_shown_with_both_payloads(place: Place) {
         (shown.message_id.as_deref(), shown.message_type.as_deref()),
         (Some("event-2"), Some("OrderPaid"))
     );
-    assert_eq!((shown.headers, shown.source.as_str()), (vec![("a".into(), "b".into())], "points"));
+    assert_eq!(
+        (shown.headers, shown.source.as_str()),
+        (vec![("a".into(), "b".into()), ("consign-reprocessed".into(), "1".into())], "points")
+    );
     assert_eq!(shown.first_seen_at.len(), "YYYY-MM-DD HH:MM:SS.ffffff".len());
     assert_eq!(inbox.conflict(99).await, Ok(None));
 
