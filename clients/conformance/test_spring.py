@@ -251,6 +251,11 @@ def test_once_throws_the_failure_of_a_flush_and_keeps_the_caller_from_committing
 
 
 @on_servers
+def test_once_throws_the_failure_of_a_mybatis_batch(spring: SpringService) -> None:
+    assert "check constraint" in spring.check("joined-batch", key=uuid4().hex)["error"].lower()
+
+
+@on_servers
 def test_retry_in_a_failed_transaction_is_not_taken_for_partly_applied(spring: SpringService) -> None:
     assert "already rollback-only" in spring.check("retry-in-transaction", key=uuid4().hex)["error"]
 

@@ -1,4 +1,4 @@
-// Finds the statements in SQL text that start or end a transaction.
+// Finds the statements in SQL text that start or end a transaction, or that write.
 import type { Dialect } from "./driver.js";
 
 /** `other` cannot become a savepoint: it has options, or shares its text with further statements. */
@@ -30,4 +30,8 @@ export function findControl(sql: string, dialect: Dialect): Control | undefined 
   if (word === undefined) return "other";
   if (word === "begin" || word === "start") return "begin";
   return word === "commit" || word === "end" ? "commit" : "rollback";
+}
+
+export function isWrite(sql: string): boolean {
+  return /^\s*(insert|update|delete|merge|replace|truncate)\b/i.test(sql);
 }

@@ -1,7 +1,9 @@
 import type { Driver } from "./driver.js";
 import { requireLibrary } from "./libraries.js";
 import { mysqlDriver } from "./mysql2.js";
+import { watchPool } from "./outside.js";
 import { pgDriver } from "./pg.js";
+import { Scope, type Work } from "./scope.js";
 import { Store, type StoreOptions } from "./store.js";
 
 /** The parts of Drizzle's session and transaction that the store uses. */
@@ -11,7 +13,6 @@ interface Session<Tx> {
 }
 interface Internals<Tx> {
   session: Session<Tx>;
-  nestedIndex?: number;
 }
 
 const DRIVERS: Record<string, ((pool: never) => unknown) | undefined> = {
@@ -44,13 +45,13 @@ export function drizzleStore<Tx extends object>(
 
   // Drizzle creates a transaction object only between its own BEGIN and COMMIT, which go nowhere here. The
   // store sends its own, because Drizzle neither survives a lost connection nor notices a rollback at COMMIT.
-  async function transactionOn(client: object, nestedIndex = 0): Promise<Tx> {
+  async function transactionOn(client: object): Promise<Tx> {
     const muted = { client: { query: () => Promise.resolve([{}]) }, logger: { logQuery() {} } };
     const own = Object.assign(Object.create(session) as Session<Tx>, muted);
     const tx = await own.transaction((created) => Promise.resolve(created));
     Reflect.deleteProperty(own, "logger");
     Object.assign(own, { client });
-    return Object.assign(tx, { nestedIndex });
+    return tx;
   }
 
   const driver: Driver<Tx> = {
@@ -64,8 +65,15 @@ export function drizzleStore<Tx extends object>(
     },
     query: (tx, sql, values) => base.query(clientOf(tx), sql, values),
     execute: (tx, sql, values) => base.execute(clientOf(tx), sql, values),
-    guard: async (tx, guard) =>
-      transactionOn(await base.guard(clientOf(tx), guard), internals(tx).nestedIndex),
+    async guard(tx, guard) {
+      const guarded: Tx = await transactionOn(await base.guard(clientOf(tx), guard));
+      // Drizzle's own savepoints would overlap, under one name, if they ran concurrently.
+      const transaction = async (work: Work<Tx, unknown>) => {
+        guard.check("");
+        return Scope.join(driver, guarded, work);
+      };
+      return Object.assign(guarded, { transaction });
+    },
   };
-  return new Store(driver, options);
+  return watchPool(session.client, new Store(driver, options), "refuse");
 }

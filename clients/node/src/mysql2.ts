@@ -1,6 +1,7 @@
 import type { Connection, Pool, QueryOptions, ResultSetHeader, RowDataPacket } from "mysql2/promise";
 import { type Driver, type Guard, override, refused } from "./driver.js";
 import { requireLibrary } from "./libraries.js";
+import { watchPool } from "./outside.js";
 import { Store, type StoreOptions } from "./store.js";
 
 // Status flags of the MySQL protocol.
@@ -10,7 +11,7 @@ const AUTOCOMMIT = 2;
 /** Returns a store on `mysql2/promise`. Its transaction is a connection on which BEGIN has run. */
 export function mysqlStore(pool: Pool, options?: StoreOptions): Store<Connection> {
   requireLibrary("mysql2", pool, "getConnection");
-  return new Store(mysqlDriver(pool), options);
+  return watchPool(pool, new Store(mysqlDriver(pool), options), "warn");
 }
 
 /** @internal */
@@ -43,12 +44,19 @@ export function mysqlDriver(pool: Pool): Driver<Connection> {
       // MySQL cannot prepare SAVEPOINT.
       const result = values.length > 0 ? connection.execute(sql, values) : connection.query(sql);
       const [rows] = (await result) as [ResultSetHeader | RowDataPacket[], unknown];
-      return Array.isArray(rows) ? rows : [];
+      return Array.isArray(rows) ? rows.map(flatten) : [];
     },
     execute: async (connection, sql, values) =>
       (await connection.execute<ResultSetHeader>(sql, values))[0].affectedRows,
     guard: guardConnection,
   };
+}
+
+/** With the pool's option `nestTables`, a row has an object for each table. */
+function flatten(row: RowDataPacket): Record<string, unknown> {
+  const first: unknown = Object.values(row)[0];
+  const isTable = typeof first === "object" && first !== null && !ArrayBuffer.isView(first);
+  return isTable ? (first as Record<string, unknown>) : row;
 }
 
 function guardConnection(connection: Connection, guard: Guard): Connection {

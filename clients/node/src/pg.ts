@@ -2,6 +2,7 @@ import type { ClientBase, Pool } from "pg";
 import { type Driver, type Guard, override, refused } from "./driver.js";
 import { databaseCode } from "./errors.js";
 import { requireLibrary } from "./libraries.js";
+import { watchPool } from "./outside.js";
 import { Store, type StoreOptions } from "./store.js";
 
 const NO_ACTIVE_TRANSACTION = "25P01";
@@ -9,7 +10,7 @@ const NO_ACTIVE_TRANSACTION = "25P01";
 /** Returns a store on node-postgres. Its transaction is a client on which BEGIN has run. */
 export function pgStore(pool: Pool, options?: StoreOptions): Store<ClientBase> {
   requireLibrary("pg", pool, "connect");
-  return new Store(pgDriver(pool), options);
+  return watchPool(pool, new Store(pgDriver(pool), options), "warn");
 }
 
 /** @internal */

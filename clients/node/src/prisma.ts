@@ -81,13 +81,27 @@ export function joiningClient<Client extends object, Tx extends RawClient>(
   prisma: Client,
   store: Store<Tx>,
 ): Client {
+  const current = (name: string | symbol): object => {
+    const tx = store.current();
+    // A transaction lacks methods such as $disconnect.
+    return tx && name in tx ? tx : prisma;
+  };
+  // The application may keep a model or a method, so each call looks for the transaction.
+  const joining = (owner: () => object, name: string | symbol): Method => {
+    return (...values) => Reflect.apply(Reflect.get(owner(), name) as Method, owner(), values);
+  };
   return new Proxy(prisma, {
     get(_, name): unknown {
-      const tx = store.current();
-      // A transaction lacks methods such as $disconnect.
-      const client = tx && name in tx ? tx : prisma;
-      const member: unknown = Reflect.get(client, name);
-      return typeof member === "function" && String(name).startsWith("$") ? member.bind(client) : member;
+      const member: unknown = Reflect.get(prisma, name);
+      if (typeof member === "function" && String(name).startsWith("$")) return joining(() => current(name), name);
+      if (!isModel(name, member)) return member;
+      const model = () => Reflect.get(current(name), name) as object;
+      return new Proxy(member, {
+        get(_, method): unknown {
+          const value: unknown = Reflect.get(member, method);
+          return typeof value === "function" ? joining(model, method) : value;
+        },
+      });
     },
   });
 }
@@ -137,9 +151,13 @@ function guardClient<Tx extends RawClient>(tx: Tx, guard: Guard): Tx {
       if (name === "$transaction") return nest;
       if (name === "$queryRawTyped") return guardMethod(tx, member as Method, guard);
       if (/^\$(query|execute)Raw(Unsafe)?$/.test(name)) return raw(member as Method);
-      return typeof member === "object" && /^[a-z]/i.test(name) ? guardModel(member, guard) : member;
+      return isModel(name, member) ? guardModel(member, guard) : member;
     },
   });
+}
+
+function isModel(name: string | symbol, member: unknown): member is object {
+  return typeof name === "string" && /^[a-z]/i.test(name) && typeof member === "object" && member !== null;
 }
 
 function guardModel(model: object, guard: Guard): object {

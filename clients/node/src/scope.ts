@@ -29,6 +29,10 @@ export class Scope<Tx> implements Guard {
   tx: Tx;
   /** The number of statements that the guard has seen. Only the root counts them. */
   statements = 0;
+  /** The ids of the events that were emitted in this scope itself. */
+  readonly events: string[] = [];
+  /** The ids of the events whose nested `store.transaction` has resolved. Only the root collects them. */
+  readonly nestedEvents: string[] = [];
   readonly root: Scope<Tx>;
   #isOpen = true;
   #failure: { message: string; cause?: unknown } | undefined;
@@ -80,6 +84,11 @@ export class Scope<Tx> implements Guard {
   static active<Tx>(driver: Driver<Tx>): Scope<Tx> | undefined {
     const scope = Scope.current(driver);
     return scope && scope.root.#isOpen ? scope : undefined;
+  }
+
+  /** Returns the drivers of the calling code's running transactions, the innermost last. */
+  static activeDrivers(): object[] {
+    return (context.getStore() ?? []).filter((scope) => scope.root.#isOpen).map((scope) => scope.driver);
   }
 
   static #find<Tx>(matches: (scope: Scope<unknown>) => boolean): Scope<Tx> | undefined {

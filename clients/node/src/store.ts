@@ -7,6 +7,9 @@ import { type Begin, Scope, type Work } from "./scope.js";
 import { type Logger, Warnings } from "./warnings.js";
 
 const ISOLATIONS: readonly Isolation[] = ["read committed", "repeatable read", "serializable"];
+const LOGGED_EVENTS_MAX = 10;
+
+class TrialEnd extends Error {}
 
 export interface StoreOptions {
   /** The schema of consign's tables, if it is not the connection's default. */
@@ -58,7 +61,11 @@ export class Store<Tx> {
     if (options.isolation) {
       throw new Error("a nested transaction cannot have an isolation level: set it on the outer transaction");
     }
-    return outer.nest(checked);
+    return outer.nest(async (tx) => {
+      const value = await checked(tx);
+      for (const id of Scope.current(this.driver)?.events ?? []) outer.root.nestedEvents.push(id);
+      return value;
+    });
   }
 
   /** Returns the transaction of the handler or the `transaction` call that the calling code runs in. */
@@ -79,6 +86,8 @@ export class Store<Tx> {
       );
     }
     await this.query(tx, sql, values);
+    const scope = Scope.current(this.driver);
+    if (scope?.parent) scope.events.push(id);
     return id;
   }
 
@@ -90,7 +99,28 @@ export class Store<Tx> {
     if (isolation && this.driver.transaction.length < 2) {
       throw new TypeError("the driver cannot set an isolation level: its transaction() lacks that parameter");
     }
-    return (work) => Scope.open(this.driver, (inner) => this.driver.transaction(inner, isolation), work);
+    const begin: Begin<Tx> = (inner) => this.driver.transaction(inner, isolation);
+    return async (work) => {
+      let nestedEvents: readonly string[] = [];
+      try {
+        return await Scope.open(this.driver, begin, (tx) => {
+          nestedEvents = Scope.current(this.driver)?.nestedEvents ?? [];
+          return work(tx);
+        });
+      } catch (error) {
+        if (nestedEvents.length > 0 && !(error instanceof TrialEnd)) this.#reportUndone(nestedEvents);
+        throw error;
+      }
+    };
+  }
+
+  /** A job in a shared queue inherits the context of the job before it, and then nests by accident. */
+  #reportUndone(ids: readonly string[]): void {
+    this.warnings.logger.warn(
+      `the events ${ids.slice(0, LOGGED_EVENTS_MAX).join(", ")} were rolled back with an enclosing ` +
+        "transaction, after their own store.transaction had resolved: if that work is unrelated, as in a " +
+        "shared queue, pass { independent: true }",
+    );
   }
 
   /** @internal Returns a function that opens a savepoint in `tx`. */
@@ -101,7 +131,7 @@ export class Store<Tx> {
 
   /** @internal Runs `work`, and then rolls it back. */
   async tryOut(begin: Begin<Tx>, work: Work<Tx, unknown>): Promise<void> {
-    const finished = new Error("the work has finished");
+    const finished = new TrialEnd("the work has finished");
     try {
       await begin(async (tx) => {
         await work(tx);

@@ -1,5 +1,7 @@
+import { isWrite } from "./control.js";
 import { type Dialect, type Driver, refused, type Value } from "./driver.js";
 import { requireLibrary, unsupportedDatabase } from "./libraries.js";
+import { OUTSIDE_WRITE } from "./outside.js";
 import { Scope } from "./scope.js";
 import { Store, type StoreOptions } from "./store.js";
 
@@ -28,11 +30,6 @@ const DIALECTS: Record<string, Dialect | undefined> = {
   mariadb: "mysql",
 };
 
-const WRITE = /^\s*(insert|update|delete|merge|replace|truncate)\b/i;
-const OUTSIDE_WRITE =
-  "this write would commit on another connection, outside the store's transaction: write through tx or " +
-  "store.current(), or call store.transaction(work, { independent: true })";
-
 /** The query runners whose transaction a store has opened or joined. */
 const storeRunners = new WeakSet<object>();
 
@@ -49,7 +46,7 @@ export function typeormStore<Tx extends { queryRunner?: { isTransactionActive: b
   // An injected repository, or a service with typeorm-transactional, takes a connection of its own.
   const subscriber = {
     beforeQuery({ queryRunner, query }: { queryRunner: object; query: string }): void {
-      if (!storeRunners.has(queryRunner) && WRITE.test(query)) Scope.active(driver)?.fail(OUTSIDE_WRITE);
+      if (!storeRunners.has(queryRunner) && isWrite(query)) Scope.active(driver)?.fail(OUTSIDE_WRITE);
     },
   };
   const driver: Driver<Tx> = {

@@ -1,6 +1,7 @@
 """Mistakes in coroutines."""
 
 import asyncio
+import json
 from collections.abc import Callable, Coroutine
 from functools import wraps
 from typing import Any
@@ -104,3 +105,25 @@ async def test_scoped_session_is_joined(caplog: pytest.LogCaptureFixture) -> Non
 
     assert (sale.stored(), later.stored()) == (ONCE, NOTHING)
     assert f"lost the event {event_id} (Lost), the work of once" in caplog.text
+
+
+@in_event_loop
+async def test_child_task_cannot_write_through_its_own_scoped_session() -> None:
+    scoped = async_scoped_session(async_sessionmaker(engine), asyncio.current_task)
+
+    async def child(statement: str) -> None:
+        try:
+            await scoped.execute(text(statement))
+        finally:
+            await scoped.remove()
+
+    async def handler(session: AsyncSession, sale: dict[str, str]) -> None:
+        await bill(session, sale)
+        await asyncio.gather(child(sale["statement"]), return_exceptions=True)
+
+    for statement, outcome in (("SELECT 1", "applied"), ("DELETE FROM effect WHERE 1 = 0", "failed")):
+        sale = Sale()
+        body = json.dumps({"id": sale.id, "statement": statement}).encode()
+
+        assert (await inbox_for(handler, scoped).handle(sale.id, "Sold", body)).outcome == outcome
+    await scoped.remove()

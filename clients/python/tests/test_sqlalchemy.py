@@ -10,7 +10,7 @@ import pytest
 from consign_outbox import Conflict, current_message
 from consign_outbox.sqlalchemy import Inbox, emit
 from consign_outbox.testing import assert_emitted, deliver
-from flask import Flask
+from flask import Flask, current_app
 from flask_sqlalchemy import SQLAlchemy
 from sqlalchemy import Connection, Engine, Update, create_engine, event, text
 from sqlalchemy.exc import IntegrityError
@@ -84,6 +84,24 @@ def test_session_that_routes_reads_to_a_replica_uses_the_primary() -> None:
     result = inbox_for(bill, sessionmaker(class_=RoutingSession)).handle(*sale.message)
 
     assert (result.outcome, sale.stored()) == ("applied", ONCE)
+
+
+def test_nested_application_context_cannot_write(db: SQLAlchemy) -> None:
+    def handler(_: Session, sale: dict[str, str]) -> None:
+        with current_app.app_context():
+            db.session.add(Effect(order_id=sale["id"]))
+
+    sale = Sale()
+    result = inbox_for(handler, db.session).handle(*sale.message)
+
+    assert (result.outcome, sale.stored()) == ("failed", NOTHING)
+    assert "another session" in str(result.error)
+
+
+def test_inbox_names_an_engine_without_transactions() -> None:
+    result = inbox_for(bill, engine.execution_options(isolation_level="AUTOCOMMIT")).handle(*Sale().message)
+
+    assert "AUTOCOMMIT" in str(result.error)
 
 
 def test_event_can_be_written_in_a_flush_event() -> None:

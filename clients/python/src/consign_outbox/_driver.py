@@ -37,15 +37,19 @@ class Guard:
 
     def check_other(self, database: str, sql: str) -> None:
         """Call this before each statement in another database, so that the inbox can warn about writes."""
-        if _WRITE.match(sql):
+        if is_write(sql):
             self.other_databases.add(database)
 
     def refuse(self, operation: str) -> NoReturn:
         """Raises an error. The attempt fails even if the handler catches it."""
-        self.refusal = RuntimeError(
+        self.fail(
             f"{operation} is refused: a handler must not commit, roll back or begin a transaction. "
             "The inbox commits when the handler returns; use a savepoint to undo a part of the change"
         )
+
+    def fail(self, reason: str) -> NoReturn:
+        """Like `refuse`, with a reason of your own."""
+        self.refusal = RuntimeError(reason)
         raise self.refusal
 
 
@@ -97,6 +101,10 @@ class Driver(ABC, Generic[Transaction]):
         """
         guard.is_used = True
         yield transaction
+
+
+def is_write(sql: str) -> bool:
+    return _WRITE.match(sql) is not None
 
 
 def is_postgres(dialect: str) -> bool:

@@ -1,5 +1,6 @@
 """The driver for SQLAlchemy's sessions."""
 
+import functools
 import re
 import sys
 import weakref
@@ -14,6 +15,7 @@ from sqlalchemy.orm import Session, SessionTransaction, SessionTransactionOrigin
 from ._driver import Driver, Guard, Rows, Values
 from ._errors import unsupported
 from ._log import log
+from ._scoped import refusing_other_sessions
 
 _UNCOMMITTED_NAMES_MAX = 10
 # Makes a session whose `get_bind` sends reads to a replica choose the primary. It is never executed.
@@ -26,6 +28,9 @@ class SessionDriver(Driver[Session]):
         """`are_disposable` says that `sessions` is known to create a session that nothing else uses."""
         self.sessions = sessions
         self.are_disposable = are_disposable
+        self.registered: Callable[[], Session | None] | None = None
+        if isinstance(sessions, scoped_session):
+            self.registered = functools.partial(_registered, sessions)
 
     def dialect(self, transaction: Session) -> str:
         return _connection(transaction).dialect.name
@@ -65,6 +70,7 @@ class SessionDriver(Driver[Session]):
 
     @contextmanager
     def savepoint(self, transaction: Session) -> Iterator[None]:
+        _require_transaction(_connection(transaction))
         with transaction.begin_nested():
             yield
 
@@ -100,6 +106,8 @@ class SessionDriver(Driver[Session]):
             listen(connection, "before_cursor_execute", before_statement)
             listen(transaction, "before_commit", before_commit)
             listen(transaction, "after_begin", after_begin)
+            if self.registered:
+                listeners.enter_context(refusing_other_sessions(transaction, self.registered, guard))
             yield transaction
             if not guard.refusal:
                 transaction.flush()
@@ -131,10 +139,21 @@ def _connection(db: Session | Connection) -> Connection:
 
 def _execute(db: Session | Connection, sql: str, values: Values) -> CursorResult[Any]:
     connection = _connection(db)
+    _require_transaction(connection)
+    return connection.execute(text(re.sub(r"%\((\w+)\)s", r":\1", sql)), values)
+
+
+def _require_transaction(connection: Connection) -> None:
     driver = connection.connection.dbapi_connection
     if driver is not None and connection.dialect.detect_autocommit_setting(driver):
         raise RuntimeError("the connection has no transaction: use an isolation level other than AUTOCOMMIT")
-    return connection.execute(text(re.sub(r"%\((\w+)\)s", r":\1", sql)), values)
+
+
+def _registered(sessions: scoped_session[Session]) -> Session | None:
+    try:
+        return sessions() if sessions.registry.has() else None
+    except RuntimeError:  # Flask has no application context in another thread
+        return None
 
 
 def _disable(session: Session) -> None:

@@ -1,5 +1,6 @@
 """Events and handlers on SQLAlchemy's asyncio extension."""
 
+import functools
 import inspect
 from collections.abc import Awaitable, Callable, Iterator, Mapping
 from contextlib import contextmanager
@@ -108,6 +109,8 @@ class _AsyncDriver(SessionDriver):
     def __init__(self, sessions: Callable[[], AsyncSession]) -> None:
         super().__init__(Session, are_disposable=isinstance(sessions, async_sessionmaker))
         self._async_sessions = sessions
+        if isinstance(sessions, async_scoped_session):
+            self.registered = functools.partial(_registered, sessions)
 
     @contextmanager
     def transaction(self) -> Iterator[Session]:
@@ -120,6 +123,13 @@ class _AsyncDriver(SessionDriver):
     def current(self) -> Session | None:
         if isinstance(self._async_sessions, async_scoped_session) and self._async_sessions().in_transaction():
             return _resolve(self._async_sessions).sync_session
+        return None
+
+
+def _registered(sessions: async_scoped_session[AsyncSession]) -> Session | None:
+    try:
+        return sessions().sync_session if sessions.registry.has() else None
+    except RuntimeError:  # another thread has no current task
         return None
 
 

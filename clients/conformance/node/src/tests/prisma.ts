@@ -10,7 +10,8 @@ export function testPrisma<Tx>(fixture: Fixture<Tx>): void {
   const prisma = fixture.library.autocommit as PrismaClient;
   const store = prismaStore(prisma, { dialect, schema });
   const db = joiningClient(prisma, store);
-  const create = (id: number) => db.account.create({ data: { id, points: 0 } });
+  const keptModel = db.account;
+  const create = (id: number) => keptModel.create({ data: { id, points: 0 } });
 
   test("the joining client writes in the current transaction, and otherwise by itself", async () => {
     const [id, inbox] = [newAccountId(), new Inbox("node", store)];

@@ -3,9 +3,9 @@ import { describe } from "node:test";
 import type { Library } from "../library.js";
 import { Fixture } from "./fixture.js";
 import { testInputs } from "./inputs.js";
+import { testLibrary } from "./libraries.js";
 import { testPrisma } from "./prisma.js";
 import { testTransactions } from "./transactions.js";
-import { testTypeorm } from "./typeorm.js";
 
 export async function runTests<Tx>(library: Library<Tx>): Promise<void> {
   const fixture = await Fixture.connect(library);
@@ -13,6 +13,6 @@ export async function runTests<Tx>(library: Library<Tx>): Promise<void> {
     testTransactions(fixture);
     testInputs(fixture);
     if (process.argv[2] === "prisma") testPrisma(fixture);
-    if (process.argv[2] === "typeorm") testTypeorm(fixture);
+    testLibrary(process.argv[2] ?? "", fixture);
   });
 }

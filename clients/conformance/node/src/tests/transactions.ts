@@ -108,6 +108,20 @@ function testNesting<Tx>(fixture: Fixture<Tx>): void {
     assert.deepEqual(fixture.takeWarnings("did not use"), []);
   });
 
+  test("an event that is undone after its nested transaction has resolved is logged", async () => {
+    let id = "";
+    const emit = () => store.transaction((tx) => store.emit(tx, { type: newId(), payload: 1 }));
+
+    await fixture.delivery(emit)();
+    assert.deepEqual(fixture.takeWarnings("rolled back with"), []);
+    await fixture.delivery(async () => {
+      id = await emit();
+      await fail();
+    })();
+
+    assert.equal(fixture.takeWarnings(`the events ${id} were rolled back`).length, 1);
+  });
+
   test("more handlers than connections can each call store.transaction", async () => {
     const effect = newId();
     const handler = () => store.transaction((tx) => fixture.write(tx, effect));

@@ -105,7 +105,9 @@ public final class SpringStore extends Store {
     }
 
     RuntimeException translate(SQLException error) {
-        RuntimeException translated = jdbc.getExceptionTranslator().translate("consign", null, error);
+        // Spring 6 leaves the cause out of the message, although it may name a missing table.
+        String task = "consign: " + error.getMessage();
+        RuntimeException translated = jdbc.getExceptionTranslator().translate(task, null, error);
         return translated != null ? translated : new UncategorizedSQLException("consign", null, error);
     }
 
@@ -138,7 +140,18 @@ public final class SpringStore extends Store {
         return execute(new TransactionTemplate(transactionManager), connection -> {
             Completion.check("the work of once()");
             return work.run(connection);
-        }, TransactionStatus::flush);
+        }, SpringStore::flush);
+    }
+
+    /** Sends the changes that JPA and MyBatis hold back, so that their errors come before the caller's ack. */
+    private static void flush(TransactionStatus status) {
+        for (var synchronization : TransactionSynchronizationManager.getSynchronizations()) {
+            // MyBatis ignores flush(), and sends its batch in this callback.
+            if (synchronization.getClass().getName().startsWith("org.mybatis.")) {
+                synchronization.beforeCommit(false);
+            }
+        }
+        status.flush();
     }
 
     @Override
@@ -158,13 +171,11 @@ public final class SpringStore extends Store {
         try {
             T value = work.run(connection);
             for (var synchronization : TransactionSynchronizationManager.getSynchronizations()) {
-                // MyBatis sends its batch in this callback, and the test may have opened its session.
-                if (!earlier.contains(synchronization)
-                        || synchronization.getClass().getName().startsWith("org.mybatis.")) {
+                if (!earlier.contains(synchronization)) {
                     synchronization.beforeCommit(false);
                 }
             }
-            status.flush();
+            flush(status);
             if (holder.isRollbackOnly() || status.isRollbackOnly() && !staysRollbackOnly) {
                 throw new IllegalStateException(Markers.BROKEN_TRANSACTION);
             }

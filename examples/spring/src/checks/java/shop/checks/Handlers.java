@@ -109,6 +109,16 @@ class Handlers {
         }));
     }
 
+    /** Returns what once() itself reports for a MyBatis batch that the database refuses. */
+    @PostMapping("/checks/joined-batch")
+    Map<String, Object> joinedBatch(String key) {
+        return transactions.execute(status -> {
+            var call = Outcome.of(() -> inbox.once(key, () -> batchedAccounts.addPoints(new OrderPaid(0, 1, -9999))));
+            status.setRollbackOnly();
+            return call;
+        });
+    }
+
     /** Retries inside one transaction, as a listener container with a transaction manager does. */
     @PostMapping("/checks/retry-in-transaction")
     Map<String, Object> retryInTransaction(String key) {
