@@ -1,3 +1,4 @@
+import { setImmediate } from "node:timers/promises";
 import { type Driver, type Guard, override } from "./driver.js";
 import { requireLibrary } from "./libraries.js";
 import { Scope } from "./scope.js";
@@ -64,6 +65,9 @@ export function prismaStore<Tx extends RawClient>(
     async query(tx, sql, values) {
       if (sql.startsWith("SELECT"))
         return (await tx.$queryRawUnsafe(sql, ...values)) as Record<string, unknown>[];
+      // Prisma batches a transaction's statements of one tick, and silently skips those after a failed one.
+      // A duplicate marker fails, so it must not share a tick with the application's statements.
+      await setImmediate();
       await tx.$executeRawUnsafe(sql, ...values);
       return [];
     },

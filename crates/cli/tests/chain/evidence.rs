@@ -76,8 +76,8 @@ fn sqs_fifo() -> Queue {
 
 fn rocketmq_fifo() -> Queue {
     let destination = format!(
-        "type = 'rocketmq'\nurl = '{}'\nname_servers = ['{}']\ntopic = [{{ name = 'NAME', type = 'fifo', queues = 1 }}]\n\
-         group = [{{ name = 'NAME', topic = 'NAME' }}]",
+        "type = 'rocketmq'\nurl = '{}'\nname_servers = ['{}']\nmessage_type = 'fifo'\n\
+         topic = [{{ name = 'NAME', type = 'fifo', queues = 1 }}]\ngroup = [{{ name = 'NAME', topic = 'NAME' }}]",
         Broker::RocketMq.url(),
         crate::harness::environment("CONSIGN_TEST_ROCKETMQ_NAMESRV")
     );

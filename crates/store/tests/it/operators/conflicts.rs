@@ -60,10 +60,7 @@ async fn a_conflict_is_shown_with_both_payloads(place: Place) {
         (shown.message_id.as_deref(), shown.message_type.as_deref()),
         (Some("event-2"), Some("OrderPaid"))
     );
-    assert_eq!(
-        (shown.headers, shown.source.as_str()),
-        (vec![("a".into(), "b".into()), ("consign-reprocessed".into(), "1".into())], "points")
-    );
+    assert_eq!((shown.headers, shown.source.as_str()), (vec![("a".into(), "b".into())], "points"));
     assert_eq!(shown.first_seen_at.len(), "YYYY-MM-DD HH:MM:SS.ffffff".len());
     assert_eq!(inbox.conflict(99).await, Ok(None));
 
@@ -133,7 +130,7 @@ async fn a_reprocessed_conflict_is_delivered_and_applied(place: Place) {
     assert_eq!((due.message.id.as_deref(), &due.message.body[..]), (Some("event-2"), &[1_u8, 2][..]));
     assert_eq!(
         (due.message.headers.clone(), due.message.source.as_str()),
-        (vec![("a".into(), "b".into())], "points")
+        (vec![("a".into(), "b".into()), ("consign-reprocessed".into(), "1".into())], "points")
     );
     let resolved = inbox.conflict(1).await.unwrap().unwrap();
     assert_eq!(resolved.resolution.as_deref(), Some("reprocessed"));
