@@ -110,6 +110,14 @@ async fn filled(server: Server) -> Bench {
 
 async fn every_statement_reads_the_index_its_header_names(server: Server) {
     let bench = filled(server).await;
+    // In an empty table, every index that starts with the consumer's name has the same cost.
+    let parked = "INSERT INTO consign_parked_delivery
+                      (id, consumer_name, content_digest, source, payload, reason, detail, attempts, due_at, parked_at)
+                  SELECT number + 10, IF(number < 50, 'NEW1', 'c'), number, 's', '', 'FAILED', '', 1,
+                      NOW(6) - INTERVAL number SECOND, NOW(6)
+                  FROM numbers WHERE number < 1000;
+                  ANALYZE TABLE consign_parked_delivery";
+    bench.run(parked).await;
     let statements = listed(bench.outbox()).await;
     let mut failures = Vec::new();
     for (index, names) in INDEXED {
