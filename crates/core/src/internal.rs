@@ -1,13 +1,9 @@
 //! Plumbing between consign's own crates. It is not part of the API, and may change in any release.
 
-use std::sync::Arc;
-
 use crate::answer::uuid_of;
 use crate::declared::{DeclaredChange, DeclaredConsumer};
 use crate::delivery::Message;
-use crate::event::Event;
 pub use crate::forwarded::forwarded_json;
-use crate::lease::Claim;
 use crate::operation::Comparison;
 
 /// The code of an unroutable outcome if the exchange or topic exists, and no queue subscribes to the message. It is
@@ -18,11 +14,9 @@ pub const NO_SUBSCRIBER: u16 = 312;
 /// also survives in the retry table.
 pub const AMQP_PROPERTY_PREFIX: &str = "consign-amqp-";
 
-/// Returns the claim with a later version of its event, which must have the same id.
-pub fn with_event(mut claim: Claim, event: Event) -> Claim {
-    assert_eq!(claim.event.id, event.id, "a claim is settled by its event's id");
-    claim.event = Arc::new(event);
-    claim
+/// The leader of a source table.
+pub mod source {
+    pub use crate::source::*;
 }
 
 /// Marks a message that an operator has released from the conflicts, to be applied as a second operation.

@@ -25,6 +25,10 @@ pub struct ClaimRequest {
     pub length: Duration,
     token: Arc<LeaseToken>,
     asked_at: Monotonic,
+    /// How often the engine has rewound. After each time, the leader of a source table reads from the first row again.
+    pub(crate) rewinds: u64,
+    /// The event types that the engine would only return to a source table.
+    pub(crate) stalled_types: Vec<String>,
 }
 
 impl ClaimRequest {
@@ -36,7 +40,8 @@ impl ClaimRequest {
         random: [u8; 16],
         asked_at: Monotonic,
     ) -> Self {
-        Self { limit, bytes_max, length, token: Arc::new(LeaseToken::new(random)), asked_at }
+        let token = Arc::new(LeaseToken::new(random));
+        Self { limit, bytes_max, length, token, asked_at, rewinds: 0, stalled_types: Vec::new() }
     }
 
     /// Returns the token that the store writes to the claimed rows.
@@ -63,7 +68,7 @@ impl ClaimRequest {
     }
 
     fn lease(&self) -> Lease {
-        Lease { token: Arc::clone(&self.token), ends: self.asked_at.plus(self.length) }
+        Lease { token: Arc::clone(&self.token), ends: self.asked_at.plus(self.length), is_in_sequence: false }
     }
 }
 
@@ -123,6 +128,12 @@ impl Claim {
         self
     }
 
+    /// Marks a row of a source table that was read in its order.
+    pub(crate) const fn in_sequence(mut self) -> Self {
+        self.lease.is_in_sequence = true;
+        self
+    }
+
     /// Records that the producer scheduled the event for `delay` after its creation. The retry policy does not count that time.
     pub fn delayed(mut self, delay: Duration) -> Self {
         let age = self.age();
@@ -170,7 +181,7 @@ impl Claim {
 
     fn untried(self, to: Transition) -> Settlement {
         let tries = Tries { attempt: self.attempt, age: self.age };
-        Settlement::new(self.event.id.clone(), self.lease, Trial::Untried, tries, to)
+        Settlement::of_event(self.event, self.lease, Trial::Untried, tries, to)
     }
 
     /// Returns the claimed event.
@@ -258,7 +269,7 @@ impl Pending {
 
     pub(crate) fn settle(self, to: Transition) -> Settlement {
         let tries = Tries { attempt: self.attempt, age: self.age };
-        Settlement::new(self.event.id.clone(), self.lease, self.trial, tries, to)
+        Settlement::of_event(self.event, self.lease, self.trial, tries, to)
     }
 
     /// Marks the row SENT. Use this to publish without the relay engine.

@@ -13,7 +13,8 @@
 //!
 //! - Outbox: [`relay`] is the state machine that publishes each [`event`] along its [`route`]. It claims rows
 //!   under a [`lease`], classifies each [`outcome`], and records it ([`settle`], [`retry`]). [`leader`] adds
-//!   exclusive mode, and [`systemic`] shares outages between processes.
+//!   exclusive mode, `source` the leader of an application's own table, and [`systemic`] shares outages between
+//!   processes.
 //! - Consumer: [`inbox`] applies the [`operation`] in a [`delivery`] once, subject to its [`guard`].
 //!   [`consumer`] adds batching, retries and dead letters, [`filter`] a duplicate cache, and [`declared`] SQL
 //!   consumers. [`offsets`] decides what a consumer of a log may commit.
@@ -54,6 +55,7 @@ pub mod retry;
 pub mod route;
 pub mod safeguard;
 pub mod settle;
+mod source;
 mod spelling;
 mod statement;
 pub mod systemic;

@@ -19,16 +19,19 @@ pub enum ProblemKind {
     UnboundQueue,
     /// A message keeps failing, and the later messages of its FIFO group wait behind it.
     BlockedGroup,
+    /// Rows of a source table wait in their order, because their destination keeps failing.
+    WaitingRows,
 }
 
 impl ProblemKind {
-    const ALL: [Self; 6] = [
+    const ALL: [Self; 7] = [
         Self::CannotRead,
         Self::PositionAsKey,
         Self::RejectedRows,
         Self::HiddenRows,
         Self::UnboundQueue,
         Self::BlockedGroup,
+        Self::WaitingRows,
     ];
 
     /// Returns the code of the finding. It is also stored in tables, so do not change it.
@@ -40,12 +43,13 @@ impl ProblemKind {
             Self::HiddenRows => "outbox-rows-hidden",
             Self::UnboundQueue => "queue-unbound",
             Self::BlockedGroup => "consumer-blocked",
+            Self::WaitingRows => "source-rows-waiting",
         }
     }
 
     /// Returns whether the subject is an outbox table, and not a consumer or a destination.
     pub const fn is_of_outbox(self) -> bool {
-        matches!(self, Self::RejectedRows | Self::HiddenRows)
+        matches!(self, Self::RejectedRows | Self::HiddenRows | Self::WaitingRows)
     }
 
     /// Returns `None` for the code of a later release.
@@ -115,6 +119,12 @@ impl Problem {
                     "fix the cause that the error names, and the messages are applied in order; if the message itself \
                      is at fault, run `consign skip --consumer {subject} --message ID --reason TEXT`"
                 ),
+            ),
+            ProblemKind::WaitingRows => Finding::error(
+                kind.code(),
+                subject,
+                format!("rows wait in the source table because their destination keeps failing: {detail}"),
+                "fix the cause that the error names; the relay tries again by itself, and keeps the rows' order",
             ),
             ProblemKind::RejectedRows => Finding::error(
                 kind.code(),

@@ -26,12 +26,14 @@ mod provider_queue;
 mod provider_state;
 mod publisher;
 mod report;
+mod rewind;
 mod route_circuit;
 mod route_circuits;
 mod settings;
 mod settler;
 mod sizing;
 mod stagger;
+mod stall;
 mod sweeper;
 mod unreadable;
 
@@ -56,6 +58,7 @@ use chains::Chains;
 use destination::DestinationState;
 use handover::Handover;
 use log_limiter::LogLimiter;
+use rewind::Rewind;
 use route_circuits::RouteCircuits;
 use sizing::{Load, Sizes, Sizing};
 use stagger::Stagger;
@@ -134,6 +137,7 @@ pub struct Relay<D> {
     destinations: BTreeMap<DestinationName, DestinationState>,
     /// Claimed rows that wait for an earlier event of their aggregate.
     chains: Chains,
+    rewind: Rewind,
     /// A row whose lease expired twice. It is published only while no other row is held.
     alone: Option<(Claim, Route)>,
     /// The publish of the `alone` row. Nothing is claimed while it is in flight.
@@ -189,6 +193,7 @@ impl<D: RandomSource> Relay<D> {
             phase: Phase::Running,
             destinations,
             chains,
+            rewind: Rewind::default(),
             alone: None,
             alone_publish: None,
             settlements: Vec::new(),
@@ -291,7 +296,8 @@ impl<D: RandomSource> Relay<D> {
         let settle = if self.settling == 0 { self.settle_due } else { None };
         let settle = settle.map(|due| due.max(self.lingers_until()));
         let exchange = self.route_circuits.exchange_at().filter(|_| running);
-        [claim.filter(|_| running), sweep, exchange, settle, drain].into_iter().flatten().min()
+        let rewind = self.rewind_timer().filter(|_| running);
+        [claim.filter(|_| running), rewind, sweep, exchange, settle, drain].into_iter().flatten().min()
     }
 
     /// Returns true if the destination's circuit breaker is open, because too many publishes failed in a row.
@@ -344,6 +350,7 @@ impl<D: RandomSource> Relay<D> {
         self.sizing.update(now, load, &self.settings);
         self.abandon_drain(now);
         self.start_publishes(now);
+        self.rewind(now);
         self.settle(now);
         self.sweep(now);
         self.handover.expire(now);

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::answer::Ending;
-use crate::event::EventId;
+use crate::event::{Event, EventId};
 use crate::fencing::{Lease, LeaseToken};
 use crate::outcome::Proof;
 use crate::time::Monotonic;
@@ -50,6 +50,10 @@ pub struct Settlement {
     tries: Tries,
     to: Transition,
     ending: Option<Arc<Ending>>,
+    /// The event of a row that the engine may return to its source table, until it has decided.
+    pub(crate) released_event: Option<Arc<Event>>,
+    /// Whether the row stays in its source table without a write.
+    pub(crate) is_returned: bool,
 }
 
 /// A row's attempt count, including the current claim, and its age.
@@ -72,7 +76,23 @@ impl Settlement {
     pub(crate) fn new(id: EventId, lease: Lease, trial: Trial, tries: Tries, to: Transition) -> Self {
         let ending =
             if let Transition::Sent(Proof::Answered(ending)) = &to { Some(Arc::clone(ending)) } else { None };
-        Self { id, lease, trial, tries, to, ending }
+        Self { id, lease, trial, tries, to, ending, released_event: None, is_returned: false }
+    }
+
+    pub(crate) fn of_event(
+        event: Arc<Event>,
+        lease: Lease,
+        trial: Trial,
+        tries: Tries,
+        to: Transition,
+    ) -> Self {
+        let may_return = lease.is_in_sequence && matches!(to, Transition::Release { .. });
+        let settlement = Self::new(event.id.clone(), lease, trial, tries, to);
+        Self { released_event: may_return.then_some(event), ..settlement }
+    }
+
+    pub(crate) const fn is_in_sequence(&self) -> bool {
+        self.lease.is_in_sequence
     }
 
     pub(crate) fn declined(self, ending: Arc<Ending>) -> Self {

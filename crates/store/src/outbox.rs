@@ -40,6 +40,7 @@ pub(crate) mod duplicate_ids;
 pub(crate) mod exclusive;
 mod find;
 mod leader_lease;
+mod leadership;
 mod list;
 pub mod order;
 pub(crate) mod ordered;

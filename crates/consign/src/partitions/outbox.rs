@@ -10,6 +10,7 @@ use consign_core::relay::{Order, RelaySettings};
 use consign_core::settle::{SettleBatch, Settled, SweepRequest, Swept};
 use consign_core::systemic::{SystemicFailure, SystemicFailureNote};
 use consign_core::time::RandomSource;
+use consign_store::internal::waiting_rows;
 use consign_store::order::OrderSettings;
 use consign_store::{
     Backend, Database, DeleteWatch, ExclusiveOutbox, OrderedOutbox, Outbox, SourceOutbox, SourceTable,
@@ -130,8 +131,15 @@ impl<D: Backend> RelayOutbox<D> {
             home.report_problem(&reporter, &problem, duration).await
         };
         let hidden_rows = watch::Sender::new(None);
-        let current =
-            || self.table().rejected_rows().into_iter().chain(hidden_rows.borrow().clone()).collect();
+        let current = || {
+            let waiting = self.source_outbox().and_then(waiting_rows);
+            self.table()
+                .rejected_rows()
+                .into_iter()
+                .chain(hidden_rows.borrow().clone())
+                .chain(waiting)
+                .collect()
+        };
         tokio::select! {
             () = problems::report(current, write, stop) => {}
             () = self.watch_row_security(&hidden_rows) => {}

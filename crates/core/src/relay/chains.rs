@@ -8,11 +8,12 @@
 //! ```
 //!
 //! Chains hold only this relay's rows. The store's claim guarantees that no earlier event is unfinished
-//! elsewhere.
+//! elsewhere. The leader of a source table learns of a failure only at its settle, so the aggregate is *stalled* until
+//! the next rewind (`rewind.rs`).
 //!
 //! `is_enabled(Safeguard::..)` is always true in production. Mutation tests switch such checks off.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{HashMap, HashSet, VecDeque};
 use std::time::Duration;
 
 use crate::event::EventId;
@@ -40,15 +41,18 @@ type AggregateKey = (Option<String>, String);
 struct Head {
     aggregate: AggregateKey,
     token: u128,
+    is_in_sequence: bool,
 }
 
 #[derive(Debug)]
 pub(super) struct Chains {
     order: Order,
     /// The claims that wait behind each aggregate's head, in order. Every aggregate with a head has an entry.
-    followers: BTreeMap<AggregateKey, VecDeque<Claim>>,
+    followers: HashMap<AggregateKey, VecDeque<Claim>>,
     /// The event of each aggregate that is being published or settled.
-    heads: BTreeMap<EventId, Head>,
+    heads: HashMap<EventId, Head>,
+    /// The aggregates whose rows of a source table are returned.
+    stalled: HashSet<AggregateKey>,
     /// The number of all followers.
     rows: usize,
     /// The size of all followers in bytes.
@@ -57,7 +61,14 @@ pub(super) struct Chains {
 
 impl Chains {
     pub(super) fn new(order: Order) -> Self {
-        Self { order, followers: BTreeMap::new(), heads: BTreeMap::new(), rows: 0, weight: 0 }
+        Self {
+            order,
+            followers: HashMap::new(),
+            heads: HashMap::new(),
+            stalled: HashSet::new(),
+            rows: 0,
+            weight: 0,
+        }
     }
 
     /// Returns the number of rows that wait behind a head.
@@ -67,6 +78,23 @@ impl Chains {
 
     pub(super) fn weight(&self) -> usize {
         self.weight
+    }
+
+    pub(super) fn has_stalled_aggregates(&self) -> bool {
+        !self.stalled.is_empty()
+    }
+
+    pub(super) fn lift_stalls(&mut self) {
+        self.stalled.clear();
+    }
+
+    /// Returns whether the leader may have read this row without knowing that an earlier one has failed.
+    pub(super) fn holds_back(&self, claim: &Claim) -> bool {
+        let aggregate = &claim.event.aggregate;
+        let is_stalled = |id: &String| self.stalled.contains(&(aggregate.kind.clone(), id.clone()));
+        claim.lease.is_in_sequence
+            && self.has_stalled_aggregates()
+            && aggregate.id.as_ref().is_some_and(is_stalled)
     }
 
     /// Adds a claim to its aggregate's chain. Returns the claim if it can be published now.
@@ -90,22 +118,25 @@ impl Chains {
 
     fn make_head(&mut self, claim: &Claim, aggregate: AggregateKey) {
         let token = claim.lease.token.bits();
-        self.heads.insert(claim.event.id.clone(), Head { aggregate, token });
+        self.heads.insert(
+            claim.event.id.clone(),
+            Head { aggregate, token, is_in_sequence: claim.lease.is_in_sequence },
+        );
     }
 
-    /// Removes the head that `settlement` belongs to, and returns its aggregate.
-    fn remove_head(&mut self, settlement: &Settlement) -> Option<AggregateKey> {
+    /// Removes the head that `settlement` belongs to, and returns it.
+    fn remove_head(&mut self, settlement: &Settlement) -> Option<Head> {
         let token = settlement.token().bits();
         let head = self.heads.get(settlement.id())?;
         if head.token != token {
             return None;
         }
-        self.heads.remove(settlement.id()).map(|head| head.aggregate)
+        self.heads.remove(settlement.id())
     }
 
     /// Makes the next event of the finished event's aggregate the head, and returns it.
     fn next(&mut self, finished: &Settlement) -> Option<Claim> {
-        let key = self.remove_head(finished)?;
+        let key = self.remove_head(finished)?.aggregate;
         let Some(claim) = self.followers.get_mut(&key).and_then(VecDeque::pop_front) else {
             self.followers.remove(&key);
             return None;
@@ -138,8 +169,11 @@ impl Chains {
 
     /// Ends the chain whose head `settlement` belongs to, and releases its followers with `delay`.
     fn cut_chain(&mut self, settlement: &Settlement, delay: Duration, why: &str) -> Vec<Settlement> {
-        let key = self.remove_head(settlement);
-        let followers = key.and_then(|key| self.followers.remove(&key)).unwrap_or_default();
+        let Some(head) = self.remove_head(settlement) else { return Vec::new() };
+        let followers = self.followers.remove(&head.aggregate).unwrap_or_default();
+        if head.is_in_sequence || followers.iter().any(|claim| claim.lease.is_in_sequence) {
+            self.stalled.insert(head.aggregate);
+        }
         self.rows -= followers.len();
         self.weight -= followers.iter().map(Claim::weight).sum::<usize>();
         followers.into_iter().map(|claim| claim.release(delay, why)).collect()
@@ -149,7 +183,10 @@ impl Chains {
     pub(super) fn release_followers(&mut self) -> Vec<Settlement> {
         self.rows = 0;
         self.weight = 0;
-        let all = self.followers.values_mut().flat_map(|followers| followers.drain(..));
+        // The map's own order differs between runs, and the engine must be deterministic.
+        let mut chains: Vec<_> = self.followers.iter_mut().collect();
+        chains.sort_unstable_by_key(|(aggregate, _)| *aggregate);
+        let all = chains.into_iter().flat_map(|(_, followers)| followers.drain(..));
         all.map(|claim| claim.release(Duration::ZERO, "")).collect()
     }
 

@@ -14,6 +14,7 @@ use crate::time::{Monotonic, RandomSource};
 
 use super::circuit::Admission;
 use super::destination::DestinationState;
+use super::rewind::behind;
 use super::settings::{DeadHead, Order, RelaySettings};
 use super::{Command, Phase, Relay, Report};
 
@@ -40,6 +41,7 @@ impl<D: RandomSource> Relay<D> {
             && !claiming
             && !unsettled
             && !has_suspect
+            && !self.rewind.is_pending
             && (self.has_room_for_batch(self.held()) || !is_enabled(Safeguard::RoomBeforeClaim))
             // A relay that holds nothing can always claim.
             && held_bytes + batch_bytes <= held_bytes_max.max(batch_bytes)
@@ -52,7 +54,7 @@ impl<D: RandomSource> Relay<D> {
     }
 
     /// Returns how many rows to claim now, if any. Probing the only destination needs one row. With several
-    /// destinations it needs a full batch, because rows for an unavailable one may come first.
+    /// destinations it needs a full batch, because rows for an unavailable one may come first. So may stalled rows.
     pub(super) fn claim_size(&self, now: Monotonic) -> Option<u32> {
         if !self.has_capacity() {
             return None;
@@ -66,11 +68,12 @@ impl<D: RandomSource> Relay<D> {
                 admission => admission,
             });
         let probe = admissions.clone().any(|admission| admission == Admission::Probe);
-        let has_several_destinations = self.destinations.len() > 1;
+        let may_skip_rows = self.destinations.len() > 1
+            || self.destinations.values().any(|destination| destination.stall.has_stalled_lanes());
         if admissions.any(|admission| admission == Admission::Full) || self.destinations.is_empty() {
             Some(self.sizes().batch_rows)
         } else {
-            probe.then_some(if has_several_destinations { self.sizes().batch_rows } else { 1 })
+            probe.then_some(if may_skip_rows { self.sizes().batch_rows } else { 1 })
         }
     }
 
@@ -81,7 +84,9 @@ impl<D: RandomSource> Relay<D> {
         }
         let Some(limit) = self.claim_size(now) else { return };
         let bits = if is_enabled(Safeguard::FreshToken) { self.draw.bits() } else { MUTANT_TOKEN };
-        let request = ClaimRequest::new(limit, self.settings.batch_bytes, self.settings.lease, bits, now);
+        let mut request = ClaimRequest::new(limit, self.settings.batch_bytes, self.settings.lease, bits, now);
+        request.rewinds = self.rewind.count;
+        request.stalled_types = self.stalled_types();
         self.claiming = true;
         self.commands.push_back(Command::Claim(request));
     }
@@ -105,8 +110,14 @@ impl<D: RandomSource> Relay<D> {
             self.push_settlement(now, settlement);
         }
         // Build the chains before publishing, so that releasing a head also releases all of its followers.
-        let free: Vec<Claim> =
-            claimed.claims.into_iter().filter_map(|claim| self.chains.add_claim(claim)).collect();
+        let mut free = Vec::with_capacity(claimed.claims.len());
+        for claim in claimed.claims {
+            if self.chains.holds_back(&claim) {
+                self.push_settlement(now, behind(claim));
+            } else {
+                free.extend(self.chains.add_claim(claim));
+            }
+        }
         for claim in free {
             self.route_claim(now, claim);
         }
@@ -164,14 +175,16 @@ impl<D: RandomSource> Relay<D> {
         }
     }
 
-    /// Queues a row. With several destinations, a slow one's surplus is released to avoid starvation.
+    /// Queues a row. With several destinations, a slow one's surplus is released to avoid starvation. A broker
+    /// keeps the rows of a source table with an order, because later ones would overtake them.
     fn queue_claim(&mut self, now: Monotonic, claim: Claim, route: Route) {
         const SURPLUS_DELAY: Duration = Duration::from_secs(1);
-        let has_several_destinations = self.destinations.len() > 1;
+        let may_release = self.destinations.len() > 1
+            && (!claim.lease.is_in_sequence || self.is_provider(&route.destination));
         let rows = self.sizes().batch_rows as usize;
         let bytes = self.settings.batch_bytes;
         let destination = self.destination(&route.destination);
-        if has_several_destinations && destination.is_crowded(rows, bytes) {
+        if may_release && destination.is_crowded(rows, bytes) {
             let delay = destination.return_delay(now, SURPLUS_DELAY);
             self.push_settlement(now, claim.release(delay, FailureReason::DestinationSlow));
         } else {

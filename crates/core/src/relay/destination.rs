@@ -13,6 +13,7 @@ use crate::time::Monotonic;
 use super::circuit::Circuit;
 use super::provider_state::{Call, Group, ProviderState};
 use super::stagger::Stagger;
+use super::stall::Stall;
 
 const UNAVAILABLE: &str = "the destination is unavailable";
 
@@ -31,6 +32,8 @@ pub(super) struct DestinationState {
     pub(super) in_flight_weight: usize,
     /// Set while an operator has paused the destination, to the delay of its rows.
     pub(super) paused: Option<Duration>,
+    /// The rows that wait for this destination in a source table.
+    pub(super) stall: Stall,
     quarantined: usize,
     stagger: Stagger,
 }
@@ -61,6 +64,7 @@ impl DestinationState {
             in_flight: BTreeMap::new(),
             in_flight_weight: 0,
             paused: None,
+            stall: Stall::default(),
             quarantined: 0,
             stagger: Stagger::default(),
         }
@@ -93,6 +97,20 @@ impl DestinationState {
         let (claim, route) = self.waiting.remove(position)?;
         self.waiting_weight -= claim.weight();
         Some((claim, route))
+    }
+
+    /// Removes the queued rows that must wait behind a returned row.
+    pub(super) fn take_held_back(&mut self) -> Vec<Claim> {
+        let mut held_back = Vec::new();
+        for _ in 0..if self.stall.is_active() { self.waiting.len() } else { 0 } {
+            let Some((claim, route)) = self.dequeue() else { break };
+            if self.holds_back(&claim, &route) {
+                held_back.push(claim);
+            } else {
+                self.queue(claim, route);
+            }
+        }
+        held_back
     }
 
     pub(super) fn circuit_of(&mut self, group: Group) -> &mut Circuit {

@@ -63,11 +63,9 @@ impl<D: RandomSource> Relay<D> {
         match outcome {
             Outcome::Confirmed(proof) => {
                 self.record_response(now, name);
-                self.destination(name).provider.evidence.record_success(
-                    now,
-                    &publish.pending.event.id,
-                    publish.started,
-                );
+                let destination = self.destination(name);
+                destination.provider.evidence.record_success(now, &publish.pending.event.id, publish.started);
+                destination.stall.record_success(now, &publish.pending.event.id, publish.started);
                 if let Some(route) = self.route_circuits.record_success(now, &self.routes, &publish) {
                     self.report(Report::Resumed(route));
                 }
@@ -213,7 +211,11 @@ impl<D: RandomSource> Relay<D> {
                 self.destination(name).circuit.probe_withdrawn(now);
             }
         }
-        let to = if counts {
+        // The first event of an outage fails alone too, and would lose its place. The stall decides that later.
+        let keeps_place = publish.pending.lease.is_in_sequence
+            && !matches!(unknown, UnknownReason::ChannelClosed(_))
+            && self.keeps_place(now, name);
+        let to = if counts && !keeps_place {
             self.attribute_failure(now, &publish, why, DeadLetterWhen::AfterLastAttempt)
         } else {
             let delay = match unknown {

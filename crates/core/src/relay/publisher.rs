@@ -18,6 +18,7 @@ use crate::time::{Monotonic, RandomSource};
 
 use super::circuit::Admission;
 use super::provider_state::{Call, Group};
+use super::rewind::behind;
 use super::route_circuit::ROW_WAIT;
 use super::{Command, Relay, Report};
 
@@ -89,7 +90,11 @@ impl<D: RandomSource> Relay<D> {
                 return;
             }
             let Some((claim, route)) = destination.dequeue() else { return };
-            self.start(now, claim, route, PublishMode::Window);
+            if destination.holds_back(&claim, &route) && !matches!(admission, Admission::Wait(_)) {
+                self.push_settlement(now, behind(claim));
+            } else {
+                self.start(now, claim, route, PublishMode::Window);
+            }
         }
     }
 
@@ -213,6 +218,7 @@ impl<D: RandomSource> Relay<D> {
     /// Handles a destination's report that it accepts publishes again, or no longer does.
     pub(super) fn update_readiness(&mut self, now: Monotonic, name: DestinationName, readiness: Readiness) {
         let Some(destination) = self.destinations.get_mut(&name) else { return };
+        destination.stall.record_connection_change(now);
         match readiness {
             Readiness::Accepting => {
                 destination.mark_available(now);

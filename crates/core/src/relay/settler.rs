@@ -13,6 +13,7 @@ use crate::safeguard::{Safeguard, is_enabled};
 use crate::settle::{SettleBatch, Settled, Settlement, Transition, Trial};
 use crate::time::{Monotonic, RandomSource};
 
+use super::rewind::precedes_rewind;
 use super::{Command, Order, Phase, Relay, Report};
 
 /// How long a result waits for those of the other in-flight publishes, unless `settle_linger` is shorter.
@@ -33,14 +34,17 @@ pub(super) struct Refusing {
 
 impl<D: RandomSource> Relay<D> {
     /// Queues a result for the next batch. In ordered mode, also releases the rows that it blocks.
-    pub(super) fn push_settlement(&mut self, now: Monotonic, settlement: Settlement) {
+    pub(super) fn push_settlement(&mut self, now: Monotonic, mut settlement: Settlement) {
         // Only a plain SENT may linger. Any other settlement makes an event due: its own row, or the
         // follow-up of an HTTP call.
         let may_linger = matches!(settlement.to(), Transition::Sent(_)) && settlement.ending().is_none();
         let latest =
             if may_linger { settlement.lease_ends().minus(self.settings.publish.margin) } else { now };
         self.linger_until = self.linger_until.min(latest);
-        let behind = self.chains.release_if_blocked(&settlement);
+        let mut behind = self.chains.release_if_blocked(&settlement);
+        for released in std::iter::once(&mut settlement).chain(&mut behind) {
+            self.return_if_in_sequence(now, released);
+        }
         self.settlements.push(settlement);
         self.settlements.extend(behind);
         self.settle_due.get_or_insert(now.plus(self.settings.settle_linger.min(GATHER)));
@@ -83,6 +87,7 @@ impl<D: RandomSource> Relay<D> {
         };
         let Some(batch) = batch else { return };
         self.settling = batch.settlements.len();
+        self.rewind.awaits_settle = batch.settlements.iter().any(precedes_rewind);
         self.settle_due = self.something_to_settle().then_some(now);
         self.linger_until = self.settle_due.unwrap_or(now.plus(self.settings.settle_linger));
         self.commands.push_back(Command::Settle(batch));

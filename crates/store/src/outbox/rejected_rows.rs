@@ -7,7 +7,7 @@
 //! Bisection needs a savepoint from before the failed update. Savepoints are costly (in PostgreSQL, each row
 //! that is locked before one and updated after it needs a MultiXact), so they are set only after a failure.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::future::Future;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
@@ -104,21 +104,21 @@ impl RejectedRows {
             });
         }
         session.run(SAVEPOINT).await?;
-        let mut error = match change.make(session, ids).await {
+        let error = match change.make(session, ids).await {
             Err(error) if may_concern_rows(&error.meaning()) => error,
             result => return result,
         };
         let _ = session.run(UNDO).await;
-        // A schema error may come from a trigger that fails for some rows. That is the case if the same
-        // update runs for an id that matches no row.
-        if !is_rejection(&error.meaning())
-            && let Ok(()) | Err(UnitError::Store(StoreError::Mismatch(_))) =
-                dry_run(change, session, &[NO_ROW.into()]).await
-        {
-            error = caused_by_rows(error);
-        }
-        if is_rejection(&error.meaning()) {
+        let without_rows = async {
+            match dry_run(change, session, &[NO_ROW.into()]).await {
+                Ok(()) | Err(UnitError::Store(StoreError::Mismatch(_))) => Ok(()),
+                Err(error) => Err(error.meaning()),
+            }
+        };
+        let meaning = blame_rows(error.meaning(), without_rows).await;
+        if is_rejection(&meaning) {
             self.record_rejected(change.name(), find_rejected(change, session, ids).await?);
+            return Err(meaning.into());
         }
         Err(error)
     }
@@ -196,8 +196,27 @@ async fn dry_run<C: Change>(change: &C, session: &mut Session<'_>, ids: &[String
     result
 }
 
-/// Reclassifies a schema error as a data error, as when a trigger fails for some events. The statement must
-/// have succeeded for [`NO_ROW`], which rules out a real schema error.
+/// Decides whether some rows have caused the error of a write, and then returns it as a [rejection](is_rejection).
+///
+/// A schema error may come from a trigger that fails for some rows. That is the case if `without_rows`, the same write
+/// for no row, succeeds.
+pub(crate) async fn blame_rows(
+    error: StoreError,
+    without_rows: impl Future<Output = Result<(), StoreError>>,
+) -> StoreError {
+    match error {
+        StoreError::Schema(text) if without_rows.await.is_ok() => StoreError::Data(text),
+        error => error,
+    }
+}
+
+/// Puts the two halves of a rejected group back, in their order.
+pub(crate) fn bisect<T>(mut group: Vec<T>, groups: &mut VecDeque<Vec<T>>) {
+    groups.push_front(group.split_off(group.len() / 2));
+    groups.push_front(group);
+}
+
+/// Applies the rule of [`blame_rows`] in a transaction that has already run the same write for [`NO_ROW`].
 pub(crate) fn caused_by_rows(error: UnitError) -> UnitError {
     if let StoreError::Schema(text) = error.meaning() { StoreError::Data(text).into() } else { error }
 }

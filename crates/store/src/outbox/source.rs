@@ -2,19 +2,22 @@
 //! (decision 23).
 //!
 //! The leader of an ordinary outbox, the *retry table*, also publishes the source table. It marks or deletes the rows
-//! that were sent, and passes all others to the retry table.
+//! that were sent, and passes those that fail to the retry table. `consign_core`'s [`SourceLeader`] makes the decisions,
+//! and this module runs its statements.
 //!
 //! - The table: `table` has its settings, and `layout` its statements, built from `columns`, `key`, `expression`
 //!   and `fragments`.
-//! - The leader: `term` is its state, `pass` plans its reads, `page` runs them, `row` decodes, `removal` writes,
-//!   `copies` follows the retry table, and `edits` brings a copy's claim up to date with its row.
+//! - The leader: `claim` runs the steps of a claim, `page` and `blockers` its queries, `row` decodes, and `writes`
+//!   writes. `copies` follows the retry table, and `copy_facts` looks up the rows of copies.
 //! - Operators: `intake` has the table's state, `kept` serves their queries, `survey` serves `consign init`, and
 //!   `latest` serves `consign preview`.
 //!   `sample` reads the rows that `init` and `doctor` compare with the settings.
 
+mod blockers;
+mod claim;
 mod columns;
 mod copies;
-mod edits;
+mod copy_facts;
 mod expression;
 mod fragments;
 mod intake;
@@ -23,29 +26,29 @@ mod key;
 pub(crate) mod latest;
 mod layout;
 mod page;
-mod pass;
-mod removal;
 mod row;
 pub(crate) mod sample;
 mod survey;
 mod table;
-mod term;
 pub(crate) mod trace;
+mod writes;
 
-use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, Once, PoisonError};
 use std::time::Duration;
 
+use consign_core::internal::source::{Action, SourceLeader};
 use consign_core::lease::ClaimRequest;
 use consign_core::ports::{Claimed, StoreError};
-use consign_core::relay::Order;
-use consign_core::settle::{SettleBatch, Settled, Settlement, Transition};
+use consign_core::problem::{Problem, ProblemKind};
+use consign_core::relay::{DeadHead, Order};
+use consign_core::settle::{SettleBatch, Settled};
 use consign_core::time::Monotonic;
 use consign_failpoint as failpoint;
 
 use super::Outbox;
-use super::exclusive::{ExclusiveOutbox, RESIGN_POLL_INTERVAL};
+use super::exclusive::ExclusiveOutbox;
+use super::leadership::Leadership;
 use super::order::OrderSettings;
 use super::ordered::OrderedOutbox;
 use super::settling::Selection;
@@ -56,47 +59,38 @@ use crate::table::introspection::catalog;
 use crate::table::mapping::Identifier;
 pub use expression::SqlExpression;
 pub use intake::{ExistingRows, Intake, IntakeStatus, PassedBy, StrandedRows};
-use key::Key;
-use removal::{Leased, Removal};
 pub use survey::{SourceSurvey, ValueCounts};
 pub use table::{ColumnValue, InvalidSource, SourceTable, TypeSource, WhenSent};
-use term::Term;
+use writes::Leased;
 
-/// The interval between claims from the retry table doubles within these bounds while they find nothing.
-const RETRY_POLL: [Duration; 2] = [Duration::from_millis(10), Duration::from_secs(1)];
-
-/// In ordered mode, the longest time for which a backlog in the retry table keeps further rows out of it.
-const FEED_INTERVAL: Duration = Duration::from_secs(1);
+/// How long rows wait for a failing destination before that is reported as a problem.
+const REPORT_WAITING_AFTER: Duration = Duration::from_secs(3);
 
 /// A source table and its retry table, which one leader publishes. Clones share all state.
 #[derive(Clone, Debug)]
 pub struct SourceOutbox<D = Database> {
+    leadership: Arc<Leadership>,
+    /// Claims from the retry table in the default mode, and settles its events.
     retries: ExclusiveOutbox<D>,
-    /// In ordered mode, every row passes through the retry table, whose claims keep the order.
+    /// Claims from the retry table in ordered mode.
     ordered: Option<OrderedOutbox<D>>,
     intake: Intake,
     shared: Arc<Shared>,
 }
 
-#[derive(Debug, Default)]
+#[derive(Debug)]
 struct Shared {
-    held_max: usize,
-    term: Mutex<Term>,
-    /// Locked from the decision to write a receipt until the receipt has committed.
-    writing_receipt: tokio::sync::Mutex<()>,
-    /// Locked while source rows are brought up to date with their copies, so that no attempt counts twice.
-    following_copies: tokio::sync::Mutex<()>,
-    retry_poll: Mutex<RetryPoll>,
+    leader: Mutex<SourceLeader>,
+    /// Locked while source rows are brought up to date with their copies, so that no attempt counts twice. It holds
+    /// the row key up to which the failed copies were last checked.
+    following_copies: tokio::sync::Mutex<String>,
+    adoption_warning: Once,
 }
 
-#[derive(Debug, Default)]
-struct RetryPoll {
-    due: Monotonic,
-    interval: Duration,
-    /// Whether the source table had the last claim although the retry table was due.
-    has_waited: bool,
-    /// In ordered mode: when further rows go to the retry table.
-    next_feed: Monotonic,
+impl Shared {
+    fn leader(&self) -> MutexGuard<'_, SourceLeader> {
+        self.leader.lock().unwrap_or_else(PoisonError::into_inner)
+    }
 }
 
 impl<D: Backend> Outbox<D> {
@@ -114,12 +108,14 @@ impl<D: Backend> Outbox<D> {
             Order::PerAggregate { dead } => Some(self.ordered(OrderSettings { partitions: 0, dead })),
         };
         let outbox = self.with_kept_rows(&table);
-        SourceOutbox {
-            intake: Intake { is_ordered: ordered.is_some(), ..outbox.intake(table) },
-            ordered,
-            retries: outbox.exclusive(relay, lease, held_max),
-            shared: Arc::new(Shared { held_max, ..Shared::default() }),
-        }
+        let intake = Intake { is_ordered: ordered.is_some(), ..outbox.intake(table) };
+        let leadership = Arc::new(Leadership::new(outbox.without_backend_type(), relay, lease, held_max));
+        let shared = Arc::new(Shared {
+            leader: SourceLeader::new(order, held_max).into(),
+            following_copies: tokio::sync::Mutex::default(),
+            adoption_warning: Once::new(),
+        });
+        SourceOutbox { retries: outbox.led_by(Arc::clone(&leadership)), leadership, ordered, intake, shared }
     }
 
     /// Like [`Self::source`], without order.
@@ -168,13 +164,16 @@ impl<D: Backend> SourceOutbox<D> {
 
     /// Returns the lease's token while this relay publishes the table, and how many rows it has tried to delete.
     pub(crate) fn delete_progress(&self) -> (Option<u128>, u64) {
-        let token = self.retries.shared.leader_token();
-        (token.filter(|_| token == self.term().token), self.intake.deletes.load(Ordering::SeqCst))
+        let token = self.leadership.token();
+        (
+            token.filter(|_| token == self.shared.leader().lease_token()),
+            self.intake.deletes.load(Ordering::SeqCst),
+        )
     }
 
     /// Returns the retry table in exclusive mode, with a link back to this outbox.
     pub fn into_exclusive(self) -> ExclusiveOutbox<D> {
-        ExclusiveOutbox { fed_by: Some(Arc::new(self.clone())), ..self.retries }
+        self.retries.clone().with_source(self)
     }
 
     /// Returns the retry table's ordered claims, in ordered mode.
@@ -196,132 +195,33 @@ impl<D: Backend> SourceOutbox<D> {
 
     /// Returns events of one table if this relay is the leader. The tables take turns while both have events.
     pub async fn claim(&self, request: ClaimRequest) -> Result<Claimed, StoreError> {
-        if let Some(ordered) = &self.ordered {
-            return self.claim_in_order(ordered, request).await;
+        // After any error, the table's columns may have changed.
+        match self.claim_source(&request).await.inspect_err(|_| self.intake.layout.clear())? {
+            Some(claimed) => Ok(claimed),
+            None => self.claim_retries(request).await,
         }
-        let (is_due, has_waited) = {
-            let mut poll = self.retry_poll();
-            let is_due = self.now() >= poll.due;
-            let has_waited = poll.has_waited;
-            poll.has_waited = is_due && !has_waited;
-            (is_due, has_waited)
-        };
-        // If the source table is left out, the engine has to claim again at once.
-        let mut read = Claimed { more: true, deferred: 1, ..Claimed::default() };
-        if !has_waited {
-            // After any error, the table's columns may have changed.
-            let taken = self.lead_and_take(&request).await.inspect_err(|_| self.intake.layout.clear())?;
-            match taken {
-                Some(empty) if is_due && empty.claims.is_empty() => read = empty,
-                Some(claimed) => return Ok(claimed),
-                None => {
-                    self.retry_poll().has_waited = false;
-                    return Ok(Claimed::default());
-                }
-            }
-        }
-        let token = request.token().bits();
-        let mut claimed = self.retries.claim(request).await;
-        if let Ok(Claimed { claims, .. }) = &mut claimed {
-            *claims = self.apply_edits(std::mem::take(claims), token).await;
-        }
-        let mut poll = self.retry_poll();
-        let [least, most] = RETRY_POLL;
-        let is_busy = claimed.as_ref().is_ok_and(|it| it.claims.len() + it.malformed.len() + it.deferred > 0);
-        let interval = if is_busy { Duration::ZERO } else { (2 * poll.interval).clamp(least, most) };
-        *poll = RetryPoll { due: self.now().plus(interval), interval, ..RetryPoll::default() };
-        claimed.map(|it| Claimed { more: it.more || read.more, deferred: it.deferred + read.deferred, ..it })
-    }
-
-    /// Passes the next rows of the source table to the retry table, and claims from there.
-    async fn claim_in_order(
-        &self,
-        ordered: &OrderedOutbox<D>,
-        request: ClaimRequest,
-    ) -> Result<Claimed, StoreError> {
-        let mut fed = Claimed { more: true, ..Claimed::default() };
-        let is_feeding = self.now() >= self.retry_poll().next_feed;
-        if is_feeding {
-            let taken = self.lead_and_take(&request).await.inspect_err(|_| self.intake.layout.clear())?;
-            let Some(taken) = taken else { return Ok(Claimed::default()) };
-            fed = taken;
-        }
-        let turn = self.retries.shared.turn.lock().await;
-        let Some(token) = self.retries.shared.leader_token().filter(|_| !turn.leaving) else {
-            return Ok(Claimed::default());
-        };
-        let claim_token = request.token().bits();
-        let mut claimed = ordered.claim_as(request, Some(token)).await?;
-        claimed.claims = self.apply_edits(claimed.claims, claim_token).await;
-        let mut poll = self.retry_poll();
-        if !claimed.more {
-            poll.next_feed = Monotonic::default();
-        } else if is_feeding {
-            poll.next_feed = self.now().plus(FEED_INTERVAL);
-        }
-        Ok(Claimed { more: claimed.more || fed.more, deferred: claimed.deferred + fed.deferred, ..claimed })
-    }
-
-    /// Returns `None` if another relay is the leader, or if this one is resigning.
-    async fn lead_and_take(&self, request: &ClaimRequest) -> Result<Option<Claimed>, StoreError> {
-        let table = self.retries.table().await?;
-        let turn = self.retries.shared.turn.lock().await;
-        if turn.leaving {
-            return Ok(None);
-        }
-        if self.retries.shared.leader_token().is_none() {
-            self.intake.outbox.shared.bookmark.clear();
-            self.retries.take_over(&table).await?;
-        }
-        let Some(leased) = self.leader_lease().await? else { return Ok(None) };
-        self.take(&leased, request).await.map(Some)
     }
 
     /// Records the results of publishes. Unlike an ordinary settle, it may commit several times.
     pub async fn settle(&self, batch: &SettleBatch) -> Result<Vec<Settled>, StoreError> {
-        let mut answers = vec![None; batch.settlements.len()];
-        let mut turn = None;
-        let holds_rows = !self.term().held.is_empty();
-        if holds_rows && let Some(leased) = self.leader_lease().await? {
-            for (how, (places, keys)) in self.removals(batch, &leased) {
-                let passed = if how == Removal::Sent {
-                    self.confirm(&leased, &keys).await?
-                } else {
-                    if turn.is_none() {
-                        // A claim from the retry table would take the moved rows for those of another relay.
-                        turn = Some(self.retries.shared.turn.lock().await);
-                    }
-                    leased.remove(&keys, how).await?
-                };
-                // The retry table settles the moved rows. It also fences all rows after the lease is lost.
-                let Some(passed) = passed else { break };
-                for (place, key) in places.into_iter().zip(&keys) {
-                    let is_done = how == Removal::Sent || passed.contains(&key.id);
-                    answers[place] = is_done.then_some(Settled::Applied);
-                }
+        let mut settling = self.shared.leader().begin_settle(batch, self.leadership.token());
+        let mut without_claims = None;
+        while let Some(write) = settling.next_write() {
+            let Some(leased) = self.leased().await? else { break };
+            if matches!(write.action, Action::Transfer(_)) && without_claims.is_none() {
+                // A claim from the retry table would take the transferred rows for those of another relay.
+                without_claims = Some(self.leadership.exclude_claims().await);
             }
+            settling.record(&write, &leased.run(&write).await?);
         }
-        let open = batch.settlements.iter().zip(&answers).filter(|(_, answer)| answer.is_none());
-        let rest = Selection { settlements: open.map(|(one, _)| one).collect(), repeat: batch.repeat };
-        let mut settled = Vec::new().into_iter();
+        let rest = Selection { settlements: settling.for_retry_table(batch), repeat: batch.repeat };
+        let mut retried = Vec::new();
         if !rest.settlements.is_empty() {
-            for settlement in &rest.settlements {
-                self.term().edits.settle(settlement);
-            }
-            settled = self.retries.settle_selection(&rest).await?.into_iter();
-            self.expect_retries();
+            retried = self.retries.settle_selection(&rest).await?;
+            drop(without_claims);
             self.follow_settled(&rest).await;
         }
-        let held = &mut self.term().held;
-        for one in &batch.settlements {
-            // After its lease has ended, a row may be held again under another token.
-            if let Some((id, row)) = held.remove_entry(one.id().as_str())
-                && row.token != one.token().bits()
-            {
-                held.insert(id, row);
-            }
-        }
-        Ok(answers.into_iter().filter_map(|answer| answer.or_else(|| settled.next())).collect())
+        Ok(self.shared.leader().finish_settle(self.now(), batch, settling, retried))
     }
 
     /// Brings the source rows of settled copies up to date. A later claim repeats that if it fails.
@@ -332,110 +232,64 @@ impl<D: Backend> SourceOutbox<D> {
         failpoint::pass("copy.after_settle");
         let ids: Vec<&str> = settled.settlements.iter().map(|one| one.id().as_str()).collect();
         let following = async {
-            let Some(leased) = self.leader_lease().await? else { return Ok(()) };
-            let _alone = self.shared.following_copies.lock().await;
-            let confirmed = self.term().edits.confirmed.clone();
-            leased.follow_copies(Some(&ids), &confirmed).await.map(drop)
+            let Some(leased) = self.leased().await? else { return Ok(()) };
+            leased.follow_settled_copies(&ids).await
         };
         if let Err::<(), StoreError>(error) = following.await {
             tracing::debug!(%error, "cannot update the source rows of settled events yet");
         }
-        self.term().edits.confirmed.retain(|id, _| !ids.contains(&&**id));
-    }
-
-    /// Groups the batch's rows of the source table, each with its place in the batch.
-    fn removals(&self, batch: &SettleBatch, leased: &Leased) -> BTreeMap<Removal, (Vec<usize>, Vec<Key>)> {
-        let term = self.term();
-        let mut groups = BTreeMap::<_, (Vec<_>, Vec<_>)>::new();
-        // The retry table also records the response to an HTTP call.
-        let is_sent = |one: &Settlement| matches!(one.to(), Transition::Sent(_)) && one.ending().is_none();
-        for (place, one) in batch.settlements.iter().enumerate().filter(|_| term.token == Some(leased.token))
-        {
-            if let Some(held) =
-                term.held.get(one.id().as_str()).filter(|held| held.token == one.token().bits())
-            {
-                let how = if is_sent(one) { Removal::Sent } else { Removal::Claim(held.token) };
-                groups.entry(how).or_default().extend([(place, held.key.clone())]);
-            }
-        }
-        groups
-    }
-
-    /// Marks or deletes sent rows, or names them in a receipt. The result is that of [`Leased::remove`].
-    async fn confirm(&self, leased: &Leased, keys: &[Key]) -> Result<Option<Vec<Arc<str>>>, StoreError> {
-        let writing = self.shared.writing_receipt.lock().await;
-        let receipt = {
-            let mut term = self.term();
-            // A row of an earlier pass may lie ahead of the cursor, where it would be read again.
-            let is_behind =
-                |key: &Key| term.held.get(&key.id).is_some_and(|held| held.pass == term.pass.number);
-            let may =
-                leased.layout.has_flag("receipts") && term.pass.in_backlog && keys.iter().all(is_behind);
-            may.then(|| leased.receipt(keys)).flatten().inspect(|_| term.has_receipts = true)
-        };
-        let passed = if let Some(receipt) = receipt {
-            let is_written = self.intake.execute(receipt).await? == 1;
-            failpoint::pass("receipt.after_commit");
-            is_written.then(Vec::new)
-        } else {
-            drop(writing);
-            leased.remove(keys, Removal::Sent).await?
-        };
-        failpoint::pass("settle.after_update_before_commit");
-        Ok(passed)
     }
 
     /// See [`ExclusiveOutbox::stand_by`].
     pub fn stand_by(&self, standing_by: bool) {
-        self.retries.stand_by(standing_by);
+        self.leadership.stand_by(standing_by);
     }
 
     /// See [`ExclusiveOutbox::hold`].
     pub async fn hold(&self) -> Result<(), StoreError> {
-        if self.retries.shared.standing_by.load(Ordering::Relaxed) {
-            return self.release().await;
-        }
-        self.retries.hold().await
+        if self.leadership.is_standing_by() { self.release().await } else { self.leadership.renew().await }
     }
 
     /// See [`ExclusiveOutbox::release`]. Receipts are left to the next leader.
     pub async fn release(&self) -> Result<(), StoreError> {
-        let lease = &self.retries.shared;
-        lease.turn.lock().await.leaving = true;
-        while lease.leader_token().is_some() && !self.term().held.is_empty() {
-            self.retries.renew_lease(lease.lease, true).await?;
-            tokio::time::sleep(RESIGN_POLL_INTERVAL).await;
-            self.term().expire(self.now());
+        self.leadership.drain(|now| self.shared.leader().holds_rows(now)).await?;
+        if let Some(leased) = self.leased().await? {
+            let progress = self.shared.leader().resign(leased.token);
+            if let Some(progress) = progress {
+                leased.record(progress).await?;
+            }
         }
-        if let Some(leased) = self.leader_lease().await? {
-            self.end_term(&leased).await?;
-        }
-        self.retries.release().await
+        self.leadership.resign().await
     }
 
     /// Returns `None` unless this relay is the leader.
-    async fn leader_lease(&self) -> Result<Option<Leased>, StoreError> {
-        let Some(token) = self.retries.shared.leader_token() else { return Ok(None) };
+    async fn leased(&self) -> Result<Option<Leased>, StoreError> {
+        let Some(token) = self.leadership.token() else { return Ok(None) };
         let layout = self.intake.layout().await?;
-        let lease = self.retries.table().await?.leader_lease.clone();
-        Ok(Some(Leased { intake: self.intake.clone(), layout, lease, token }))
+        let lease = self.leadership.lease().await?;
+        Ok(Some(Leased {
+            intake: self.intake.clone(),
+            shared: Arc::clone(&self.shared),
+            layout,
+            lease,
+            token,
+        }))
     }
 
-    fn expect_retries(&self) {
-        let mut poll = self.retry_poll();
-        poll.due = Monotonic::default();
-        poll.interval = Duration::ZERO;
+    fn blocks_behind_dead(&self) -> bool {
+        self.ordered.as_ref().is_some_and(|ordered| ordered.settings().dead == DeadHead::Block)
     }
 
     fn now(&self) -> Monotonic {
-        self.retries.shared.now()
+        self.leadership.now()
     }
+}
 
-    fn term(&self) -> MutexGuard<'_, Term> {
-        self.shared.term.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn retry_poll(&self) -> MutexGuard<'_, RetryPoll> {
-        self.shared.retry_poll.lock().unwrap_or_else(PoisonError::into_inner)
-    }
+/// Describes the failure for which rows wait in the source table, while this relay is its leader. No table records it.
+pub fn waiting_rows<D: Backend>(source: &SourceOutbox<D>) -> Option<Problem> {
+    source.leadership.token()?;
+    let leader = source.shared.leader();
+    let waiting = leader.waiting(source.now(), REPORT_WAITING_AFTER)?;
+    let detail = format!("event {} and later ones: {}", waiting.event_id, waiting.reason);
+    Some(Problem::new(ProblemKind::WaitingRows, source.outbox().mapping().table().as_str(), detail))
 }

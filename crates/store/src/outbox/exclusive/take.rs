@@ -17,7 +17,7 @@ use consign_core::ports::{Claimed, StoreError};
 use consign_failpoint as failpoint;
 use futures_util::FutureExt;
 
-use super::{ExclusiveOutbox, Shared, Table, Turn};
+use super::{ExclusiveOutbox, Schedule, Table};
 use crate::driver::database::{Backend, Purpose};
 use crate::driver::session::{Bind, Session, query};
 use crate::driver::unit::UnitError;
@@ -25,6 +25,7 @@ use crate::outbox::bookmark::Bookmark;
 use crate::outbox::claim::{Due, find, into_claims, mark, rows_that_fit};
 use crate::outbox::duplicate_ids;
 use crate::outbox::leader_lease::hex;
+use crate::outbox::leadership::Leadership;
 use crate::outbox::rejected_rows::{NO_ROW, Skipped};
 use crate::statement::padded;
 
@@ -36,7 +37,7 @@ const EXCLUDED_MAX: usize = 4096;
 
 /// The inputs of one fetch.
 struct Fetch {
-    shared: Arc<Shared>,
+    leadership: Arc<Leadership>,
     table: Arc<Table>,
     bookmark: Arc<Bookmark>,
     request: ClaimRequest,
@@ -46,18 +47,18 @@ struct Fetch {
 
 /// Fetches the rows for `request`, and registers them with the leader's state.
 pub(super) async fn take<D: Backend>(
-    ExclusiveOutbox { outbox, shared, .. }: &ExclusiveOutbox<D>,
+    ExclusiveOutbox { outbox, leadership, .. }: &ExclusiveOutbox<D>,
     table: Arc<Table>,
     request: ClaimRequest,
     leader_token: u128,
-    turn: &mut Turn,
+    schedule: &mut Schedule,
 ) -> Result<Claimed, StoreError> {
-    let checks_other_relays = shared.now() >= turn.next_other_relays_check;
+    let checks_other_relays = leadership.now() >= schedule.next_other_relays_check;
     if checks_other_relays {
-        turn.next_other_relays_check = shared.now().plus(OTHER_RELAYS_CHECK_INTERVAL);
+        schedule.next_other_relays_check = leadership.now().plus(OTHER_RELAYS_CHECK_INTERVAL);
     }
     let fetch = Arc::new(Fetch {
-        shared: Arc::clone(shared),
+        leadership: Arc::clone(leadership),
         table,
         bookmark: Arc::clone(&outbox.shared.bookmark),
         request,
@@ -67,7 +68,7 @@ pub(super) async fn take<D: Backend>(
     let store = outbox.store();
     let prepared = &fetch.table.prepared;
     let may_skip_locks = prepared.claims_whole && prepared.repeated_ids.is_none() && !checks_other_relays;
-    if may_skip_locks && shared.now() >= turn.locks_until {
+    if may_skip_locks && leadership.now() >= schedule.locks_until {
         let purpose = if store.dialect().autocommits { Purpose::Poll } else { Purpose::Claim };
         let attempt = |skipped| {
             let fetch = Arc::clone(&fetch);
@@ -81,9 +82,9 @@ pub(super) async fn take<D: Backend>(
             .await
             .inspect_err(|_| fetch.bookmark.clear())?
         {
-            return Ok(shared.leader().receive(shared.now(), leader_token, taken));
+            return Ok(leadership.leader().receive(leadership.now(), leader_token, taken));
         }
-        turn.locks_until = shared.now().plus(LOCK_FOR);
+        schedule.locks_until = leadership.now().plus(LOCK_FOR);
     }
     let attempt = |skipped| {
         let fetch = Arc::clone(&fetch);
@@ -93,7 +94,7 @@ pub(super) async fn take<D: Backend>(
     };
     let taken =
         prepared.rejected_rows.run_without_rejected(attempt).await.inspect_err(|_| fetch.bookmark.clear())?;
-    Ok(shared.leader().receive(shared.now(), leader_token, taken))
+    Ok(leadership.leader().receive(leadership.now(), leader_token, taken))
 }
 
 impl Fetch {
@@ -103,11 +104,11 @@ impl Fetch {
         session: &mut Session<'_>,
         skipped: &Skipped,
     ) -> Result<Option<Taken>, UnitError> {
-        let Self { shared, table, request, .. } = self;
+        let Self { leadership, table, request, .. } = self;
         let prepared = &*self.table.prepared;
         let excluded: Vec<_> = {
-            let mut leader = shared.leader();
-            let now = shared.now();
+            let mut leader = leadership.leader();
+            let now = leadership.now();
             if leader.sweep(now) + skipped.len() >= EXCLUDED_MAX || leader.fetch_mode(now) != FetchMode::Read
             {
                 return Ok(None);
@@ -122,7 +123,9 @@ impl Fetch {
         let mut checksums = Vec::with_capacity(found.len());
         for row in found {
             let Some(candidate) = Due::read(&row, prepared)? else { continue };
-            if candidate.needs_claim() || row.get("may_be_locked")? || !shared.leader().is_free(&candidate.id)
+            if candidate.needs_claim()
+                || row.get("may_be_locked")?
+                || !leadership.leader().is_free(&candidate.id)
             {
                 // The row may lie before the bookmark, and this read may have used up the full scan.
                 self.bookmark.clear();
@@ -144,7 +147,7 @@ impl Fetch {
         // Postponed rows are no longer due, so the lock leaves them out.
         duplicate_ids::postpone(session, &self.table.prepared, ids.iter()).await?;
         let rows = self.lock(session, &ids).await?;
-        let mode = self.shared.leader().fetch_mode(self.shared.now());
+        let mode = self.leadership.leader().fetch_mode(self.leadership.now());
         self.hold(session, rows, ids.len(), mode).await
     }
 
@@ -156,7 +159,7 @@ impl Fetch {
         listed: usize,
         mode: FetchMode,
     ) -> Result<Taken, UnitError> {
-        let Self { shared, request, .. } = self;
+        let Self { leadership, request, .. } = self;
         let prepared = &*self.table.prepared;
         let taken = rows_that_fit(&due, prepared, request);
         let is_last_page = listed < request.limit as usize;
@@ -169,7 +172,7 @@ impl Fetch {
         }
         failpoint::pass("claim.after_select");
         let token = request.token().bits();
-        let until = shared.now().plus(request.length);
+        let until = leadership.now().plus(request.length);
         let hold = |(row, checksum): (&Due, i64)| {
             (
                 row.id.clone(),
@@ -190,10 +193,11 @@ impl Fetch {
 
     /// Falls back to ordinary claims if the table has a claim that this leader did not make.
     async fn check_other_relays(&self, session: &mut Session<'_>) -> Result<(), UnitError> {
-        let own: Vec<_> = self.shared.leader().claims().into_iter().map(|token| Some(hex(token))).collect();
+        let own: Vec<_> =
+            self.leadership.leader().claims().into_iter().map(|token| Some(hex(token))).collect();
         for row in query(&self.table.other_claims).fetch_all(session).await? {
             if !own.contains(&row.get("token")?) {
-                self.shared.fall_back_to_claims(
+                self.leadership.fall_back_to_claims(
                     "another relay has claimed rows, possibly an older release without exclusive mode",
                 );
             }
@@ -203,15 +207,15 @@ impl Fetch {
 
     /// Returns the ids of due rows that the leader does not hold yet, up to the request's limit.
     async fn free_ids(&self, session: &mut Session<'_>, skipped: &Skipped) -> Result<Vec<String>, UnitError> {
-        let Self { shared, table, request, .. } = self;
+        let Self { leadership, table, request, .. } = self;
         let prepared = &*self.table.prepared;
-        let excluded = shared.leader().sweep(shared.now()) + skipped.len();
+        let excluded = leadership.leader().sweep(leadership.now()) + skipped.len();
         let limit = request.limit.saturating_add(u32::try_from(excluded).unwrap_or(u32::MAX));
         let select = |text: &_| query(text).set("limit", limit);
         let found = find(session, prepared, table.ids.each_ref(), &self.bookmark, select).await?;
         let ids = found.iter().filter_map(|row| prepared.ids.find(row, "event_id").transpose());
         let mut ids = ids.collect::<Result<Vec<_>, _>>()?;
-        let leader = shared.leader();
+        let leader = leadership.leader();
         ids.retain(|id| leader.is_free(id) && !skipped.contains(id));
         ids.truncate(request.limit as usize);
         Ok(ids)
@@ -231,11 +235,11 @@ impl Fetch {
             if let Some(due) = Due::read(&row, prepared)?
                 && rows.insert(due.id.clone(), (due, row.get::<i64>("checksum")?)).is_some()
             {
-                self.shared.fall_back_to_claims("two rows have the same event id");
+                self.leadership.fall_back_to_claims("two rows have the same event id");
             }
         }
         for id in ids.iter().filter(|id| !rows.contains_key(*id)) {
-            self.shared.leader().pass_by(id.clone(), self.shared.now());
+            self.leadership.leader().pass_by(id.clone(), self.leadership.now());
         }
         Ok(ids.iter().filter_map(|id| rows.remove(id)).unzip())
     }

@@ -11,10 +11,11 @@ use std::time::Duration;
 
 use consign_core::ports::StoreError;
 
-use super::{Shared, Table};
+use super::Table;
 use crate::driver::session::{Query, Session, query};
 use crate::driver::unit::UnitError;
 use crate::outbox::leader_lease::hex;
+use crate::outbox::leadership::Leadership;
 use crate::outbox::rejected_rows::{NO_ROW, caused_by_rows};
 use crate::outbox::settling::{Change, Order, Selection, micros};
 
@@ -32,12 +33,12 @@ impl Unclaimed {
     /// them.
     pub(super) fn of(
         batch: &Selection<'_>,
-        shared: &Shared,
+        leadership: &Leadership,
         table: Arc<Table>,
         lease: Duration,
     ) -> Option<Arc<Self>> {
-        let leader = shared.leader();
-        let leader_token = leader.token(shared.now())?;
+        let leader = leadership.leader();
+        let leader_token = leader.token(leadership.now())?;
         let read = batch.settlements.iter().enumerate().filter_map(|(index, settlement)| {
             Some((index, leader.checksum(settlement.id().as_str(), settlement.token().bits())?))
         });

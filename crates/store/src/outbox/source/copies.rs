@@ -11,26 +11,25 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use consign_core::event::{Event, NewEvent};
+use consign_core::event::{Event, EventId, NewEvent};
+use consign_core::internal::source::{RowKey, SettledContents};
 use consign_core::ports::StoreError;
 use consign_failpoint as failpoint;
 use futures_util::FutureExt;
 use uuid::Uuid;
 
-use super::edits::Checksums;
 use super::expression::UNEVALUATED;
 use super::intake::Intake;
-use super::key::Key;
 use super::layout::{Layout, ROWS_MAX};
-use super::removal::{LOCKED, Leased, UPDATE_IGNORED, bisect};
 use super::row::Found;
+use super::writes::{LOCKED, Leased, UPDATE_IGNORED, Writer};
 use crate::driver::database::Purpose;
 use crate::driver::session::{Bind, Query, Row, Session, query};
 use crate::driver::unit::UnitError;
 use crate::outbox::append::Appending;
 use crate::outbox::leader_lease::hex;
 use crate::outbox::prepared::Prepared;
-use crate::outbox::rejected_rows::{check_count, is_rejection};
+use crate::outbox::rejected_rows::{bisect, check_count, is_rejection};
 use crate::outbox::settling::micros;
 use crate::sql::{self, File};
 use crate::statement::text::Text;
@@ -74,19 +73,24 @@ struct Change {
 }
 
 /// Renders a statement for the retry table, with the template flags `words`.
-fn on_retry_table(layout: &Layout, retries: &Prepared, file: File, words: &[(&'static str, bool)]) -> Query {
+pub(super) fn on_retry_table(
+    layout: &Layout,
+    retries: &Prepared,
+    file: File,
+    words: &[(&'static str, bool)],
+) -> Query {
     let words = retries.update_words().chain(words.iter().copied());
     query(&Text::with_words(layout.dialect, file, &retries.names, &retries.shape, words))
         .set("outbox", &layout.name)
 }
 
 /// Returns the rows' event ids as the retry table stores them.
-fn ids<'k>(retries: &Prepared, rows: &'k [Key]) -> Vec<Bind<'k>> {
+fn ids<'k>(retries: &Prepared, rows: &'k [RowKey]) -> Vec<Bind<'k>> {
     retries.ids.bind_all(rows.iter().map(|row| &*row.id)).collect()
 }
 
 /// Returns the keys under which `consign_copy` lists the source rows.
-fn row_keys(layout: &Layout, rows: &[Key]) -> Vec<Option<String>> {
+pub(super) fn row_keys(layout: &Layout, rows: &[RowKey]) -> Vec<Option<String>> {
     rows.iter().map(|row| layout.key.row_key(&row.id)).collect()
 }
 
@@ -108,7 +112,9 @@ pub(super) async fn insert(
     let mut events = Vec::new();
     for row in found {
         let mut event = row.event.map_err(StoreError::Data)?;
-        intake.label(&mut event, publication);
+        if intake.labels_publications() {
+            event.set_publication(hex(publication));
+        }
         let Event { id, aggregate, event_type, payload, headers, route_key, business_key, .. } = event;
         let empty = NewEvent::new(event_type, "", "");
         events.push(NewEvent { id: Some(id), aggregate, payload, headers, route_key, business_key, ..empty });
@@ -119,7 +125,7 @@ pub(super) async fn insert(
     // If the application has made a failed row pending again, the new copy replaces its dead letter. In
     // ordered mode, it also takes over the sequence number, to stay ahead of the later events of its
     // aggregate.
-    let replaced: Vec<Key> = keys.iter().filter(|key| key.has_dead_copy).cloned().collect();
+    let replaced: Vec<RowKey> = keys.iter().filter(|key| key.has_dead_copy).cloned().collect();
     let mut sequence_numbers = Vec::new();
     if layout.reading.is_ordered {
         sequence_numbers = statement(sql::COPY_SEQUENCE, &[])
@@ -127,7 +133,17 @@ pub(super) async fn insert(
             .fetch_all(session)
             .await?;
     }
-    statement(sql::COPY_REMOVE, &[]).list("ids", ids(retries, &replaced)).execute(session).await?;
+    statement(sql::COPY_REMOVE, &[("failed", true)])
+        .list("ids", ids(retries, &replaced))
+        .execute(session)
+        .await?;
+    // A row may have been skipped because a finished event without an entry has its id.
+    let skipped: Vec<RowKey> =
+        keys.iter().filter(|key| key.tries > 0 && layout.table.keeps_rows()).cloned().collect();
+    statement(sql::COPY_REMOVE, &[("finished", true)])
+        .list("ids", ids(retries, &skipped))
+        .execute(session)
+        .await?;
     Appending { prepared: retries }.run(session, events).await.map_err(|error| match error {
         AppendError::Store(error) => error,
         refusal => StoreError::Data(refusal.to_string()),
@@ -158,19 +174,35 @@ pub(super) async fn insert(
 }
 
 /// Returns the statement that creates or resets the rows' entries in `consign_copy`.
-fn record_entries(layout: &Layout, retries: &Prepared, rows: &[Key]) -> Query {
+fn record_entries(layout: &Layout, retries: &Prepared, rows: &[RowKey]) -> Query {
     (layout.query(sql::COPY_INSERT, &[]).list("row_keys", row_keys(layout, rows)))
         .list("ids", ids(retries, rows))
         .list("checksums", rows.iter().map(|key| key.checksum))
 }
 
 impl Leased {
-    /// Brings source rows up to date with their copies: those with these event ids, or any. Returns false if more
-    /// may be left. `confirmed` has the rows that were published with a later content than that of their copies.
-    pub(super) async fn follow_copies(
+    /// Brings all source rows up to date with their copies. Returns false if more may be left.
+    pub(super) async fn follow_all_copies(&self) -> Result<bool, StoreError> {
+        let mut checked_up_to = self.shared.following_copies.lock().await;
+        let contents = self.shared.leader().settled_contents();
+        let is_done = self.follow_copies(None, &contents).await?;
+        if !self.layout.has_flag("resettable") {
+            *checked_up_to = self.intake.uncover_changed_rows(&self.layout, &checked_up_to).await?;
+        }
+        Ok(is_done)
+    }
+
+    /// Brings the source rows of the copies with these event ids up to date.
+    pub(super) async fn follow_settled_copies(&self, event_ids: &[&str]) -> Result<(), StoreError> {
+        let _alone = self.shared.following_copies.lock().await;
+        let contents = self.shared.leader().settled_contents();
+        self.follow_copies(Some(event_ids), &contents).await.map(drop)
+    }
+
+    async fn follow_copies(
         &self,
         event_ids: Option<&[&str]>,
-        confirmed: &Checksums,
+        contents: &SettledContents,
     ) -> Result<bool, StoreError> {
         let layout = &self.layout;
         let retries = self.intake.outbox.prepared().await?;
@@ -179,19 +211,22 @@ impl Leased {
         let select = on_retry_table(layout, &retries, sql::COPY_CHANGED, &[("listed", event_ids.is_some())]);
         let select = select.list("row_keys", listed).set("limit", limit as u64);
         let mut changed = self.intake.list(select, |row| self.decode_change(&retries, row)).await?;
-        for (_, key) in changed.iter_mut().filter(|(change, _)| change.state == State::Sent) {
-            key.checksum = confirmed.get(&key.id).copied().unwrap_or(key.checksum);
+        for (change, key) in &mut changed {
+            let content = contents.get(&EventId::stored(&*key.id));
+            // Only a confirmed content may mark its row as sent.
+            let content = content.filter(|(_, is_sent)| *is_sent || change.state != State::Sent);
+            key.checksum = content.map_or(key.checksum, |(checksum, _)| *checksum);
         }
         let is_done = changed.len() < limit;
         // Write each group in one transaction. If the database rejects a group, halve it until the row at
-        // fault is alone. Rows that are rejected or locked are *passed by*: recorded, and tried again later.
+        // fault is alone. Rows that are rejected or locked are skipped: recorded, and tried again later.
         let mut groups: VecDeque<_> = changed.chunks(ROWS_MAX).map(<[_]>::to_vec).collect();
-        let mut passed_by = Vec::new();
+        let mut skipped = Vec::new();
+        let mut writer = Writer::new(self);
         while let Some(group) = groups.pop_front() {
-            let keys: Vec<Key> = group.iter().map(|(_, key)| key.clone()).collect();
-            let reason = match self.follow_group(group.clone()).await {
+            let keys: Vec<RowKey> = group.iter().map(|(_, key)| key.clone()).collect();
+            let reason = match writer.write(|leased| leased.follow_group(group.clone())).await {
                 Ok(()) => {
-                    // Remove any record of these rows having been passed by.
                     self.forget(&keys).await?;
                     continue;
                 }
@@ -207,18 +242,18 @@ impl Leased {
             };
             let reason =
                 format!("the row cannot be given the state of its copy in the retry table: {reason}");
-            passed_by.extend(keys.into_iter().map(|key| (key, reason.clone())));
+            skipped.extend(keys.into_iter().map(|key| (key, reason.clone())));
         }
-        self.pass_by(&passed_by).await?;
+        self.skip(&skipped).await?;
         Ok(is_done)
     }
 
     /// Decodes a row of `copy_changed.sql`.
-    fn decode_change(&self, retries: &Prepared, row: &Row) -> Result<(Change, Key), sqlx::Error> {
-        let key = Key {
+    fn decode_change(&self, retries: &Prepared, row: &Row) -> Result<(Change, RowKey), sqlx::Error> {
+        let key = RowKey {
             checksum: row.get("checksum")?,
             tries: row.get::<Option<i64>>("tries")?.unwrap_or(0),
-            ..Key::of(retries.ids.read(row, "event_id")?)
+            ..RowKey::of(retries.ids.read(row, "event_id")?)
         };
         let state = match row.get::<i64>("state")? {
             0 => State::Waiting,
@@ -239,8 +274,8 @@ impl Leased {
     }
 
     /// Updates source rows and their entries in one transaction. Fails if this relay is no longer the leader.
-    async fn follow_group(&self, group: Vec<(Change, Key)>) -> Result<(), StoreError> {
-        let mut changes = BTreeMap::<Change, Vec<Key>>::new();
+    async fn follow_group(self, group: Vec<(Change, RowKey)>) -> Result<(), StoreError> {
+        let mut changes = BTreeMap::<Change, Vec<RowKey>>::new();
         for (change, key) in group {
             changes.entry(change).or_default().push(key);
         }
@@ -269,7 +304,7 @@ impl Leased {
         session: &mut Session<'_>,
         retries: &Prepared,
         change: &Change,
-        rows: &[Key],
+        rows: &[RowKey],
     ) -> Result<(), UnitError> {
         let layout = &self.layout;
         let assignments = match change.state {
@@ -293,7 +328,7 @@ impl Leased {
         let holds_all_rows = layout.has_unique_id && updated == rows.len() as u64;
         if change.state != State::Sent && layout.table.has_expressions() && holds_all_rows {
             let found = layout.select(session, &rows, &CHECKSUMS_ONLY).await?;
-            let rows: Vec<Key> = found.into_iter().map(|row| row.key).collect();
+            let rows: Vec<RowKey> = found.into_iter().map(|row| row.key).collect();
             record_entries(layout, retries, &rows).execute(session).await?;
         }
         Ok(())
@@ -306,7 +341,7 @@ impl Leased {
         session: &mut Session<'_>,
         retries: &Prepared,
         change: &Change,
-        rows: &[Key],
+        rows: &[RowKey],
     ) -> Result<(), UnitError> {
         let layout = &self.layout;
         let file = match change.state {

@@ -5,16 +5,16 @@
 
 use std::collections::VecDeque;
 
+use consign_core::internal::source::RowKey;
 use consign_core::ports::StoreError;
 
 use super::columns::unfit;
-use super::key::Key;
 use super::layout::Layout;
-use super::removal::bisect;
 use super::row::{Found, checksum};
 use super::table::{InvalidSource, SourceTable};
 use crate::driver::session::{Session, query};
 use crate::driver::unit::UnitError;
+use crate::outbox::rejected_rows::bisect;
 use crate::sql;
 use crate::statement::text::Text;
 use crate::table::introspection::{Column, TableShape};
@@ -161,7 +161,7 @@ impl Layout {
     pub(super) async fn select_isolating(
         &self,
         session: &mut Session<'_>,
-        rows: &[Key],
+        rows: &[RowKey],
         words: &[(&str, bool)],
     ) -> Result<Vec<Found>, UnitError> {
         let mut found = Vec::new();

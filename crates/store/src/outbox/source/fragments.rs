@@ -69,12 +69,9 @@ impl Fragments<'_> {
         let fields = fields.iter().map(|(_, origin)| format!("@intake_text({}),", self.value(origin)));
         let inputs =
             inputs.iter().map(|name| format!("-- ? !sql_checksum: @bytes({}) AS input,", qualified(name)));
-        let kind_columns = ["event_type", "route_key"].map(|standard| {
-            format!(
-                "@left(@text({}), 255) AS {standard}",
-                table.column(standard).map_or("NULL".into(), qualified)
-            )
-        });
+        let column = |standard| table.column(standard).map_or("NULL".into(), qualified);
+        let kind_columns = ["event_type", "route_key"]
+            .map(|standard| format!("@left(@text({}), 255) AS {standard}", column(standard)));
         let by_age = table.created_at.iter().filter(|_| table.sequence.is_none()).chain(sort_columns(table));
         let sequence = table.sequence.as_ref().map_or("NULL".into(), |name| self.as_text(name));
         let mut fragments = vec![
@@ -83,7 +80,10 @@ impl Fragments<'_> {
             ("payload", self.payload()),
             ("created_at", time(&table.created_at)),
             ("available_at", time(&table.available_at)),
-            ("aggregate_id", qualified(&table.aggregate_id)),
+            ("aggregate_type", column("aggregate_type")),
+            ("aggregate_id", column("aggregate_id")),
+            ("event_type", column("event_type")),
+            ("sequence", table.sequence.as_ref().map_or("NULL".into(), qualified)),
             ("sequence_text", sequence),
             ("text_columns", join(fields.chain(inputs), "\n")),
             (

@@ -11,14 +11,13 @@
 //!   `consign_passed_by`, and tried again later.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU64, Ordering};
 
-use consign_core::event::Event;
 use consign_core::finding::Finding;
+use consign_core::internal::source::RowKey;
 use consign_core::ports::StoreError;
 use futures_util::FutureExt;
 
-use super::key::Key;
 use super::layout::{Layout, ROWS_MAX, Reading};
 use super::row::Found;
 use super::table::SourceTable;
@@ -30,7 +29,6 @@ use crate::operators::record::Audit;
 use crate::operators::record::draft::AuditDraft;
 use crate::operators::retention::OnSent;
 use crate::outbox::Outbox;
-use crate::outbox::leader_lease::hex;
 use crate::outbox::read_back::ReadBack;
 use crate::sql;
 use crate::table::cache::Cached;
@@ -47,8 +45,6 @@ pub struct Intake {
     pub(super) table: Arc<SourceTable>,
     /// The source table's definition and statements.
     pub(super) layout: Arc<Cached<Layout>>,
-    /// Whether the leader's reads have to look for rows that were passed by.
-    pub(super) passing: Arc<AtomicBool>,
     /// The number of rows that the leader has tried to delete, counted before each statement.
     pub(super) deletes: Arc<AtomicU64>,
     /// Decides when a row is read back, to check that the database kept its sent marker.
@@ -114,7 +110,6 @@ impl<D: Backend> Outbox<D> {
             is_ordered: false,
             table: Arc::new(table),
             layout: Arc::default(),
-            passing: Arc::default(),
             deletes: Arc::default(),
         }
     }
@@ -219,7 +214,7 @@ impl Intake {
     /// Returns whether the table has an unsent event with this id.
     pub async fn is_waiting(&self, event_id: &str) -> Result<bool, StoreError> {
         let layout = self.layout().await?;
-        let select = layout.list_query(sql::INTAKE_IDS, &[Key::of(event_id)], &[]).searching();
+        let select = layout.list_query(sql::INTAKE_IDS, &[RowKey::of(event_id)], &[]).searching();
         Ok(!self.has_receipt(&layout, event_id).await? && self.finds_any_row(select).await?)
     }
 
@@ -275,7 +270,7 @@ impl Intake {
         let listing = self.outbox.store().read(move |session| {
             async move {
                 let mut rows = Vec::new();
-                let take = &mut |row| table.key.read_id(&row).map(|id| rows.push(Key::of(id)));
+                let take = &mut |row| table.key.read_id(&row).map(|id| rows.push(RowKey::of(id)));
                 select.each(session, take).await?;
                 Ok(rows)
             }
@@ -351,14 +346,9 @@ impl Intake {
         self.outbox.store().read(move |session| Layout::read(session, table, reading).boxed()).await
     }
 
-    /// Gives the event of a source row a publication label, if the relay asked for that.
-    ///
-    /// The label is a `token` and not derived from the row, because a row that the application has made pending again
-    /// looks like a row that a crashed leader had published. A copy keeps its label among its headers.
-    pub(super) fn label(&self, event: &mut Event, token: u128) {
-        if self.outbox.shared.labels_publications.load(Ordering::Relaxed) {
-            event.set_publication(hex(token));
-        }
+    /// Returns whether the relay has asked for the header that labels the attempts to publish an event.
+    pub(super) fn labels_publications(&self) -> bool {
+        self.outbox.shared.labels_publications.load(Ordering::Relaxed)
     }
 
     pub(super) async fn list<T>(
@@ -373,7 +363,7 @@ impl Intake {
     pub(super) async fn read_rows(
         &self,
         layout: &Arc<Layout>,
-        keys: Vec<Key>,
+        keys: Vec<RowKey>,
     ) -> Result<Vec<Found>, StoreError> {
         let layout = Arc::clone(layout);
         let reading = self.outbox.store().read(move |session| {

@@ -13,13 +13,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use consign_core::event::EventId;
+use consign_core::internal::source::RowKey;
 use consign_core::ports::StoreError;
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 
 use super::copies::{self, Arrival};
 use super::intake::Intake;
-use super::key::Key;
 use super::layout::Layout;
 use super::row::Origin;
 use super::table::SourceTable;
@@ -99,7 +99,7 @@ impl Intake {
     async fn replay(&self, ids: &[EventId], audit: &Audit) -> Result<Vec<EventId>, StoreError> {
         let layout = self.layout().await?;
         let retries = self.outbox.prepared().await?;
-        let mut keys: Vec<Key> = ids.iter().map(|id| Key::of(id.as_str())).collect();
+        let mut keys: Vec<RowKey> = ids.iter().map(|id| RowKey::of(id.as_str())).collect();
         if self.table.has_expressions() {
             // An expression that fails on one row would abort the transaction for all.
             let rows = self.read_rows(&layout, keys.clone()).await?;

@@ -3,8 +3,6 @@
 //! An event id is the configured prefix, followed by the column's value as text. The values of a composite id are
 //! joined with colons, with `%3A` for a colon and `%25` for a percent sign inside a value: `7` and `a:b` give `7:a%3Ab`.
 
-use std::sync::Arc;
-
 use consign_core::finding::Finding;
 use consign_core::ports::StoreError;
 
@@ -24,29 +22,6 @@ const ROW_KEY_CHARS_MAX: usize = 255;
 
 const KEEP_DEBEZIUM_IDS: &str =
     "to replace Debezium, set id_prefix = \"\", which keeps its id header; otherwise ";
-
-/// What is needed to mark, copy or delete a row after it was read.
-#[derive(Clone, Debug, Default)]
-pub(super) struct Key {
-    pub(super) id: Arc<str>,
-    /// A hash of the row's content, by which a write recognises another event under the same id. It is 0 where ids
-    /// never come again (`@intake_checksum`).
-    pub(super) checksum: i64,
-    /// How often the row was skipped, because it could not be read or written.
-    pub(super) tries: i64,
-    /// The size of the event in memory.
-    pub(super) bytes: usize,
-    /// The aggregate id, in ordered mode.
-    pub(super) aggregate: Option<Vec<u8>>,
-    /// Whether the retry table has a dead letter for the row, which the application has made pending again.
-    pub(super) has_dead_copy: bool,
-}
-
-impl Key {
-    pub(super) fn of(id: impl Into<Arc<str>>) -> Self {
-        Self { id: id.into(), ..Self::default() }
-    }
-}
 
 /// The id format of a source table.
 #[derive(Debug)]

@@ -5,11 +5,11 @@ use std::collections::HashSet;
 use std::sync::Arc;
 
 use consign_core::event::{Event, REPEAT};
+use consign_core::internal::source::RowKey;
 use consign_core::ports::StoreError;
 
 use super::expression::SqlExpression;
 use super::intake::Intake;
-use super::key::Key;
 use super::layout::Layout;
 use super::page::UNMEASURED_ROWS_MAX;
 use super::table::{SourceTable, TypeSource, WhenSent};
@@ -154,7 +154,7 @@ impl Reader {
         let mut rows: Vec<LatestRow> = match self {
             _ if ids.is_empty() => Vec::new(),
             Self::Source(intake, layout) => {
-                let found = intake.read_rows(layout, ids.iter().copied().map(Key::of).collect()).await?;
+                let found = intake.read_rows(layout, ids.iter().copied().map(RowKey::of).collect()).await?;
                 found
                     .into_iter()
                     .map(|row| LatestRow { id: row.key.id.to_string(), event: row.event })

@@ -3,12 +3,13 @@
 use std::collections::{BTreeSet, HashMap};
 use std::sync::{Arc, Mutex, PoisonError};
 
+use consign_core::internal::source::{Cursor, OrderKey, RowKey, Sequence, Table};
 use consign_core::json::Json;
 
 use super::columns::{Columns, unfit};
 use super::expression::{self, UNEVALUATED};
 use super::fragments::{CURSOR_PARTS, Fragments, sort_columns};
-use super::key::{ID_PARTS, Key, KeyFormat, bind_text};
+use super::key::{ID_PARTS, KeyFormat, bind_text};
 use super::row::{Field, Found, Origin, text_fields};
 use super::table::SourceTable;
 use crate::driver::dialect::Dialect;
@@ -33,13 +34,6 @@ pub(super) struct Reading {
     pub(super) is_ordered: bool,
     /// False for a survey, which runs before consign's own tables exist.
     pub(super) is_migrated: bool,
-}
-
-/// The last row that a pass has read.
-#[derive(Clone, Debug, Default)]
-pub(super) struct Cursor {
-    pub(super) id: Arc<str>,
-    pub(super) sequence: Option<String>,
 }
 
 /// An introspected source table.
@@ -129,7 +123,7 @@ impl Layout {
         let texts = Mutex::default();
         Ok(Self {
             reads_sequence: flags.contains("sequence"),
-            reads_copy_failed: flags.contains("resettable"),
+            reads_copy_failed: flags.contains("copies"),
             dialect,
             name,
             table,
@@ -147,6 +141,22 @@ impl Layout {
 
     pub(super) fn has_flag(&self, flag: &str) -> bool {
         self.flags.contains(flag)
+    }
+
+    /// Returns the facts on which the leader's decisions depend.
+    pub(super) fn traits(&self, labels_publications: bool) -> Table {
+        Table {
+            sequence: match &self.table.sequence {
+                None => Sequence::Absent,
+                Some(name) if self.columns[name].numbered => Sequence::Serial,
+                Some(_) => Sequence::PerAggregate,
+            },
+            keeps_rows: self.table.keeps_rows(),
+            has_unique_id: self.has_unique_id,
+            has_schedule: self.table.available_at.is_some(),
+            takes_receipts: self.dialect.receipts && !self.table.keeps_rows(),
+            labels_publications,
+        }
     }
 
     /// Renders a statement with these template flags.
@@ -175,7 +185,7 @@ impl Layout {
     /// Returns the flag of `intake_read.sql` that takes payloads without measuring them. SQLite measures cheaply,
     /// and its checksum depends on how a payload is read.
     pub(super) fn unmeasured_flag(&self) -> (&'static str, bool) {
-        ("unmeasured", !self.dialect.locks_all && !self.reading.is_ordered && !self.has_flag("computed"))
+        ("unmeasured", !self.dialect.locks_all && !self.has_flag("computed"))
     }
 
     /// Returns how many bytes of each payload a read with that flag takes; `None` if the flag is never set.
@@ -202,7 +212,7 @@ impl Layout {
     }
 
     /// Begins a statement on at least one row, and at most [`ROWS_MAX`] or [`Self::sent_rows_max`].
-    pub(super) fn list_query(&self, file: File, rows: &[Key], words: &[(&str, bool)]) -> Query {
+    pub(super) fn list_query(&self, file: File, rows: &[RowKey], words: &[(&str, bool)]) -> Query {
         let statement = self.query(file, &[&[("listed", true)], words].concat());
         let statement = statement.cases("checksums", self.pad_list(rows).map(|row| row.checksum));
         if !self.key.is_composite() {
@@ -212,6 +222,16 @@ impl Layout {
         self.table.id_columns().zip(ID_PARTS).enumerate().fold(statement, |statement, (place, (_, name))| {
             statement.cases(name, parts.iter().map(|row| row[place].clone()))
         })
+    }
+
+    /// Sets the parameter of `@is_not_held`.
+    pub(super) fn bind_excluded(&self, statement: Query, ids: &[Arc<str>]) -> Query {
+        statement.cases("held", self.pad_list(ids).map(|id| self.key.bind(id)))
+    }
+
+    /// Sets the list that `@order_key` is compared with.
+    pub(super) fn bind_aggregates(&self, statement: Query, aggregates: &[OrderKey]) -> Query {
+        statement.cases("aggregates", self.pad_list(aggregates).map(|aggregate| aggregate.to_vec()))
     }
 
     /// Sets the parameters of `@is_after`.
@@ -226,14 +246,14 @@ impl Layout {
     }
 
     /// Begins the DELETE of some rows. MySQL gets them as JSON.
-    pub(super) fn delete(&self, rows: &[Key], fenced: bool) -> Query {
+    pub(super) fn delete(&self, rows: &[RowKey], fenced: bool) -> Query {
         let checked = self.has_flag("sql_checksum") && rows.iter().any(|row| row.checksum != 0);
         let words = [("checked", checked), ("fenced", fenced)];
         let delete = self.list_query(sql::INTAKE_DELETE, rows, &words);
         if self.dialect.arrays {
             return delete;
         }
-        let pair = |row: &Key| {
+        let pair = |row: &RowKey| {
             Some(Json::Array([self.key.row_key(&row.id)?, row.checksum.to_string()].map(Json::Text).into()))
         };
         delete.set("rows", Json::Array(rows.iter().filter_map(pair).collect()).canonical())
@@ -244,7 +264,7 @@ impl Layout {
     pub(super) async fn fetch(
         &self,
         session: &mut Session<'_>,
-        rows: &[Key],
+        rows: &[RowKey],
     ) -> Result<Vec<Found>, UnitError> {
         self.fetch_where(session, rows, &[]).await
     }
@@ -253,14 +273,14 @@ impl Layout {
     pub(super) async fn fetch_where(
         &self,
         session: &mut Session<'_>,
-        rows: &[Key],
+        rows: &[RowKey],
         words: &[(&str, bool)],
     ) -> Result<Vec<Found>, UnitError> {
         let found = self.select(session, rows, words).await?.into_iter();
         let mut found: HashMap<_, _> =
             found.map(|row| ((row.key.id.clone(), row.key.checksum), row)).collect();
         let unchanged =
-            |key: &Key| Some(Found { key: key.clone(), ..found.remove(&(key.id.clone(), key.checksum))? });
+            |key: &RowKey| Some(Found { key: key.clone(), ..found.remove(&(key.id.clone(), key.checksum))? });
         Ok(rows.iter().filter_map(unchanged).collect())
     }
 
@@ -268,7 +288,7 @@ impl Layout {
     pub(super) async fn select(
         &self,
         session: &mut Session<'_>,
-        rows: &[Key],
+        rows: &[RowKey],
         words: &[(&str, bool)],
     ) -> Result<Vec<Found>, UnitError> {
         let mut found = Vec::new();
@@ -284,8 +304,8 @@ impl Layout {
     pub(super) async fn unchanged(
         &self,
         session: &mut Session<'_>,
-        rows: &[Key],
-    ) -> Result<Vec<Key>, UnitError> {
+        rows: &[RowKey],
+    ) -> Result<Vec<RowKey>, UnitError> {
         if self.has_flag("sql_checksum") {
             return Ok(rows.to_vec());
         }

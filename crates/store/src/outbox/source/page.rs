@@ -1,174 +1,164 @@
-//! One read of a pass: the next rows of a source table, within a limit of rows and of bytes.
+//! Runs one read: the next rows of a source table, within a limit of rows and of bytes.
 //!
 //! Usually a read takes only small payloads. It measures the others, and a second query fetches those that fit. The
 //! server must convert a JSON value to text for each of these steps, so while the payloads are known to be of medium
 //! size, a read takes them all at once.
+//!
+//! A page has no gap. It ends before a row that changes between two queries, so that no later row overtakes that one.
 
 use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use consign_core::internal::source::{Cursor, MEDIUM_BYTES, Page, Read, RowKey};
+
 use super::expression::UNEVALUATED;
-use super::key::Key;
-use super::layout::{Cursor, Layout};
+use super::key::bind_text;
+use super::layout::Layout;
 use super::row::Found;
+use super::table::TypeSource;
 use crate::driver::session::{Query, Session};
 use crate::driver::unit::UnitError;
 use crate::sql;
 
-/// Maximum number of held rows that the query itself leaves out. The server compares each row with all of them.
-pub(super) const EXCLUDED_MAX: usize = 1024;
-/// The sizes of an event that is too large for the usual read, but small enough to be read unmeasured.
-const MEDIUM_BYTES: std::ops::Range<usize> = 4096..128 << 10;
 /// The number of rows that are read at once where the size of their events is unknown.
 pub(super) const UNMEASURED_ROWS_MAX: usize = 32;
 
-pub(super) struct Read {
-    pub(super) after: Option<Cursor>,
-    /// The ids of rows that the relay holds and the query could return. They are listed before the query, because
-    /// their settles may commit at any time.
-    pub(super) held: Vec<Arc<str>>,
-    /// Whether some rows of the table are skipped for now (`consign_passed_by`).
-    pub(super) has_skipped_rows: bool,
-    /// Whether to take payloads of medium size at once.
-    pub(super) expects_medium_rows: bool,
-    pub(super) limit: u32,
-    pub(super) bytes_max: usize,
-}
-
+/// The rows of a page so far.
 #[derive(Default)]
-pub(super) struct Page {
-    pub(super) rows: Vec<Found>,
-    /// The number of rows that the cursor advances by, with the held ones, and the last of them.
-    pub(super) seen: u32,
-    pub(super) last: Option<Cursor>,
-    /// The size of those rows, and of the largest.
-    pub(super) bytes: usize,
-    largest_bytes: usize,
-    /// Whether the query returned more rows than fit the limit of bytes.
-    pub(super) hit_byte_limit: bool,
-    pub(super) took: Duration,
+struct Rows {
+    found: Vec<Found>,
+    bytes: usize,
+    is_cut_short: bool,
 }
 
-impl Page {
-    /// Returns the result of a poll that found no row.
-    pub(super) fn empty(took: Duration) -> Self {
-        Self { took, ..Self::default() }
-    }
-
-    pub(super) fn has_medium_rows(&self) -> bool {
-        MEDIUM_BYTES.contains(&self.largest_bytes)
-    }
-}
-
-impl Read {
-    pub(super) async fn run(&self, session: &mut Session<'_>, layout: &Layout) -> Result<Page, UnitError> {
-        let began = Instant::now();
-        let cut = self.expects_medium_rows.then(|| layout.unmeasured_bytes(MEDIUM_BYTES.end)).flatten();
-        let mut page = match self.select(session, layout, cut, &[]).await? {
-            Some(page) => page,
-            None => self.select(session, layout, None, &[]).await?.expect("no payload is cut"),
-        };
-        page.took = began.elapsed();
-        // In ordered mode, the transaction that copies the rows to the retry table reads their payloads.
-        if !layout.reading.is_ordered {
-            let large: Vec<Key> = page.rows.extract_if(.., |row| row.is_partial).map(|row| row.key).collect();
-            page.rows.extend(layout.fetch_where(session, &large, &[layout.unmeasured_flag()]).await?);
+impl Rows {
+    /// Adds a row, unless it exceeds the limit of bytes. Returns whether further rows may be added.
+    fn push(&mut self, row: Found, bytes_max: usize) -> bool {
+        self.bytes = self.bytes.saturating_add(row.key.bytes);
+        self.is_cut_short = self.bytes > bytes_max && !self.found.is_empty();
+        if !self.is_cut_short {
+            self.found.push(row);
         }
-        Ok(page)
+        !self.is_cut_short
     }
 
-    /// Repeats a read that an SQL expression has failed. It lists the rows first, and then evaluates a few at a time.
-    pub(super) async fn run_isolating(
-        &self,
-        session: &mut Session<'_>,
-        layout: &Layout,
-    ) -> Result<Page, UnitError> {
-        let listed = self.select(session, layout, None, &[UNEVALUATED]).await?.expect("no payload is cut");
-        let keys: Vec<Key> = listed.rows.into_iter().map(|row| row.key).collect();
-        let mut page = Page { hit_byte_limit: true, ..Page::default() };
-        for keys in keys.chunks(UNMEASURED_ROWS_MAX) {
-            let mut found = layout.select_isolating(session, keys, &[]).await?;
-            for key in keys {
-                // The page ends before a row that has changed, so that no later row overtakes it.
-                let place =
-                    found.iter().position(|row| row.key.id == key.id && row.key.checksum == key.checksum);
-                let Some(mut row) = place.map(|place| found.swap_remove(place)) else { return Ok(page) };
-                if page.bytes + row.key.bytes > self.bytes_max && page.seen > 0 {
-                    return Ok(page);
-                }
+    fn cut(&mut self, place: Option<usize>) {
+        if let Some(place) = place {
+            self.found.truncate(place);
+            self.is_cut_short = true;
+        }
+    }
+
+    fn into_page(mut self, took: Duration) -> Page {
+        let last = self
+            .found
+            .last_mut()
+            .map(|row| Cursor { id: Arc::clone(&row.key.id), sequence: row.sequence.take() });
+        let rows = self.found.into_iter().map(Found::into_row).collect();
+        Page { rows, last, is_cut_short: self.is_cut_short, took }
+    }
+}
+
+pub(super) async fn read(session: &mut Session<'_>, layout: &Layout, read: &Read) -> Result<Page, UnitError> {
+    let began = Instant::now();
+    let cut = read.expects_medium_rows.then(|| layout.unmeasured_bytes(MEDIUM_BYTES.end)).flatten();
+    let mut rows = match select(session, layout, read, cut, &[]).await? {
+        Some(rows) => rows,
+        None => select(session, layout, read, None, &[]).await?.expect("no payload is cut"),
+    };
+    let took = began.elapsed();
+    let large: Vec<RowKey> =
+        rows.found.iter().filter(|row| row.is_partial).map(|row| row.key.clone()).collect();
+    let mut fetched =
+        layout.fetch_where(session, &large, &[layout.unmeasured_flag()]).await?.into_iter().peekable();
+    let changed = rows.found.iter_mut().position(|row| {
+        row.is_partial
+            && fetched.next_if(|whole| whole.key.id == row.key.id).map(|whole| *row = whole).is_none()
+    });
+    rows.cut(changed);
+    Ok(rows.into_page(took))
+}
+
+/// Repeats a read that an SQL expression has failed. It lists the rows first, and then evaluates a few at a time.
+pub(super) async fn read_isolating(
+    session: &mut Session<'_>,
+    layout: &Layout,
+    read: &Read,
+) -> Result<Page, UnitError> {
+    let listed = select(session, layout, read, None, &[UNEVALUATED]).await?.expect("no payload is cut");
+    let keys: Vec<RowKey> = listed.found.into_iter().map(|row| row.key).collect();
+    let mut rows = Rows::default();
+    for keys in keys.chunks(UNMEASURED_ROWS_MAX) {
+        let mut found = layout.select_isolating(session, keys, &[]).await?;
+        for key in keys {
+            let place = found.iter().position(|row| row.key.id == key.id && row.key.checksum == key.checksum);
+            let has_room = place.map(|place| found.swap_remove(place)).is_some_and(|mut row| {
                 row.key.tries = key.tries;
-                page.seen += 1;
-                page.bytes += row.key.bytes;
-                page.last = Some(Cursor { id: Arc::clone(&key.id), sequence: row.sequence.take() });
-                page.rows.push(row);
+                rows.push(row, read.bytes_max)
+            });
+            if !has_room {
+                return Ok(Rows { is_cut_short: true, ..rows }.into_page(Duration::ZERO));
             }
         }
-        Ok(Page { seen: listed.seen, last: listed.last, hit_byte_limit: listed.hit_byte_limit, ..page })
     }
+    Ok(Rows { is_cut_short: listed.is_cut_short, ..rows }.into_page(Duration::ZERO))
+}
 
-    /// Runs the query. With `cut`, it takes that many bytes of each payload, and returns `None` if one is that long.
-    async fn select(
-        &self,
-        session: &mut Session<'_>,
-        layout: &Layout,
-        cut: Option<usize>,
-        words: &[(&str, bool)],
-    ) -> Result<Option<Page>, UnitError> {
-        let (excluded, other_held) = self.held.split_at(self.held.len().min(EXCLUDED_MAX));
-        let other_held: HashSet<&Arc<str>> = other_held.iter().collect();
-        let mut page = Page::default();
-        let mut last_id = None;
-        let mut last_sequence = None;
-        let mut has_cut_payload = false;
-        let take = &mut |row| {
-            if page.hit_byte_limit || has_cut_payload {
-                return Ok(());
-            }
-            let mut found = layout.decode_row(&row)?;
+/// Runs the query. With `cut`, it takes that many bytes of each payload, and returns `None` if one is that long.
+async fn select(
+    session: &mut Session<'_>,
+    layout: &Layout,
+    read: &Read,
+    cut: Option<usize>,
+    flags: &[(&str, bool)],
+) -> Result<Option<Rows>, UnitError> {
+    let mut rows = Rows::default();
+    let mut has_cut_payload = false;
+    let take = &mut |row| {
+        if !rows.is_cut_short && !has_cut_payload {
+            let found = layout.decode_row(&row)?;
             has_cut_payload = cut.is_some_and(|cut| found.read_bytes >= cut);
-            let bytes = page.bytes.saturating_add(found.key.bytes);
-            page.hit_byte_limit = bytes > self.bytes_max && page.seen > 0;
-            if !page.hit_byte_limit {
-                page.seen += 1;
-                page.bytes = bytes;
-                page.largest_bytes = page.largest_bytes.max(found.key.bytes);
-                last_id = Some(Arc::clone(&found.key.id));
-                last_sequence = found.sequence.take();
-                page.rows.extend((!other_held.contains(&found.key.id)).then_some(found));
-            }
-            Ok(())
-        };
-        self.query(layout, excluded, cut, words).each(session, take).await?;
-        if !layout.has_unique_id {
-            let mut ids = HashSet::new();
-            page.rows.retain(|row| ids.insert(row.key.id.clone()));
+            rows.push(found, read.bytes_max);
         }
-        page.last = last_id.map(|id| Cursor { id, sequence: last_sequence });
-        Ok((!has_cut_payload).then_some(page))
+        Ok(())
+    };
+    query(layout, read, cut, flags).each(session, take).await?;
+    if !layout.has_unique_id {
+        // The engine can hold only one row with each id.
+        let mut ids = HashSet::new();
+        let repeated = rows.found.iter().position(|row| !ids.insert(Arc::clone(&row.key.id)));
+        rows.cut(repeated);
     }
+    Ok((!has_cut_payload).then_some(rows))
+}
 
-    fn query(
-        &self,
-        layout: &Layout,
-        excluded: &[Arc<str>],
-        cut: Option<usize>,
-        words: &[(&str, bool)],
-    ) -> Query {
-        let flags = [
-            ("onward", self.after.is_some()),
-            ("excluding", !excluded.is_empty()),
-            ("passing", self.has_skipped_rows),
-            ("unmeasured", cut.is_some()),
-        ];
-        let mut select = (layout.query(sql::INTAKE_READ, &[&flags, words].concat()).set("limit", self.limit))
-            .cases("held", layout.pad_list(excluded).map(|id| layout.key.bind(id)));
-        if let Some(cut) = cut {
-            select = select.set("cut", cut as u64);
-        }
-        match &self.after {
-            Some(cursor) => layout.bind_cursor(select, cursor),
-            None => select,
-        }
+fn query(layout: &Layout, read: &Read, cut: Option<usize>, more_flags: &[(&str, bool)]) -> Query {
+    let table = &layout.table;
+    // No condition may contain an SQL expression, or parse a payload.
+    let has_type_column = table.type_source == TypeSource::Column && table.column("event_type").is_some();
+    let flags = [
+        ("onward", read.after.is_some()),
+        ("horizon", read.horizon.is_some()),
+        ("excluding", !read.excluded_ids.is_empty()),
+        ("excluding_types", has_type_column && !read.excluded_types.is_empty()),
+        ("excluding_aggregates", !read.excluded_aggregates.is_empty()),
+        ("passing", read.has_skipped_rows),
+        ("unmeasured", cut.is_some()),
+    ];
+    let select = layout.query(sql::INTAKE_READ, &[&flags, more_flags].concat()).set("limit", read.limit);
+    let select =
+        layout.bind_aggregates(layout.bind_excluded(select, &read.excluded_ids), &read.excluded_aggregates);
+    let mut select =
+        select.cases("types", layout.pad_list(&read.excluded_types).map(|it| it.clone().into_bytes()));
+    if let Some(sequence) = &table.sequence {
+        select = select.set("horizon", bind_text(read.horizon.clone(), layout.columns[sequence].kind));
+    }
+    if let Some(cut) = cut {
+        select = select.set("cut", cut as u64);
+    }
+    match &read.after {
+        Some(cursor) => layout.bind_cursor(select, cursor),
+        None => select,
     }
 }

@@ -4,11 +4,11 @@ use std::fmt;
 use std::time::Duration;
 
 use consign_core::event::{Event, REPEAT};
+use consign_core::internal::source::{self, RowKey};
 use consign_core::json::Json;
 use sha2::{Digest, Sha256};
 
 use super::expression::{SqlExpression, hash_expressions};
-use super::key::Key;
 use super::layout::Layout;
 use super::table::{SourceTable, TypeSource, header_setting};
 use crate::driver::session::Row;
@@ -33,7 +33,7 @@ pub(super) enum Field {
 }
 
 pub(super) struct Found {
-    pub(super) key: Key,
+    pub(super) key: RowKey,
     /// The event, or why the row cannot be read.
     pub(super) event: Result<Event, String>,
     pub(super) age: Duration,
@@ -48,9 +48,9 @@ pub(super) struct Found {
 }
 
 impl Found {
-    /// Returns for how long after its creation the row was scheduled.
-    pub(super) fn delay(&self) -> Duration {
-        self.age.saturating_sub(Duration::from_micros(count(self.overdue_micros)))
+    pub(super) fn into_row(self) -> source::Row {
+        let delay = self.age.saturating_sub(Duration::from_micros(count(self.overdue_micros)));
+        source::Row { key: self.key, event: self.event, age: self.age, delay }
     }
 }
 
@@ -122,9 +122,7 @@ impl Layout {
             Some(checksum) => checksum,
             None => self.checksum_of(row, &texts, payload.as_deref(), size)?,
         };
-        let is_ordering = |(field, _): &&(Field, _)| self.reading.is_ordered && *field == Field::AggregateId;
-        let aggregate =
-            self.fields.iter().position(|it| is_ordering(&it)).and_then(|place| texts[place].clone());
+        let aggregate = if self.reading.is_ordered { row.get::<Option<Vec<u8>>>("order_key")? } else { None };
         let has_created_at = self.table.created_at.is_some();
         let stored = if size > bytes_max {
             StoredRow::too_long(event_id, size, bytes_max)
@@ -137,12 +135,12 @@ impl Layout {
         let unread = measured.map_or(0, |bytes| usize::try_from(bytes).unwrap_or(usize::MAX / 2));
         let age_micros = optional("age_micros", has_created_at)?.unwrap_or(0).max(0);
         let overdue_micros = optional("overdue_micros", self.table.available_at.is_some())?;
-        let key = Key {
+        let key = RowKey {
             id,
             checksum,
             tries: row.get::<Option<i64>>("tries")?.unwrap_or(0),
             bytes: event.as_ref().map_or(0, |event| event.weight() + unread),
-            aggregate,
+            aggregate: aggregate.map(Into::into),
             has_dead_copy: optional("copy_failed", self.reads_copy_failed)?.is_some(),
         };
         Ok(Found {

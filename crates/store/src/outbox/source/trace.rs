@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use consign_core::event::Event;
+use consign_core::internal::source::RowKey;
 use consign_core::ports::StoreError;
 
 use super::intake::Intake;
-use super::key::Key;
 use crate::operators::trace::TracedEvent;
 
 /// Returns whether a table whose sent rows are deleted has this row, although it is not pending.
@@ -52,7 +52,7 @@ impl Intake {
 
     /// Reads a row as the relay does, whatever its state.
     async fn read_event(&self, id: &str) -> Result<Option<Result<Event, String>>, StoreError> {
-        let rows = self.read_rows(&self.layout().await?, vec![Key::of(id)]).await?;
+        let rows = self.read_rows(&self.layout().await?, vec![RowKey::of(id)]).await?;
         Ok(rows.into_iter().find(|row| *row.key.id == *id).map(|row| row.event))
     }
 }

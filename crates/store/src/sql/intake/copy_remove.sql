@@ -1,4 +1,5 @@
--- Purpose: deletes copies from a retry table: `sent` ones whose source rows this transaction marks, or dead letters that it replaces.
+-- Purpose: deletes copies from a retry table: `sent` ones whose source rows this transaction marks, `waiting` ones whose rows are
+--   no longer pending, and `failed` or `finished` ones that a new copy replaces.
 -- Needs: consign_copy
 -- Locks: the rows.
 -- Index: the key on the id.
@@ -7,5 +8,7 @@
 -- ? !keyed: DELETE FROM "outbox_event"
 WHERE "event_id" IN (:ids)
 -- ? sent: AND @recheck("status" = 'SENT')
--- ? !sent: AND @recheck("status" IN ('DEAD', 'DISCARDED'))
+-- ? waiting: AND @recheck("status" = 'NEW')
+-- ? failed: AND @recheck("status" IN ('DEAD', 'DISCARDED'))
+-- ? finished: AND @recheck("status" IN ('SENT', 'DISCARDED'))
 ;

@@ -1,6 +1,7 @@
 -- Purpose: the fragments of the statements on a source table, which has the alias @intake. The list `column` holds the columns
 --   of the checksum. outbox/source/fragments.rs writes the macros that depend on the table's settings:
---   @id_value, @payload, @created_at, @available_at, @aggregate_id, @sequence_text and @text_columns read a row.
+--   @id_value, @payload, @created_at, @available_at, @sequence_text and @text_columns read a row.
+--   @aggregate_type, @aggregate_id, @event_type and @sequence are columns, or NULL.
 --   @stored_payload is NULL if an SQL expression computes the payload, and @expressions_hash identifies all expressions.
 --   @kind_columns and @latest_first serve the preview.
 --   @is_listed, @is_pending, @is_sent, @has_failed_values and @is_ignored are conditions.
@@ -54,15 +55,13 @@ FALSE
 -- ? !unmeasured listed measured: FALSE
 -- ? !unmeasured !listed: @is_light(@payload)
 -- @define payload_columns
--- ? unmeasured json: SUBSTR(@json_bytes(@payload), 1, :cut) AS payload, NULL AS payload_bytes
+-- ? unmeasured json: SUBSTR(@exact_bytes(@payload), 1, :cut) AS payload, NULL AS payload_bytes
 -- ? unmeasured !json: @payload_or_size
 -- ? !unmeasured !computed: @payload_or_size
 -- ? computed: @left(@bytes(@payload), :cut) AS payload, NULL AS payload_bytes
 -- @define payload_or_size
 CASE WHEN @is_read THEN @bytes(@payload) END AS payload,
     CASE WHEN @is_read THEN NULL ELSE @payload_size(@payload) END AS payload_bytes
--- @define json_bytes(json)
-CAST({json} AS BINARY)
 -- @define is_light(payload)
 @is_small({payload})
 
@@ -85,15 +84,24 @@ CAST({json} AS BINARY)
 -- @define is_passed_by
 COALESCE(@passed(passed.retry_at > @utc_now), FALSE)
 -- @define copy_failed
-(SELECT link.failed FROM consign_copy AS link WHERE link.outbox = @source_name AND link.row_key = @row_key)
+@copied(link.failed)
 
--- The rows that the leader has yet to publish. A row with a copy is published from the retry table. If the table is
--- `resettable`, the leader has marked the row of a dead letter as failed, so only the application can have made it pending.
+-- A value of the row's entry in consign_copy. Usually there is no entry at all, which the server checks once per statement.
+
+-- @define copied(value)
+CASE WHEN EXISTS (SELECT 1 FROM consign_copy AS any_link WHERE any_link.outbox = @source_name)
+    THEN (SELECT {value} FROM consign_copy AS link WHERE link.outbox = @source_name AND link.row_key = @row_key) END
+
+-- The rows that the leader has yet to publish. A row with a copy is published from the retry table, until that copy has failed.
+-- If the table is `resettable`, the leader has then marked the row as failed, so only the application can have made it pending.
+-- In any other table the row stays pending, and the leader clears the entry's checksum once the row has changed.
 
 -- @define is_unsent
 @is_pending AND @usable_id(@id_value)
--- ? copies !resettable: AND @copy_failed IS NULL
--- ? resettable: AND COALESCE(@copy_failed, 1) = 1
+-- ? copies: AND @is_uncopied
+-- @define is_uncopied
+-- ? resettable: COALESCE(@copy_failed, 1) = 1
+-- ? !resettable: COALESCE(@copied(CASE WHEN link.checksum = 0 THEN link.failed ELSE 0 END), 1) = 1
 -- @define is_scheduled_now
 -- ? available_at: COALESCE(@available_at <= @now, TRUE)
 -- ? !available_at: TRUE
@@ -115,15 +123,24 @@ COALESCE(@passed(passed.retry_at > @utc_now), FALSE)
 -- The next rows of a pass; see intake_read.sql.
 
 -- @define is_next
-@is_unsent
--- ? !ordered: AND @is_scheduled_now
+-- ? excluding: @is_not_held AND
+-- ? excluding_types: NOT COALESCE(@exact_bytes(@event_type) IN (:types), FALSE) AND
+-- ? excluding_aggregates: NOT COALESCE(@order_key IN (:aggregates), FALSE) AND
+@is_unsent AND @is_scheduled_now
 -- ? onward: AND @is_after
--- ? excluding: AND NOT COALESCE(@id_value IN (:held), FALSE)
+-- ? horizon: AND @sequence <= :horizon
 -- ? passing: AND NOT @is_passed_by
--- ? passing ordered: AND COALESCE(@aggregate_id NOT IN (SELECT @aggregate_id FROM "append_only_table" AS @intake
--- ? passing ordered:     WHERE @aggregate_id IS NOT NULL AND @is_unsent AND @is_passed_by), TRUE)
+-- @define is_not_held
+NOT COALESCE(@id_value IN (:held), FALSE)
 -- @define is_after
 (@sort_columns) > (@cursor_values)
+
+-- A row's aggregate as bytes, which no collation confuses with another. NULL without an aggregate id.
+
+-- @define order_key
+SUBSTR(CONCAT(COALESCE(@exact_bytes(@aggregate_type), ''), '/', @exact_bytes(@aggregate_id)), 1, 1024)
+-- @define exact_bytes(value)
+CAST({value} AS BINARY)
 
 -- The fence. It may take a share lock on the lease, so it belongs only in statements that commit by themselves.
 

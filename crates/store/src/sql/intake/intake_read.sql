@@ -2,9 +2,9 @@
 -- Needs: append_only_table
 -- Locks: none.
 -- Index: the index of the pending rows, or in an append-only table the key on the id; from the start or `onward` from the last
---   row that was read.
--- Guards: `excluding` leaves out the rows that are in flight; its COALESCE keeps that list away from the index. `passing` leaves
---   out the rows that were passed by until they are due, and in ordered mode their whole aggregates.
+--   row that was read, and up to the pass's `horizon`.
+-- Guards: `excluding` leaves out the rows that are in flight; its COALESCE keeps that list away from the index. The lists of types
+--   and aggregates leave out rows that would have to wait. `passing` leaves out the skipped rows until they are due.
 -- Why: an `unmeasured` read converts a JSON payload to text only once, and returns its first :cut bytes.
 --   MySQL fails to sort large payloads (error 1038), so a `paged` read sorts only the keys.
 SELECT
@@ -14,7 +14,8 @@ SELECT
 -- ? !sql_checksum: NULL AS checksum,
 -- ? passing: @integer(@passed(passed.tries)) AS tries,
 -- ? !passing: NULL AS tries,
--- ? resettable: @integer(@copy_failed) AS copy_failed,
+-- ? copies: @integer(@copy_failed) AS copy_failed,
+-- ? ordered: @order_key AS order_key,
 -- ? sequence: @sequence_text AS sequence_text,
 -- ? created_at: @epoch_micros(@created_at) AS created_at_micros,
 -- ? created_at: @micros_between(@created_at, @now) AS age_micros,

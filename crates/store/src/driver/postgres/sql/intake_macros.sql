@@ -27,8 +27,10 @@ date_trunc('second', @now)
 
 -- @define hex(bytes)
 encode({bytes}, 'hex')
--- @define json_bytes(json)
-convert_to(@text({json}), 'UTF8')
+-- @define exact_bytes(value)
+convert_to(@text({value}), 'UTF8')
+-- @define order_key
+@exact_bytes(LEFT(COALESCE(@text(@aggregate_type), '') || '/' || @text(@aggregate_id), 1024))
 -- @define utf8(bytes)
 convert_from({bytes}, 'UTF8')
 -- @define json_object(pairs)

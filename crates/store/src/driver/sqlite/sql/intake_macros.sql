@@ -8,6 +8,11 @@
 -- ? id_bytes: LOWER(HEX(@id_value))
 -- ? !id_bytes: SUBSTR(@text(@id_value), 1, 255)
 
+-- @define exact_bytes(value)
+CAST({value} AS BLOB)
+-- @define order_key
+SUBSTR(@exact_bytes(COALESCE(@aggregate_type, '') || '/' || @aggregate_id), 1, 1024)
+
 -- @define ago_begin
 strftime('%Y-%m-%d %H:%M:%f000', 'now', printf('%.3f seconds', -(
 -- @define ago_end

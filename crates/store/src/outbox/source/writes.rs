@@ -1,27 +1,28 @@
-//! The leader's writes: it marks or deletes sent rows, or names them in a receipt, and passes other rows to the retry
-//! table. A row that allows neither is passed by.
+//! Runs the leader's writes: it marks or deletes sent rows, or names them in a receipt, and passes other rows to the retry
+//! table. A row that allows neither is skipped for a growing time, and recorded in `consign_passed_by`.
 
 use std::collections::{BTreeMap, HashSet, VecDeque};
-use std::fmt::Write;
+use std::fmt::Write as _;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use consign_core::internal::source::{Action, RowKey, Transfer, Write, Written};
 use consign_core::ports::StoreError;
 use consign_failpoint as failpoint;
 use futures_util::FutureExt;
 
+use super::Shared;
 use super::copies::{self, Arrival};
 use super::expression::UNEVALUATED;
 use super::intake::Intake;
-use super::key::Key;
 use super::layout::{Layout, ROWS_MAX};
 use crate::driver::database::Purpose;
 use crate::driver::session::{Bind, Query, Session};
 use crate::driver::unit::UnitError;
 use crate::outbox::leader_lease::{LeaderLease, hex};
 use crate::outbox::prepared::Prepared;
-use crate::outbox::rejected_rows::{check_count, is_rejection};
+use crate::outbox::rejected_rows::{bisect, blame_rows, check_count, is_rejection};
 use crate::outbox::settling::micros;
 use crate::sql;
 use crate::table::diagnostic::cut;
@@ -42,6 +43,7 @@ pub(super) const LOCKED: &str = "another transaction has locked the row";
 #[derive(Clone)]
 pub(super) struct Leased {
     pub(super) intake: Intake,
+    pub(super) shared: Arc<Shared>,
     pub(super) layout: Arc<Layout>,
     pub(super) lease: LeaderLease,
     pub(super) token: u128,
@@ -49,21 +51,17 @@ pub(super) struct Leased {
 
 /// How rows stop being the leader's to read. A table that keeps its rows gives the retry table a copy, and any other
 /// table gives it the row.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Removal {
     /// Mark the rows as sent, or delete them.
     Sent,
-    /// Pass the rows to the retry table, as claims with this lease token.
-    Claim(u128),
-    /// Pass the rows to the retry table, as events that a crashed relay had claimed.
-    Inherit,
-    /// Pass the rows to the retry table as new events, in their order. No row overtakes one of its aggregate.
-    Enqueue,
+    /// Pass the rows to the retry table.
+    Transfer(Transfer),
 }
 
 /// Splits rows into groups that each fit one transaction.
-fn groups(layout: &Layout, rows: &[Key], how: Removal) -> VecDeque<Vec<Key>> {
-    let mut groups = VecDeque::<Vec<Key>>::new();
+fn groups(layout: &Layout, rows: &[RowKey], how: Removal) -> VecDeque<Vec<RowKey>> {
+    let mut groups = VecDeque::<Vec<RowKey>>::new();
     let rows_max = if how == Removal::Sent { layout.sent_rows_max() } else { ROWS_MAX };
     let mut bytes = 0;
     for row in rows {
@@ -81,10 +79,41 @@ fn groups(layout: &Layout, rows: &[Key], how: Removal) -> VecDeque<Vec<Key>> {
     groups
 }
 
-/// Puts the two halves of a rejected group back, in their order.
-pub(super) fn bisect<T>(mut group: Vec<T>, groups: &mut VecDeque<Vec<T>>) {
-    groups.push_front(group.split_off(group.len() / 2));
-    groups.push_front(group);
+/// Runs the writes of one operation, and finds out whether rows or the table have caused a schema error.
+pub(super) struct Writer {
+    leased: Leased,
+    /// Whether the table's statements were shown to work.
+    is_table_fit: bool,
+}
+
+impl Writer {
+    pub(super) fn new(leased: &Leased) -> Self {
+        Self { leased: leased.clone(), is_table_fit: false }
+    }
+
+    /// Runs a write that is safe to repeat. An error that its rows have caused comes back as a rejection.
+    pub(super) async fn write<T, F>(&mut self, write: impl Fn(Leased) -> F) -> Result<T, StoreError>
+    where
+        F: Future<Output = Result<T, StoreError>>,
+    {
+        let mut result = write(self.leased.clone()).await;
+        let intake = self.leased.intake.clone();
+        if matches!(result, Err(StoreError::Schema(_))) && !self.is_table_fit {
+            // The table's columns may have changed.
+            intake.layout.clear();
+            self.leased.layout = intake.layout().await?;
+            result = write(self.leased.clone()).await;
+        }
+        let Err(error) = result else { return result };
+        let without_rows = async {
+            if !self.is_table_fit {
+                intake.probe_writes().await?;
+                self.is_table_fit = true;
+            }
+            Ok(())
+        };
+        Err(blame_rows(error, without_rows).await)
+    }
 }
 
 impl Leased {
@@ -93,46 +122,61 @@ impl Leased {
         statement.set("leased", &self.lease.outbox).set("token", hex(self.token))
     }
 
-    /// Removes the rows that are still unsent and unchanged. Returns the ids of those that were passed by
-    /// instead, or `None` if the lease is lost. It is safe to repeat.
-    pub(super) async fn remove(
-        &self,
-        rows: &[Key],
-        how: Removal,
-    ) -> Result<Option<Vec<Arc<str>>>, StoreError> {
+    /// Runs a write of a settle.
+    pub(super) async fn run(&self, write: &Write) -> Result<Written, StoreError> {
+        let receipt = (write.action == Action::Receipt).then(|| self.receipt(&write.rows)).flatten();
+        let written = match (write.action, receipt) {
+            (Action::Transfer(how), _) => return self.remove(&write.rows, Removal::Transfer(how)).await,
+            (Action::Finish | Action::Receipt, None) => self.remove(&write.rows, Removal::Sent).await?,
+            (Action::Finish | Action::Receipt, Some(receipt)) => {
+                let is_written = self.intake.execute(receipt).await? == 1;
+                failpoint::pass("receipt.after_commit");
+                if is_written { Written::Except(Vec::new()) } else { Written::LeaseLost }
+            }
+        };
+        failpoint::pass("settle.after_update_before_commit");
+        Ok(written)
+    }
+
+    /// Removes the rows that are still unsent and unchanged. It is safe to repeat.
+    pub(super) async fn remove(&self, rows: &[RowKey], how: Removal) -> Result<Written, StoreError> {
         let mut groups = groups(&self.layout, rows, how);
-        let mut passed: Vec<(Key, String)> = Vec::new();
+        let mut writer = Writer::new(self);
+        let mut skipped: Vec<(RowKey, String)> = Vec::new();
+        let mut edited = Vec::new();
+        let keeps_order = how == Removal::Transfer(Transfer::Enqueue);
         // In ordered mode: the aggregates with a row that has stayed behind.
         let mut blocked = HashSet::new();
         while let Some(mut group) = groups.pop_front() {
-            blocked.extend(passed.iter().filter_map(|(row, _)| row.aggregate.clone()));
+            blocked
+                .extend(skipped.iter().filter(|_| keeps_order).filter_map(|(row, _)| row.aggregate.clone()));
             group.retain(|row| row.aggregate.as_ref().is_none_or(|aggregate| !blocked.contains(aggregate)));
             if group.is_empty() {
                 continue;
             }
-            let result = self.remove_group(&group, how).await;
+            let result = writer.write(|leased| leased.remove_group(group.clone(), how)).await;
             if result != Ok(true) {
                 // The table's columns may have changed.
                 self.intake.layout.clear();
                 if !self.is_leader().await? {
-                    return Ok(None);
+                    return Ok(Written::LeaseLost);
                 }
             }
             match result {
                 Ok(all) if how == Removal::Sent && (!all || self.intake.sent_read_back.is_due()) => {
-                    passed.extend(self.read_back(group).await?);
+                    skipped.extend(writer.leased.read_back(group, &mut edited).await?);
                 }
-                Ok(false) if how == Removal::Enqueue => {
+                Ok(false) if keeps_order => {
                     blocked.extend(group.into_iter().filter_map(|row| row.aggregate));
                 }
                 Ok(_) => self.forget(&group).await?,
                 Err(error) if is_rejection(&error) && group.len() > 1 => bisect(group, &mut groups),
                 Err(error) if is_rejection(&error) => {
-                    passed.push((group.remove(0), format!("the row cannot be {}: {error}", self.step(how))));
+                    skipped.push((group.remove(0), format!("the row cannot be {}: {error}", self.step(how))));
                 }
                 // A paused leader may keep its rows locked for hours. Its copies lock no source row.
                 Err(StoreError::Contended(_)) if how != Removal::Sent && self.layout.table.keeps_rows() => {
-                    passed.extend(group.into_iter().map(|row| (row, format!("{LOCKED}'s copy"))));
+                    skipped.extend(group.into_iter().map(|row| (row, format!("{LOCKED}'s copy"))));
                 }
                 // Looking for locks needs a privilege that the account may lack, and the caller then simply tries again.
                 Err(error @ StoreError::Contended(_)) => {
@@ -144,18 +188,18 @@ impl Leased {
                         return Err(error);
                     }
                     let locked = group.extract_if(.., |row| free.iter().all(|id| *id != *row.id));
-                    passed.extend(locked.map(|row| (row, LOCKED.to_owned())));
+                    skipped.extend(locked.map(|row| (row, LOCKED.to_owned())));
                     groups.push_front(group);
                 }
                 Err(error) => return Err(error),
             }
         }
-        if !passed.is_empty() {
+        if !skipped.is_empty() {
             // The operator may widen a column of the retry table before the next try.
             self.intake.outbox.look_again();
         }
-        self.pass_by(&passed).await?;
-        Ok(Some(passed.into_iter().map(|(row, _)| row.id).collect()))
+        self.skip(&skipped).await?;
+        Ok(Written::Except(skipped.into_iter().map(|(row, _)| row.id).chain(edited).collect()))
     }
 
     fn step(&self, how: Removal) -> &'static str {
@@ -168,10 +212,9 @@ impl Leased {
     }
 
     /// Returns whether every row was removed.
-    async fn remove_group(&self, rows: &[Key], how: Removal) -> Result<bool, StoreError> {
+    async fn remove_group(self, rows: Vec<RowKey>, how: Removal) -> Result<bool, StoreError> {
         self.intake.deletes.fetch_add(rows.len() as u64, Ordering::SeqCst);
         let this = self.clone();
-        let rows = rows.to_vec();
         let outbox = &self.intake.outbox;
         let arrival = match how {
             Removal::Sent => {
@@ -181,9 +224,9 @@ impl Leased {
                 });
                 return finishing.await;
             }
-            Removal::Claim(token) => Arrival::Claimed(token),
-            Removal::Inherit => Arrival::Inherited,
-            Removal::Enqueue => Arrival::New,
+            Removal::Transfer(Transfer::Claim(token)) => Arrival::Claimed(token),
+            Removal::Transfer(Transfer::Inherit) => Arrival::Inherited,
+            Removal::Transfer(Transfer::Enqueue) => Arrival::New,
         };
         let retries = outbox.prepared().await?;
         let moving = outbox.store().transact(Purpose::Settle, move |session| {
@@ -193,7 +236,7 @@ impl Leased {
     }
 
     /// Marks or deletes sent rows, in one statement that also checks the lease.
-    async fn finish_in(&self, session: &mut Session<'_>, rows: &[Key]) -> Result<bool, UnitError> {
+    async fn finish_in(&self, session: &mut Session<'_>, rows: &[RowKey]) -> Result<bool, UnitError> {
         let unchanged = self.layout.unchanged(session, rows).await?;
         if unchanged.is_empty() {
             return Ok(false);
@@ -206,37 +249,44 @@ impl Leased {
         Ok(self.bind_leader(write).execute(session).await? == rows.len() as u64)
     }
 
-    /// Returns the sent rows that are still pending and unchanged, which the next read would publish again.
-    async fn read_back(&self, mut rows: Vec<Key>) -> Result<Vec<(Key, String)>, StoreError> {
+    /// Returns the sent rows that are still pending and unchanged, which the next read would publish again. Adds the
+    /// ids of those that are pending with another content to `edited`.
+    async fn read_back(
+        &self,
+        rows: Vec<RowKey>,
+        edited: &mut Vec<Arc<str>>,
+    ) -> Result<Vec<(RowKey, String)>, StoreError> {
         let layout = Arc::clone(&self.layout);
         let listed = rows.clone();
         let reading = self.intake.outbox.store().read(|session| {
-            async move { layout.fetch_where(session, &listed, &[("measured", true), UNEVALUATED]).await }
-                .boxed()
+            async move { layout.select(session, &listed, &[("measured", true), UNEVALUATED]).await }.boxed()
         });
-        let remaining = reading.await?;
+        let pending: HashSet<_> =
+            reading.await?.into_iter().map(|row| (row.key.id, row.key.checksum)).collect();
+        let (remaining, gone): (Vec<_>, Vec<_>) =
+            rows.into_iter().partition(|row| pending.contains(&(Arc::clone(&row.id), row.checksum)));
         if !remaining.is_empty() {
             self.intake.sent_read_back.record_fault();
         }
-        rows.retain(|row| remaining.iter().all(|other| other.key.id != row.id));
-        self.forget(&rows).await?;
+        edited.extend(pending.into_iter().map(|(id, _)| id));
+        self.forget(&gone).await?;
         let reason = if self.layout.table.keeps_rows() {
             format!("the row cannot be marked as sent: {UPDATE_IGNORED}")
         } else {
             DELETE_IGNORED.to_owned()
         };
-        Ok(remaining.into_iter().map(|row| (row.key, reason.clone())).collect())
+        Ok(remaining.into_iter().map(|row| (row, reason.clone())).collect())
     }
 
     async fn move_in(
         &self,
         session: &mut Session<'_>,
         retries: &Prepared,
-        rows: &[Key],
+        rows: &[RowKey],
         arrival: Arrival,
     ) -> Result<bool, UnitError> {
         let found = self.layout.fetch(session, rows).await?;
-        let keys: Vec<Key> = found.iter().map(|row| row.key.clone()).collect();
+        let keys: Vec<RowKey> = found.iter().map(|row| row.key.clone()).collect();
         // A row that has changed is read again, and must keep its place until then.
         if keys.is_empty() || arrival == Arrival::New && keys.len() < rows.len() {
             return Ok(false);
@@ -264,8 +314,8 @@ impl Leased {
     }
 
     /// Records and logs rows that stay in the table, each with its reason.
-    pub(super) async fn pass_by(&self, rows: &[(Key, String)]) -> Result<(), StoreError> {
-        let Some((Key { id: event_id, .. }, reason)) = rows.first() else { return Ok(()) };
+    pub(super) async fn skip(&self, rows: &[(RowKey, String)]) -> Result<(), StoreError> {
+        let Some((RowKey { id: event_id, .. }, reason)) = rows.first() else { return Ok(()) };
         tracing::error!(
             table = self.layout.name,
             rows = rows.len(),
@@ -275,17 +325,17 @@ impl Leased {
         );
         let rows: BTreeMap<_, _> =
             rows.iter().filter_map(|row| Some((self.layout.key.row_key(&row.0.id)?, row))).collect();
-        let delay = |row: &Key| micros(Duration::from_secs(1 << (row.tries + 1).clamp(1, DOUBLINGS_MAX)));
+        let delay = |row: &RowKey| micros(Duration::from_secs(1 << (row.tries + 1).clamp(1, DOUBLINGS_MAX)));
         let insert = (self.layout.query(sql::PASSED_INSERT, &[]).list("row_keys", rows.keys()))
             .list("event_ids", rows.values().map(|(row, _)| cut(&row.id, 255)))
             .list("reasons", rows.values().map(|(_, reason)| Bind::lossy(cut(reason, 1024))))
             .list("tries", rows.values().map(|(row, _)| row.tries + 1))
             .list("delays", rows.values().map(|(row, _)| delay(row)));
-        self.intake.passing.store(true, Ordering::Relaxed);
+        self.shared.leader().expect_skipped_rows();
         self.intake.execute(insert).await.map(drop)
     }
 
-    pub(super) async fn forget(&self, rows: &[Key]) -> Result<(), StoreError> {
+    pub(super) async fn forget(&self, rows: &[RowKey]) -> Result<(), StoreError> {
         let keys: Vec<_> =
             rows.iter().filter(|row| row.tries > 0).map(|row| self.layout.key.row_key(&row.id)).collect();
         if !keys.is_empty() {
@@ -297,12 +347,12 @@ impl Leased {
     }
 
     /// Returns the statement that writes a receipt for the rows, if a receipt can name them.
-    pub(super) fn receipt(&self, rows: &[Key]) -> Option<Query> {
+    fn receipt(&self, rows: &[RowKey]) -> Option<Query> {
         let mut lines = String::new();
         for row in rows {
             write!(lines, "\n{}\t{}", row.id, row.checksum).expect("writing to a string cannot fail");
         }
-        let is_plain = |row: &Key| row.tries == 0 && !row.id.contains(['\n', '\t']);
+        let is_plain = |row: &RowKey| row.tries == 0 && !row.id.contains(['\n', '\t']);
         (lines.len() <= RECEIPT_BYTES_MAX && rows.iter().all(is_plain)).then(|| {
             let insert = self.bind_leader(self.layout.query(sql::RECEIPT_INSERT, &[]));
             insert.set("row_count", rows.len() as u64).set("sent_rows", lines.into_bytes())
@@ -318,10 +368,10 @@ impl Leased {
             let Some((id, lines)) = found.await?.pop() else { return Ok(true) };
             let key = |line: &str| {
                 let (id, checksum) = line.rsplit_once('\t')?;
-                Some(Key { id: id.into(), checksum: checksum.parse().ok()?, ..Key::default() })
+                Some(RowKey { id: id.into(), checksum: checksum.parse().ok()?, ..RowKey::default() })
             };
-            let rows: Vec<Key> = lines.split('\n').filter_map(key).collect();
-            if self.remove(&rows, Removal::Sent).await?.is_none() {
+            let rows: Vec<RowKey> = lines.split('\n').filter_map(key).collect();
+            if let Written::LeaseLost = self.remove(&rows, Removal::Sent).await? {
                 break;
             }
             failpoint::pass("receipt.after_delete");

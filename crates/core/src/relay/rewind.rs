@@ -1,0 +1,160 @@
+//! Keeps the order of a source table's rows when a publish fails.
+//!
+//! The leader (`source.rs`) reads such rows in their order, and writes nothing before their settle. So the engine can
+//! *return* a row: it stays pending in its place, at no cost. The engine must then also return the later rows that
+//! would overtake it, including those of a claim that is under way. Once they are all settled, it *rewinds*: its next
+//! claim tells the leader to read from the first pending row again.
+//!
+//! ```text
+//! claimed A1 B1 A2 ──► A1 is refused ──► A1 and A2 are returned, B1 is published ──► rewind ──► claimed A1 A2
+//! ```
+//!
+//! - In the default mode, a row is returned if its broker failed, and `stall.rs` says which rows wait behind it. A row
+//!   that fails by itself goes to the retry table and is overtaken, and so does a failed HTTP call.
+//! - In ordered mode, the failed row always goes to the retry table, where it blocks its aggregate. The rest of its
+//!   chain is returned (`chains.rs`).
+
+use std::time::Duration;
+
+use crate::event::Event;
+use crate::failure::FailureReason;
+use crate::lease::Claim;
+use crate::route::{DestinationName, Route};
+use crate::settle::{Settlement, Transition, Trial};
+use crate::source::LISTED_MAX;
+use crate::time::{Monotonic, RandomSource};
+
+use super::circuit::Admission;
+use super::destination::DestinationState;
+use super::{Order, Relay};
+
+#[derive(Debug, Default)]
+pub(super) struct Rewind {
+    /// The number of rewinds so far.
+    pub(super) count: u64,
+    /// Whether the next claim waits for a rewind.
+    pub(super) is_pending: bool,
+    /// The number of rows that were returned since the last rewind.
+    returned_rows: usize,
+    /// Whether the settle in progress has a result that the next rewind must wait for.
+    pub(super) awaits_settle: bool,
+}
+
+/// Returns whether the leader must know this result before it reads from the start again.
+pub(super) fn precedes_rewind(settlement: &Settlement) -> bool {
+    settlement.is_in_sequence() && !matches!(settlement.to(), Transition::Sent(_))
+}
+
+/// Releases a row because an earlier one waits in the table.
+pub(super) fn behind(claim: Claim) -> Settlement {
+    claim.release(Duration::ZERO, FailureReason::BehindEarlierEvent)
+}
+
+impl DestinationState {
+    pub(super) fn holds_back(&self, claim: &Claim, route: &Route) -> bool {
+        claim.lease.is_in_sequence && self.stall.holds_back(claim.event(), route)
+    }
+
+    fn is_stall_due(&self, now: Monotonic) -> bool {
+        let takes_rows = self.paused.is_none() && !matches!(self.circuit.admission(now), Admission::Wait(_));
+        self.stall.due_at().is_some_and(|due| takes_rows && now >= due || self.stall.yields(now))
+    }
+
+    /// Returns when the stall becomes due, unless that depends on an input.
+    fn stall_timer(&self) -> Option<Monotonic> {
+        let due = self.stall.due_at().filter(|_| self.paused.is_none())?;
+        if self.circuit.is_healthy() { Some(due) } else { Some(self.circuit.probe_at()?.max(due)) }
+    }
+}
+
+impl<D: RandomSource> Relay<D> {
+    /// Returns whether a row that fails because of this destination keeps its place in the source table.
+    pub(super) fn keeps_place(&self, now: Monotonic, name: &DestinationName) -> bool {
+        self.settings.order == Order::Competing
+            && !self.is_provider(name)
+            && !self.destinations[name].stall.yields(now)
+    }
+
+    /// Decides whether a released row is returned to its source table, and stalls the rows behind it.
+    pub(super) fn return_if_in_sequence(&mut self, now: Monotonic, settlement: &mut Settlement) {
+        let Some(event) = settlement.released_event.take() else { return };
+        let Transition::Release { delay, why } = settlement.to() else { return };
+        let reason = FailureReason::parse(why);
+        let is_behind = reason == FailureReason::BehindEarlierEvent;
+        let is_unstarted = settlement.trial() == Trial::Untried && (is_behind || delay.is_zero());
+        let route = self.routes.resolve(&event).ok();
+        let stalls =
+            |route: &Route| self.settings.order == Order::Competing && !self.is_provider(&route.destination);
+        settlement.is_returned = match route.filter(stalls) {
+            _ if matches!(reason, FailureReason::RouteOpen(_)) => false,
+            Some(route) if is_unstarted || self.keeps_place(now, &route.destination) => {
+                self.stall_behind(now, &event, &route, settlement.trial(), is_behind);
+                true
+            }
+            Some(route) => {
+                self.destination(&route.destination).stall.start_yielding(now);
+                false
+            }
+            None => {
+                self.rewind.is_pending |= is_unstarted;
+                is_unstarted
+            }
+        };
+    }
+
+    fn stall_behind(&mut self, now: Monotonic, event: &Event, route: &Route, trial: Trial, is_behind: bool) {
+        self.rewind.returned_rows += 1;
+        // The leader lists the returned rows in each read, unless it can leave out their types.
+        let starves_others = self.rewind.returned_rows > LISTED_MAX && self.destinations.len() > 1;
+        let DestinationState { stall, circuit, .. } = self.destination(&route.destination);
+        match trial {
+            Trial::Tried => stall.stall_lane(now, event, route, circuit.probe_at()),
+            Trial::Untried if is_behind => stall.record_waiting(now, event),
+            Trial::Untried => stall.stall_all(now, event),
+        }
+        if starves_others && stall.is_total() {
+            stall.start_yielding(now);
+        }
+    }
+
+    /// Rewinds if stalled rows are due, as soon as the leader knows all rows that must wait.
+    pub(super) fn rewind(&mut self, now: Monotonic) {
+        self.rewind.is_pending |= self.chains.has_stalled_aggregates()
+            || self.destinations.values().any(|destination| destination.is_stall_due(now));
+        if !self.rewind.is_pending || self.claiming {
+            return;
+        }
+        let held_back: Vec<Claim> =
+            self.destinations.values_mut().flat_map(DestinationState::take_held_back).collect();
+        for claim in held_back {
+            self.push_settlement(now, behind(claim));
+        }
+        let unsettled = self.unsettled.iter().flat_map(|batch| &batch.settlements);
+        let is_unsettled = self.settling > 0 && self.rewind.awaits_settle
+            || self.settlements.iter().chain(unsettled).any(precedes_rewind);
+        if is_unsettled {
+            return;
+        }
+        for destination in self.destinations.values_mut().filter(|destination| destination.is_stall_due(now))
+        {
+            destination.stall.lift(now);
+        }
+        self.chains.lift_stalls();
+        self.rewind = Rewind { count: self.rewind.count + 1, ..Rewind::default() };
+        self.wake(now);
+    }
+
+    /// Returns when a rewind becomes due, unless that depends on an input.
+    pub(super) fn rewind_timer(&self) -> Option<Monotonic> {
+        self.destinations
+            .values()
+            .filter_map(DestinationState::stall_timer)
+            .min()
+            .filter(|_| !self.rewind.is_pending)
+    }
+
+    /// Returns the event types whose rows the leader need not read.
+    pub(super) fn stalled_types(&self) -> Vec<String> {
+        self.destinations.values().flat_map(|destination| destination.stall.types()).cloned().collect()
+    }
+}

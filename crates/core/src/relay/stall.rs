@@ -1,0 +1,167 @@
+//! The rows of a source table that wait for one destination, in the default mode. `rewind.rs` has the overview.
+//!
+//! A failed publish stalls its *lane*: the events with its aggregate id, or without one, those with its route key. An
+//! unavailable or paused destination stalls all lanes.
+//!
+//! An event that keeps failing while others succeed is the cause of its own failure, and must not hold its lane for
+//! ever. The stall then *yields*: failed rows go to the retry table, as those of a table without an order do.
+
+use std::collections::{BTreeSet, HashSet};
+use std::time::Duration;
+
+use crate::event::{Event, EventId};
+use crate::route::Route;
+use crate::time::Monotonic;
+
+/// How long an event may fail while others succeed, before they overtake it. Kafka elects a new leader for a partition
+/// in less time. A stall also stops yielding after this long without a failure.
+const PATIENCE: Duration = Duration::from_mins(1);
+/// The bounds of the pause before a stalled lane is tried again.
+const PAUSE_MIN: Duration = Duration::from_millis(100);
+const PAUSE_MAX: Duration = Duration::from_secs(5);
+/// How long the other lanes get to provide the probe of an open circuit, once the first ones have failed for long.
+const PROBE_HEAD_START: Duration = Duration::from_secs(1);
+/// Maximum number of event types that reads leave out.
+const TYPES_MAX: usize = 1024;
+
+fn lane<'a>(event: &'a Event, route: &'a Route) -> &'a str {
+    event.aggregate.id.as_deref().unwrap_or(&route.key)
+}
+
+/// The failures since the event `first` failed, until that event is confirmed.
+#[derive(Debug)]
+struct Series {
+    first: EventId,
+    began: Monotonic,
+    /// When `first` was last known to wait. The application may have deleted it since.
+    last_seen: Monotonic,
+    /// When the destination first confirmed an event that was published after `began`.
+    others_succeed_since: Option<Monotonic>,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Stall {
+    /// Set while all lanes are stalled, to the event types that are known to have this destination.
+    types: Option<BTreeSet<String>>,
+    lanes: HashSet<String>,
+    /// When `lanes` are tried again.
+    lanes_until: Monotonic,
+    series: Option<Series>,
+    yields_until: Monotonic,
+}
+
+impl Stall {
+    pub(super) fn is_active(&self) -> bool {
+        self.types.is_some() || self.has_stalled_lanes()
+    }
+
+    pub(super) fn has_stalled_lanes(&self) -> bool {
+        !self.lanes.is_empty()
+    }
+
+    pub(super) const fn is_total(&self) -> bool {
+        self.types.is_some()
+    }
+
+    pub(super) fn types(&self) -> impl Iterator<Item = &String> {
+        self.types.iter().flatten()
+    }
+
+    /// Returns whether an earlier event of this one's lane waits in the table.
+    pub(super) fn holds_back(&self, event: &Event, route: &Route) -> bool {
+        self.types.is_some() || !self.lanes.is_empty() && self.lanes.contains(lane(event, route))
+    }
+
+    /// Returns whether failed rows go to the retry table.
+    pub(super) fn yields(&self, now: Monotonic) -> bool {
+        now < self.yields_until
+    }
+
+    pub(super) fn start_yielding(&mut self, now: Monotonic) {
+        self.yields_until = now.plus(PATIENCE);
+        self.series = None;
+    }
+
+    /// Stalls all lanes, because the destination could not take this event.
+    pub(super) fn stall_all(&mut self, now: Monotonic, event: &Event) {
+        self.types.get_or_insert_default();
+        self.record_waiting(now, event);
+    }
+
+    /// Records a row that waits behind others.
+    pub(super) fn record_waiting(&mut self, now: Monotonic, event: &Event) {
+        if let Some(types) = &mut self.types
+            && types.len() < TYPES_MAX
+            && !types.contains(&event.event_type)
+        {
+            types.insert(event.event_type.clone());
+        }
+        if let Some(series) = self.series.as_mut().filter(|series| series.first == event.id) {
+            series.last_seen = now;
+        }
+    }
+
+    /// Stalls the lane of a failed publish. `probe_at` is the time of the next probe if the circuit is open.
+    pub(super) fn stall_lane(
+        &mut self,
+        now: Monotonic,
+        event: &Event,
+        route: &Route,
+        probe_at: Option<Monotonic>,
+    ) {
+        self.record_waiting(now, event);
+        self.series.take_if(|series| now.since(series.last_seen) >= PATIENCE);
+        let series = self.series.get_or_insert_with(|| Series {
+            first: event.id.clone(),
+            began: now,
+            last_seen: now,
+            others_succeed_since: None,
+        });
+        let age = now.since(series.began);
+        let is_events_fault = series.others_succeed_since.is_some_and(|since| now.since(since) >= PATIENCE);
+        if self.lanes.is_empty() {
+            self.lanes_until = now.plus((age / 4).clamp(PAUSE_MIN, PAUSE_MAX));
+        }
+        // If the first event always probed, a fault of its own would keep the circuit open for all.
+        if let Some(probe_at) = probe_at.filter(|_| age >= PATIENCE / 2) {
+            self.lanes_until = probe_at.plus(PROBE_HEAD_START);
+        }
+        self.lanes.insert(lane(event, route).to_owned());
+        if is_events_fault {
+            self.start_yielding(now);
+        }
+    }
+
+    /// Records a confirmed publish that began at `started`.
+    pub(super) fn record_success(&mut self, now: Monotonic, id: &EventId, started: Monotonic) {
+        self.series.take_if(|series| series.first == *id);
+        if let Some(series) = self.series.as_mut().filter(|series| started > series.began) {
+            series.others_succeed_since.get_or_insert(now);
+        }
+    }
+
+    /// Forgets what was learned about single events, because the adapter has lost or regained its connection.
+    pub(super) fn record_connection_change(&mut self, now: Monotonic) {
+        self.lanes_until = now;
+        if let Some(series) = &mut self.series {
+            series.last_seen = now;
+        }
+    }
+
+    /// Returns from when some stalled rows are worth reading again, provided that the destination takes them.
+    pub(super) fn due_at(&self) -> Option<Monotonic> {
+        if self.types.is_some() {
+            Some(Monotonic::default())
+        } else {
+            self.has_stalled_lanes().then_some(self.lanes_until)
+        }
+    }
+
+    /// Ends the stalls that are due. Only a rewind may do that.
+    pub(super) fn lift(&mut self, now: Monotonic) {
+        self.types = None;
+        if now >= self.lanes_until || self.yields(now) {
+            self.lanes.clear();
+        }
+    }
+}

@@ -1,0 +1,148 @@
+//! The leader of a *source table*, an application's own outbox table (`docs/internals/decisions/0023`).
+//!
+//! [`SourceLeader`] is a state machine between the relay engine and the database. It turns each claim and each settle
+//! of the engine into statements, which the store runs. It reads pending rows without writing, and writes each row
+//! once, after its publish. A row that fails goes to the *retry table*, an ordinary outbox: as a *copy* if the source
+//! table keeps its rows, and otherwise for good.
+//!
+//! - `claim` has the steps of a claim, and `settle` the writes of a settle.
+//! - `term` is what a leader knows about its rows and about crashed predecessors.
+//! - `pass` plans the reads, and `pacing` their sizes and pauses.
+//! - `blocked` holds back aggregates in ordered mode.
+//! - `copies` compares the claim of a copy with its row.
+//!
+//! The engine's part in keeping the order is `relay/rewind.rs`.
+
+mod blocked;
+mod claim;
+mod copies;
+mod pacing;
+mod pass;
+mod row;
+mod settle;
+mod term;
+
+use std::time::Duration;
+
+use crate::relay::Order;
+use crate::time::Monotonic;
+
+pub use blocked::{AggregateName, BlockerSearch, Blockers, RetryState};
+pub use claim::{Answer, Step, StoredState};
+pub use copies::{CopyFacts, CopyOrigin, Review, RowState, SettledContents};
+pub use pacing::MEDIUM_BYTES;
+pub use pass::Read;
+pub use row::{Cursor, OrderKey, Page, Row, RowKey};
+pub use settle::{Action, Settling, Transfer, Write, Written};
+pub use term::{Progress, Waiting};
+
+use claim::{Claiming, RetryPoll};
+use copies::Copies;
+use term::Term;
+
+/// The most ids or aggregates that one statement leaves out. MySQL and SQLite need a parameter for each.
+pub const LISTED_MAX: usize = 16_384;
+
+/// The column by which a source table is read.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Sequence {
+    /// There is none, so the table has no order.
+    #[default]
+    Absent,
+    /// The database numbers the rows, so a row that is inserted later has a higher value than all existing rows.
+    Serial,
+    /// Any other column, such as a time or a version. It only has to rise within an aggregate.
+    PerAggregate,
+}
+
+/// The facts about a source table on which the leader's decisions depend.
+#[derive(Clone, Copy, Debug, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "independent properties of a table")]
+pub struct Table {
+    /// The column by which the table is read.
+    pub sequence: Sequence,
+    /// Whether sent rows are marked instead of deleted.
+    pub keeps_rows: bool,
+    /// False if the table's key has further columns, as that of a partitioned table has.
+    pub has_unique_id: bool,
+    /// Whether rows have a due time.
+    pub has_schedule: bool,
+    /// Whether deleting is so slow that sent rows are first named in a *receipt*, and deleted between two passes.
+    pub takes_receipts: bool,
+    /// Whether events get the header [`PUBLICATION`](crate::event::PUBLICATION).
+    pub labels_publications: bool,
+}
+
+/// The state of one relay for a source table, whether it is the leader or a standby.
+///
+/// One claim and one settle may be in progress at the same time. After an error, the caller abandons the remaining
+/// steps, and the engine's retry begins again.
+#[derive(Debug)]
+pub struct SourceLeader {
+    order: Order,
+    /// The most rows that any relay of this table holds.
+    held_max: usize,
+    table: Table,
+    /// `None` until this relay has the leader lease and the table is adopted.
+    term: Option<Term>,
+    claiming: Claiming,
+    retry_poll: RetryPoll,
+    copies: Copies,
+    /// The earliest time to compare all copies with their entries again.
+    next_follow: Monotonic,
+    /// The earliest time to check again whether an operator has adopted the table.
+    next_adoption_check: Monotonic,
+}
+
+impl SourceLeader {
+    /// Creates a standby. `held_max` is the most rows that any relay of this table holds.
+    pub fn new(order: Order, held_max: usize) -> Self {
+        Self {
+            order,
+            held_max,
+            table: Table::default(),
+            term: None,
+            claiming: Claiming::default(),
+            retry_poll: RetryPoll::default(),
+            copies: Copies::default(),
+            next_follow: Monotonic::default(),
+            next_adoption_check: Monotonic::default(),
+        }
+    }
+
+    /// Returns the token of the leader lease under which this relay last began to publish.
+    pub fn lease_token(&self) -> Option<u128> {
+        self.term.as_ref().map(|term| term.token)
+    }
+
+    /// Returns whether the relay engine holds rows of the source table whose leases have not ended.
+    pub fn holds_rows(&mut self, now: Monotonic) -> bool {
+        self.term.as_mut().is_some_and(|term| {
+            term.expire(now);
+            !term.held.is_empty()
+        })
+    }
+
+    /// Makes reads look for skipped rows. Call it before such a row is recorded.
+    pub fn expect_skipped_rows(&mut self) {
+        if let Some(term) = &mut self.term {
+            term.has_skipped_rows = true;
+        }
+    }
+
+    /// Returns the failure for which rows have waited in the source table for at least `least`.
+    pub fn waiting(&self, now: Monotonic, least: Duration) -> Option<&Waiting> {
+        self.term.as_ref()?.waiting.as_ref().filter(|waiting| now.since(waiting.since) >= least)
+    }
+
+    /// Ends the term of the lease `token`, and returns what the store must record before it gives up the lease.
+    pub fn resign(&mut self, token: u128) -> Option<Progress> {
+        let term = self.term.take().filter(|term| term.token == token)?;
+        let progress = term.progress();
+        Some(Progress { open_terms: progress.open_terms - 1, ..progress })
+    }
+
+    const fn is_ordered(&self) -> bool {
+        matches!(self.order, Order::PerAggregate { .. })
+    }
+}

@@ -1,0 +1,217 @@
+//! Ordered mode: decides which rows of a page may be published, and remembers the aggregates that must wait.
+//!
+//! The relay engine publishes the rows that it holds one after the other. So a row may go to the engine if every earlier
+//! unsent event of its aggregate is there too. An earlier event may instead be in the retry table, or in the source
+//! table as a row that is scheduled, was skipped, or committed behind the cursor. The row then stays in the table, and
+//! its aggregate is *blocked* at least until the next pass. Only behind a dead letter does a row join the retry table,
+//! where operators see it.
+
+use std::collections::{BTreeMap, HashMap, HashSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use crate::event::Event;
+use crate::time::Monotonic;
+
+use super::LISTED_MAX;
+use super::row::{Cursor, OrderKey, Row};
+
+/// The most rows of one aggregate that the engine holds, so that a busy aggregate leaves room for the others.
+const CHAIN_MAX: usize = 250;
+/// How long an aggregate stays blocked before the leader looks again, unless its copy is settled earlier.
+const RECHECK: Duration = Duration::from_secs(1);
+/// Looking again reads a row of each aggregate, so every this many aggregates add another [`RECHECK`].
+const RECHECKS_PER_INTERVAL: usize = 2000;
+
+/// An aggregate's type and id, as the retry table stores them.
+pub type AggregateName = (Option<String>, String);
+
+pub(super) fn aggregate_name(event: &Event) -> Option<AggregateName> {
+    Some((event.aggregate.kind.clone(), event.aggregate.id.clone()?))
+}
+
+/// A search for the earlier events of a page's aggregates.
+#[derive(Debug)]
+pub struct BlockerSearch {
+    /// The ids of the aggregates, to look for in the retry table.
+    pub aggregate_ids: Vec<String>,
+    /// If set, the source table is searched too, up to this position.
+    pub up_to: Option<Cursor>,
+    /// The aggregates to look for in the source table.
+    pub aggregates: Vec<OrderKey>,
+    /// The ids to leave out there.
+    pub excluded_ids: Vec<Arc<str>>,
+}
+
+/// What the retry table has of an aggregate.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum RetryState {
+    /// Events that are NEW or SENDING.
+    Unsent,
+    /// A dead letter that blocks the aggregate.
+    Dead,
+}
+
+/// The result of a [`BlockerSearch`].
+#[derive(Debug, Default)]
+pub struct Blockers {
+    /// The aggregates with unfinished events in the retry table, in any order and possibly repeated.
+    pub in_retry_table: Vec<(AggregateName, RetryState)>,
+    /// The id and aggregate of each pending row without a copy, in the order of the table. It includes scheduled and
+    /// skipped rows, and the rows of the page itself.
+    pub pending: Vec<(Arc<str>, OrderKey)>,
+}
+
+impl Blockers {
+    /// Returns the ids of the rows that follow a pending row which is not among `rows`.
+    fn overtaking(&self, rows: &[Row]) -> HashSet<&str> {
+        if self.pending.is_empty() {
+            return HashSet::new();
+        }
+        let in_page: HashSet<&str> = rows.iter().map(|row| &*row.key.id).collect();
+        let mut behind = HashSet::new();
+        let mut overtaking = HashSet::new();
+        for (id, aggregate) in &self.pending {
+            if !in_page.contains(&**id) {
+                behind.insert(aggregate);
+            } else if behind.contains(aggregate) {
+                overtaking.insert(&**id);
+            }
+        }
+        overtaking
+    }
+}
+
+/// When a blocked aggregate is worth reading again.
+#[derive(Clone, Copy, Debug)]
+enum Until {
+    Time(Monotonic),
+    /// The engine holds at most this many of its rows.
+    Held(usize),
+}
+
+/// The rows of a page that do not simply stay in the table.
+#[derive(Debug, Default)]
+pub(super) struct Admitted {
+    /// The rows to publish, and those that cannot be read.
+    pub(super) rows: Vec<Row>,
+    /// The rows that go to the retry table, in their order.
+    pub(super) enqueued: Vec<Row>,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Aggregates {
+    /// The number of rows that the engine holds of each aggregate.
+    held: HashMap<OrderKey, usize>,
+    blocked: BTreeMap<OrderKey, Until>,
+    /// The blocked aggregates that wait for the retry table.
+    behind_copies: HashMap<AggregateName, OrderKey>,
+    /// Whether this pass has left rows behind whose aggregate did not fit into `blocked`.
+    pub(super) has_overflowed: bool,
+}
+
+impl Aggregates {
+    pub(super) fn hold(&mut self, aggregate: &OrderKey) {
+        *self.held.entry(Arc::clone(aggregate)).or_default() += 1;
+    }
+
+    pub(super) fn release(&mut self, aggregate: &OrderKey) {
+        match self.held.get_mut(aggregate) {
+            Some(rows @ 2..) => *rows -= 1,
+            Some(_) | None => drop(self.held.remove(aggregate)),
+        }
+    }
+
+    pub(super) fn blocked(&self) -> Vec<OrderKey> {
+        self.blocked.keys().cloned().collect()
+    }
+
+    /// Records that an event of this aggregate has finished in the retry table.
+    pub(super) fn copy_finished(&mut self, name: &AggregateName) {
+        if let Some(until) = self.behind_copies.remove(name).and_then(|key| self.blocked.get_mut(&key)) {
+            *until = Until::Time(Monotonic::default());
+        }
+    }
+
+    /// Returns whether the next pass would read some blocked aggregate again.
+    pub(super) fn has_ready(&self, now: Monotonic) -> bool {
+        self.blocked.iter().any(|(aggregate, until)| is_ready(&self.held, now, aggregate, *until))
+    }
+
+    /// Unblocks the aggregates that are worth reading again. Only a new pass may do that.
+    pub(super) fn begin_pass(&mut self, now: Monotonic) {
+        let Self { held, blocked, behind_copies, .. } = self;
+        blocked.retain(|aggregate, until| !is_ready(held, now, aggregate, *until));
+        behind_copies.retain(|_, aggregate| blocked.contains_key(aggregate));
+        self.has_overflowed = false;
+    }
+
+    /// Sorts out the rows of a page, and blocks the aggregates of those that stay behind.
+    pub(super) fn admit(&mut self, now: Monotonic, rows: Vec<Row>, blockers: &Blockers) -> Admitted {
+        let overtaking = blockers.overtaking(&rows);
+        let mut in_retry_table = HashMap::<&AggregateName, RetryState>::new();
+        for (name, state) in &blockers.in_retry_table {
+            in_retry_table.entry(name).and_modify(|known| *known = (*known).max(*state)).or_insert(*state);
+        }
+        let intervals = u32::try_from(1 + self.blocked.len() / RECHECKS_PER_INTERVAL).unwrap_or(u32::MAX);
+        let recheck = Until::Time(now.plus(RECHECK * intervals));
+        let mut admitted = Admitted::default();
+        let mut in_page = HashMap::<OrderKey, usize>::with_capacity(rows.len());
+        let mut enqueued = HashSet::new();
+        let mut stopped = HashMap::new();
+        for row in rows {
+            let Some(aggregate) = row.key.aggregate.clone() else {
+                admitted.rows.push(row);
+                continue;
+            };
+            if stopped.contains_key(&aggregate) || self.blocked.contains_key(&aggregate) {
+                continue;
+            }
+            let name =
+                row.event.as_ref().ok().filter(|_| !in_retry_table.is_empty()).and_then(aggregate_name);
+            // The retry table may have no column for the aggregate's type.
+            let retried = (name.as_ref())
+                .and_then(|name| {
+                    in_retry_table.get(name).or_else(|| in_retry_table.get(&(None, name.1.clone())))
+                })
+                .copied();
+            let joins_retry_table =
+                row.key.has_dead_copy || retried == Some(RetryState::Dead) || enqueued.contains(&aggregate);
+            let page_rows = in_page.entry(Arc::clone(&aggregate)).or_default();
+            let held = *page_rows + self.held.get(&aggregate).copied().unwrap_or(0);
+            if overtaking.contains(&*row.key.id) {
+                stopped.insert(aggregate, recheck);
+            } else if row.event.is_err() {
+                stopped.insert(aggregate, recheck);
+                admitted.rows.push(row);
+            } else if joins_retry_table && held > 0 {
+                // If a held row failed, its copy would get a later place than this one.
+                stopped.insert(aggregate, Until::Held(0));
+            } else if joins_retry_table {
+                enqueued.insert(aggregate);
+                admitted.enqueued.push(row);
+            } else if let Some(name) = name.filter(|_| retried.is_some()) {
+                self.behind_copies.insert(name, Arc::clone(&aggregate));
+                stopped.insert(aggregate, recheck);
+            } else if held >= CHAIN_MAX {
+                stopped.insert(aggregate, Until::Held(CHAIN_MAX / 2));
+            } else {
+                *page_rows += 1;
+                admitted.rows.push(row);
+            }
+        }
+        if self.blocked.len() + stopped.len() <= LISTED_MAX {
+            self.blocked.extend(stopped);
+        } else {
+            self.has_overflowed = true;
+        }
+        admitted
+    }
+}
+
+fn is_ready(held: &HashMap<OrderKey, usize>, now: Monotonic, aggregate: &OrderKey, until: Until) -> bool {
+    match until {
+        Until::Time(time) => now >= time,
+        Until::Held(rows) => held.get(aggregate).is_none_or(|held| *held <= rows),
+    }
+}

@@ -1,0 +1,266 @@
+//! Compares the claim of a copy with its row in the source table, which is the truth.
+//!
+//! | The row is | The claim |
+//! |---|---|
+//! | pending and due | publishes the row's current content. A stale message would have the same id, so a consumer would drop the correction as a duplicate |
+//! | scheduled for later, or unreadable | is postponed |
+//! | no longer pending | is withdrawn, and the copy is deleted |
+//! | gone | becomes a dead letter |
+//!
+//! An operator's replay or requeue is published whatever has become of the row. So is an in-doubt HTTP call, which
+//! must be resolved.
+//!
+//! An edit changes only the claim in memory. The leader remembers which content it has published, so that the settled
+//! copy updates the row. If the leader crashes before that, the next one publishes the row once more.
+
+use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use crate::event::{Event, EventId};
+use crate::failure::FailureReason;
+use crate::lease::Claim;
+use crate::ports::{Claimed, StoreError};
+use crate::relay::{DeadHead, Order};
+use crate::settle::{Settlement, Transition};
+use crate::time::Monotonic;
+
+use super::SourceLeader;
+use super::blocked::{AggregateName, aggregate_name};
+
+/// The longest delay of a copy whose row may change again at any time.
+const RECHECK_DELAY: Duration = Duration::from_secs(10);
+/// The delay of the claims whose rows could not be looked up.
+const LOOKUP_DELAY: Duration = Duration::from_secs(1);
+const GONE: &str = "its row was deleted from the source table before the event was sent: requeue the event to send it \
+    anyway, or discard it";
+
+/// Why an event is in the retry table.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum CopyOrigin {
+    /// A leader has copied the row.
+    Leader,
+    /// The same, and an HTTP call for it is in doubt.
+    InDoubt,
+    /// An operator has replayed the event.
+    Replay,
+    /// An operator has requeued the dead letter, and this is its first claim since.
+    Requeue,
+}
+
+/// The state of a copy's row.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RowState {
+    /// Pending and due.
+    Due,
+    /// Pending, and due after this time.
+    Scheduled(Duration),
+    /// Marked as failed.
+    Failed,
+    /// Sent, or in any other state.
+    NotPending,
+    /// Deleted.
+    Gone,
+}
+
+/// What the store has found out about a claimed copy.
+#[derive(Debug)]
+pub struct CopyFacts {
+    /// Why the copy exists.
+    pub origin: CopyOrigin,
+    /// The state of its row.
+    pub row: RowState,
+    /// If the row is pending or failed and its content differs from the copy's: its checksum, and its event or why that
+    /// cannot be read.
+    pub edit: Option<(i64, Result<Event, String>)>,
+}
+
+/// The result of a claim from the retry table. The store applies the parts in the order of the fields.
+#[derive(Debug, Default)]
+pub struct Review {
+    /// Results that the store settles itself.
+    pub decided: Vec<Settlement>,
+    /// The copies to delete if they are NEW.
+    pub withdrawn: Vec<EventId>,
+    /// The copies that no longer stand for a row. Their entries are deleted, which makes them ordinary events.
+    pub detached: Vec<EventId>,
+    /// What the engine gets.
+    pub claimed: Claimed,
+}
+
+/// For each copy that is being settled with a later content of its row: the checksum of that content, and whether the
+/// destination has confirmed it.
+pub type SettledContents = HashMap<EventId, (i64, bool)>;
+
+/// A claim from the retry table that the engine holds.
+#[derive(Debug)]
+struct HeldCopy {
+    token: u128,
+    /// The aggregate that the copy blocks, in ordered mode.
+    aggregate: Option<AggregateName>,
+    /// The checksum of the row's current content, if the claim has that instead of the copy's.
+    checksum: Option<i64>,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Copies {
+    held: HashMap<EventId, HeldCopy>,
+    settled: SettledContents,
+}
+
+impl Copies {
+    fn of(&self, settlement: &Settlement) -> Option<&HeldCopy> {
+        self.held.get(settlement.id()).filter(|held| held.token == settlement.token().bits())
+    }
+
+    pub(super) fn begin_settle(&mut self, settlement: &Settlement) {
+        if let Some(checksum) = self.of(settlement).and_then(|held| held.checksum) {
+            let is_sent = matches!(settlement.to(), Transition::Sent(_));
+            self.settled.insert(settlement.id().clone(), (checksum, is_sent));
+        }
+    }
+
+    /// Forgets a claim. Returns its aggregate if the copy may no longer block it.
+    pub(super) fn finish_settle(&mut self, settlement: &Settlement) -> Option<AggregateName> {
+        if !self.settled.is_empty() {
+            self.settled.remove(settlement.id());
+        }
+        self.of(settlement)?;
+        let is_final = matches!(settlement.to(), Transition::Sent(_) | Transition::Dead { .. });
+        self.held.remove(settlement.id())?.aggregate.filter(|_| is_final)
+    }
+}
+
+enum Verdict {
+    Publish,
+    /// Publish the copy, now and at its retries, without looking at the row.
+    Detach,
+    Postpone(Duration, String),
+    Withdraw,
+    DeadLetter,
+}
+
+fn judge(facts: &CopyFacts) -> Verdict {
+    if let (RowState::Due, CopyOrigin::Leader, Some((_, Err(reason)))) =
+        (facts.row, facts.origin, &facts.edit)
+    {
+        return Verdict::Postpone(
+            RECHECK_DELAY,
+            format!("its row in the source table cannot be read: {reason}"),
+        );
+    }
+    match (facts.origin, facts.row) {
+        (CopyOrigin::Replay | CopyOrigin::InDoubt, _)
+        | (CopyOrigin::Requeue, RowState::Due | RowState::Scheduled(_) | RowState::Failed)
+        | (CopyOrigin::Leader, RowState::Due) => Verdict::Publish,
+        (CopyOrigin::Requeue, RowState::NotPending | RowState::Gone) => Verdict::Detach,
+        (CopyOrigin::Leader, RowState::Scheduled(wait)) => {
+            Verdict::Postpone(wait.min(RECHECK_DELAY), "its row in the source table is not due".into())
+        }
+        // A requeue cannot make a failed row pending again if the row was edited.
+        (CopyOrigin::Leader, RowState::Failed) if facts.edit.is_some() => Verdict::Publish,
+        (CopyOrigin::Leader, RowState::Failed | RowState::NotPending) => Verdict::Withdraw,
+        (CopyOrigin::Leader, RowState::Gone) => Verdict::DeadLetter,
+    }
+}
+
+impl SourceLeader {
+    /// Returns the contents with which copies are being settled, where they differ from the copies' own.
+    pub fn settled_contents(&self) -> SettledContents {
+        self.copies.settled.clone()
+    }
+
+    /// Decides what becomes of each event that was claimed from the retry table. `found` has the facts about those
+    /// that are copies, or the error of their lookup.
+    pub fn review_retries(
+        &mut self,
+        now: Monotonic,
+        mut claimed: Claimed,
+        found: Result<HashMap<EventId, CopyFacts>, StoreError>,
+    ) -> Review {
+        self.retries_claimed(now, &mut claimed);
+        let claims = std::mem::take(&mut claimed.claims);
+        let mut review = Review { claimed, ..Review::default() };
+        let mut found = match found {
+            Ok(found) => found,
+            Err(error) => {
+                let why = format!("its row in the source table cannot be looked up: {error}");
+                review
+                    .claimed
+                    .malformed
+                    .extend(claims.into_iter().map(|claim| claim.release(LOOKUP_DELAY, &*why)));
+                return review;
+            }
+        };
+        let mut stopped = HashSet::new();
+        for claim in claims {
+            let id = claim.event().id.clone();
+            let aggregate = aggregate_name(claim.event()).filter(|_| self.is_ordered());
+            if aggregate.as_ref().is_some_and(|aggregate| stopped.contains(aggregate)) {
+                review.claimed.malformed.push(claim.release(LOOKUP_DELAY, FailureReason::BehindEarlierEvent));
+                continue;
+            }
+            let facts = found.remove(&id);
+            match facts.as_ref().map_or(Verdict::Publish, judge) {
+                verdict @ (Verdict::Publish | Verdict::Detach) => {
+                    review.detached.extend(matches!(verdict, Verdict::Detach).then_some(id));
+                    let claim = self.hold_copy(claim, aggregate, facts.and_then(|facts| facts.edit));
+                    review.claimed.claims.push(claim);
+                }
+                Verdict::Postpone(delay, why) => {
+                    review.claimed.malformed.push(claim.release(delay, why));
+                    stopped.extend(aggregate);
+                }
+                Verdict::Withdraw => {
+                    review
+                        .decided
+                        .push(claim.release(RECHECK_DELAY, "its row in the source table is not pending"));
+                    review.withdrawn.push(id);
+                    self.term
+                        .iter_mut()
+                        .zip(&aggregate)
+                        .for_each(|(term, name)| term.aggregates.copy_finished(name));
+                    // Following the deleted copy removes its entry.
+                    self.next_follow = now;
+                }
+                Verdict::DeadLetter => {
+                    review.decided.push(claim.dead(GONE));
+                    review.detached.push(id);
+                    let blocks = self.order == Order::PerAggregate { dead: DeadHead::Block };
+                    stopped.extend(aggregate.filter(|_| blocks));
+                }
+            }
+        }
+        review.claimed.deferred += review.decided.len();
+        review
+    }
+
+    /// Remembers that the engine holds a claim of the retry table, and gives it the current content of its row.
+    fn hold_copy(
+        &mut self,
+        mut claim: Claim,
+        aggregate: Option<AggregateName>,
+        edit: Option<(i64, Result<Event, String>)>,
+    ) -> Claim {
+        let mut checksum = None;
+        if let Some((current, Ok(mut event))) = edit {
+            // In ordered mode, the claim has its place among the events of the copy's aggregate. If the row now has
+            // another aggregate, it stays pending, and is published again in its place there.
+            if self.is_ordered() && aggregate_name(&event) != aggregate {
+                event.aggregate = claim.event().aggregate.clone();
+            } else {
+                checksum = Some(current);
+            }
+            // The old message may have reached the broker.
+            event.mark_repeat();
+            let publication = claim.event().publication().map(str::to_owned);
+            claim.event = Arc::new(event);
+            claim = claim.with_publication(publication);
+        }
+        if aggregate.is_some() || checksum.is_some() {
+            let held = HeldCopy { token: claim.lease.token.bits(), aggregate, checksum };
+            self.copies.held.insert(claim.event().id.clone(), held);
+        }
+        claim
+    }
+}

@@ -1,0 +1,128 @@
+//! A *pass* reads the pending rows by sequence and id, in one or more reads. Its position is only in memory, and the
+//! next pass begins at the first pending row again, so no position can skip an event.
+//!
+//! A cursor makes a backlog cheap to read, but a row may commit behind it. A later row of the same aggregate must not
+//! overtake that row. One snapshot that shows a row also shows the earlier rows of its aggregate, so the first read of a
+//! pass is always safe. Further reads depend on the table:
+//!
+//! - Without a sequence there is no order to keep.
+//! - A serial sequence gets a *horizon*: its highest value before the pass. A row up to the horizon was numbered before
+//!   the pass began, so the earlier rows of its aggregate had committed by then, and the cursor has not missed them.
+//! - Otherwise, ordered mode searches for earlier rows after each read, and the default mode ends the pass.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use crate::time::Monotonic;
+
+use super::row::{Cursor, OrderKey, Page};
+
+/// A pass ends after this time or number of events, which bounds the wait of a row that committed behind its cursor.
+const DURATION_MAX: Duration = Duration::from_secs(30);
+const ROWS_MAX: usize = 200_000;
+/// The same with receipts. Their rows must be deleted before the next pass, which is slower than publishing them.
+const RECEIPT_ROWS_MAX: usize = 1_000_000;
+
+/// A query for the next pending rows that are due and have no copy, in the order of their sequence and id.
+#[derive(Clone, Debug, Default)]
+pub struct Read {
+    /// Only rows after this position.
+    pub after: Option<Cursor>,
+    /// Only rows whose sequence is at most this value.
+    pub horizon: Option<String>,
+    /// The ids to leave out. They are listed before the query, because their settles may commit at any time.
+    pub excluded_ids: Vec<Arc<str>>,
+    /// Event types that the query should leave out if it can. Their destination is unavailable.
+    pub excluded_types: Vec<String>,
+    /// Aggregates that the query should leave out if it can.
+    pub excluded_aggregates: Vec<OrderKey>,
+    /// Whether some rows may be skipped for now, because they could not be read or written.
+    pub has_skipped_rows: bool,
+    /// Whether to take payloads of medium size at once.
+    pub expects_medium_rows: bool,
+    /// Whether the table is so quiet that a cheaper query should first check for any row.
+    pub is_idle: bool,
+    /// Maximum number of rows.
+    pub limit: u32,
+    /// Maximum size of the events. The first one is read regardless of its size.
+    pub bytes_max: usize,
+}
+
+impl Read {
+    /// Returns whether more rows may follow the page.
+    pub(super) fn is_filled_by(&self, page: &Page) -> bool {
+        page.is_cut_short || page.rows.len() >= self.limit as usize
+    }
+
+    pub(super) fn excludes_nothing(&self) -> bool {
+        self.excluded_ids.is_empty() && self.excluded_types.is_empty() && self.excluded_aggregates.is_empty()
+    }
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) enum Phase {
+    /// No read has succeeded yet.
+    #[default]
+    Beginning,
+    /// The last read was full, and the next one continues at the cursor.
+    InBacklog,
+    /// The pass has ended early.
+    Interrupted,
+    /// The pass has seen every row that was pending when it began.
+    Complete,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Pass {
+    pub(super) number: u64,
+    pub(super) phase: Phase,
+    began: Monotonic,
+    /// The last row that was read.
+    pub(super) cursor: Option<Cursor>,
+    pub(super) horizon: Option<String>,
+    /// The number of rows that the relay engine has got.
+    pub(super) rows: usize,
+    /// Whether any read was full.
+    pub(super) has_seen_backlog: bool,
+}
+
+impl Pass {
+    pub(super) fn before_the_first() -> Self {
+        Self { phase: Phase::Interrupted, ..Self::default() }
+    }
+
+    pub(super) fn next(&self, now: Monotonic) -> Self {
+        Self { number: self.number + 1, began: now, ..Self::default() }
+    }
+
+    pub(super) const fn is_over(&self) -> bool {
+        matches!(self.phase, Phase::Interrupted | Phase::Complete)
+    }
+
+    /// Ends the pass, so that nothing more is read before the rows behind its cursor.
+    pub(super) fn rewind(&mut self) {
+        self.phase = Phase::Interrupted;
+        self.cursor = None;
+    }
+
+    /// Moves the cursor behind a page. `may_use_cursor` says whether a further read would keep the order.
+    pub(super) fn advance(&mut self, last: Option<Cursor>, is_full: bool, may_use_cursor: bool) {
+        self.cursor = last.or(self.cursor.take()).filter(|_| may_use_cursor);
+        self.has_seen_backlog |= is_full;
+        self.phase = match self.phase {
+            _ if !is_full => Phase::Complete,
+            Phase::Beginning | Phase::InBacklog if self.cursor.is_some() => Phase::InBacklog,
+            Phase::Beginning | Phase::InBacklog | Phase::Interrupted => Phase::Interrupted,
+            Phase::Complete => Phase::Complete,
+        };
+    }
+
+    /// Ends a pass that has reached its limit of time or rows.
+    pub(super) fn end_if_long(&mut self, now: Monotonic, has_receipts: bool) {
+        let rows_max = if has_receipts { RECEIPT_ROWS_MAX } else { ROWS_MAX };
+        if self.phase == Phase::InBacklog && (self.rows >= rows_max || now.since(self.began) >= DURATION_MAX)
+        {
+            self.phase = Phase::Interrupted;
+        }
+    }
+}

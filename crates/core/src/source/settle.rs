@@ -1,0 +1,207 @@
+//! The writes of a settle. The caller runs each [`Write`] of a [`Settling`], lets the retry table settle the remaining
+//! results, and then calls [`SourceLeader::finish_settle`].
+//!
+//! - A sent row is marked or deleted, or named in a receipt.
+//! - A row that the engine returns needs no write, and is read again after the engine's next rewind.
+//! - Any other row goes to the retry table as a claimed event. Retries, dead letters and the responses of HTTP calls
+//!   therefore have one implementation.
+
+use std::collections::{HashSet, VecDeque};
+use std::sync::Arc;
+
+use crate::failure::FailureReason;
+use crate::settle::{SettleBatch, Settled, Settlement, Transition, Trial};
+use crate::time::Monotonic;
+
+use super::SourceLeader;
+use super::pass::Phase;
+use super::row::RowKey;
+use super::term::{Held, Receipts, Term, Waiting};
+
+/// The state in which rows arrive in the retry table.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Transfer {
+    /// Claimed with this lease token.
+    Claim(u128),
+    /// As if a sweep had recovered them from a crashed relay.
+    Inherit,
+    /// As new events, in their order. No row overtakes one of its aggregate.
+    Enqueue,
+}
+
+/// What a [`Write`] does with its rows, provided that they are unchanged and the leader lease is valid.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Action {
+    /// Mark them as sent, or delete them.
+    Finish,
+    /// Name them in a receipt. The store may finish them instead.
+    Receipt,
+    /// Copy or move them to the retry table.
+    Transfer(Transfer),
+}
+
+/// One write to rows of the source table. It is safe to repeat.
+#[derive(Debug)]
+pub struct Write {
+    /// What to do.
+    pub action: Action,
+    /// The rows, in the order of the batch.
+    pub rows: Vec<RowKey>,
+    /// The index of each row in the batch.
+    places: Vec<usize>,
+}
+
+/// The result of a [`Write`].
+#[derive(Debug)]
+pub enum Written {
+    /// The write is done, except for the rows with these ids, which the leader will read again: those that are skipped,
+    /// and sent rows that are pending with a new content.
+    Except(Vec<Arc<str>>),
+    /// The leader lease has ended.
+    LeaseLost,
+}
+
+/// A settle in progress.
+#[derive(Debug)]
+pub struct Settling {
+    writes: VecDeque<Write>,
+    /// The answer to each settlement that the retry table does not get.
+    answers: Vec<Option<Settled>>,
+    /// The answer for a row that stays pending. In ordered mode, it must stop the row's chain.
+    if_still_pending: Settled,
+}
+
+impl Settling {
+    /// Returns the next write, whose result goes to [`Self::record`].
+    pub fn next_write(&mut self) -> Option<Write> {
+        self.writes.pop_front()
+    }
+
+    /// Records the result of a write.
+    pub fn record(&mut self, write: &Write, written: &Written) {
+        let Written::Except(still_pending) = written else {
+            // The retry table does not have the remaining rows, and so fences them.
+            return self.writes.clear();
+        };
+        let still_pending: HashSet<&Arc<str>> = still_pending.iter().collect();
+        for (place, row) in write.places.iter().zip(&write.rows) {
+            self.answers[*place] = match write.action {
+                _ if still_pending.contains(&row.id) => Some(self.if_still_pending),
+                Action::Finish | Action::Receipt => Some(Settled::Applied),
+                Action::Transfer(_) => None,
+            };
+        }
+    }
+
+    /// Returns the settlements that the retry table has to apply after the writes.
+    pub fn for_retry_table<'b>(&self, batch: &'b SettleBatch) -> Vec<&'b Settlement> {
+        let open = batch.settlements.iter().zip(&self.answers).filter(|(_, answer)| answer.is_none());
+        open.map(|(settlement, _)| settlement).collect()
+    }
+}
+
+impl SourceLeader {
+    /// Plans the settle of a batch. `lease_token` is that of the leader lease, if it is still valid.
+    pub fn begin_settle(&mut self, batch: &SettleBatch, lease_token: Option<u128>) -> Settling {
+        let is_ordered = self.is_ordered();
+        let mut settling = Settling {
+            writes: VecDeque::new(),
+            answers: batch
+                .settlements
+                .iter()
+                .map(|one| one.is_returned.then_some(Settled::Applied))
+                .collect(),
+            if_still_pending: if is_ordered { Settled::Fenced } else { Settled::Applied },
+        };
+        batch.settlements.iter().for_each(|settlement| self.copies.begin_settle(settlement));
+        let Some(term) = self.term.as_mut().filter(|term| Some(term.token) == lease_token) else {
+            return settling;
+        };
+        let mut sent = Write { action: Action::Finish, rows: Vec::new(), places: Vec::new() };
+        // A row of an earlier pass may lie ahead of the cursor, where it would be read again.
+        let mut may_write_receipt =
+            self.table.takes_receipts && !is_ordered && term.pass.phase == Phase::InBacklog;
+        for (place, one) in batch.settlements.iter().enumerate().filter(|(_, one)| !one.is_returned) {
+            let held = term.held.get(one.id().as_str()).filter(|held| held.token == one.token().bits());
+            let Some(held) = held else { continue };
+            // The retry table also records the response to an HTTP call, and a transfer replaces a dead letter.
+            let is_sent = matches!(one.to(), Transition::Sent(_));
+            let write = if is_sent && one.ending().is_none() && !held.key.has_dead_copy {
+                may_write_receipt &= held.pass == term.pass.number;
+                &mut sent
+            } else {
+                transfer_of(&mut settling.writes, held.token)
+            };
+            write.rows.push(held.key.clone());
+            write.places.push(place);
+        }
+        // An earlier try of this settle may have failed.
+        term.receipts = term.receipts.min(Receipts::Written);
+        if !sent.rows.is_empty() {
+            if may_write_receipt {
+                sent.action = Action::Receipt;
+                term.receipts = Receipts::BeingWritten;
+            }
+            settling.writes.push_front(sent);
+        }
+        settling
+    }
+
+    /// Ends a settle, and returns the engine's answers. `retried` has those of the retry table. Before this call, the
+    /// store has tried to bring the source rows of the settled copies up to date.
+    pub fn finish_settle(
+        &mut self,
+        now: Monotonic,
+        batch: &SettleBatch,
+        settling: Settling,
+        retried: Vec<Settled>,
+    ) -> Vec<Settled> {
+        if !retried.is_empty() {
+            self.retry_poll.expect_retries();
+        }
+        for settlement in &batch.settlements {
+            let finished = self.copies.finish_settle(settlement);
+            let Some(term) = &mut self.term else { continue };
+            term.receipts = term.receipts.min(Receipts::Written);
+            if let Some(aggregate) = finished {
+                term.aggregates.copy_finished(&aggregate);
+            }
+            match term.release(settlement.id().as_str(), settlement.token().bits()) {
+                Some(held) if settlement.is_returned => take_back(term, now, held, settlement),
+                Some(held) => term.count_as_finished(&held.key),
+                None => {}
+            }
+        }
+        let mut retried = retried.into_iter();
+        settling.answers.into_iter().filter_map(|answer| answer.or_else(|| retried.next())).collect()
+    }
+}
+
+/// Returns the write that passes the rows of one claim to the retry table.
+fn transfer_of(writes: &mut VecDeque<Write>, token: u128) -> &mut Write {
+    let action = Action::Transfer(Transfer::Claim(token));
+    let place = writes.iter().position(|write| write.action == action).unwrap_or_else(|| {
+        writes.push_back(Write { action, rows: Vec::new(), places: Vec::new() });
+        writes.len() - 1
+    });
+    &mut writes[place]
+}
+
+/// Remembers a row that the engine has returned, and why it has to wait.
+fn take_back(term: &mut Term, now: Monotonic, held: Held, settlement: &Settlement) {
+    if held.is_repeated || settlement.trial() == Trial::Tried {
+        term.maybe_published.insert(Arc::clone(&held.key.id), (held.key.checksum, held.publication));
+    }
+    term.returned.insert(held.key.id);
+    let Transition::Release { why, .. } = settlement.to() else { return };
+    let is_failure = !why.is_empty()
+        && !matches!(
+            FailureReason::parse(why),
+            FailureReason::Paused(_) | FailureReason::BehindEarlierEvent | FailureReason::LeaseTooShort
+        );
+    if is_failure {
+        let event_id = settlement.id().clone();
+        let waiting = term.waiting.get_or_insert(Waiting { event_id, reason: String::new(), since: now });
+        waiting.reason.clone_from(why);
+    }
+}

@@ -1,0 +1,225 @@
+//! Looks up what has become of the source rows of copies, so that the leader can treat the row as the truth.
+
+use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use consign_core::event::EventId;
+use consign_core::internal::source::{CopyFacts, CopyOrigin, RowKey, RowState};
+use consign_core::lease::Claim;
+use consign_core::ports::StoreError;
+use futures_util::FutureExt;
+
+use super::copies::{CHECKSUMS_ONLY, on_retry_table, row_keys};
+use super::intake::Intake;
+use super::layout::{Layout, ROWS_MAX};
+use crate::driver::failure::is_missing;
+use crate::driver::session::{Row, query};
+use crate::outbox::settling::count;
+use crate::sql;
+use crate::statement::text::Text;
+
+impl Intake {
+    /// Returns the facts about those of the claims that are copies.
+    pub(super) async fn copy_facts(
+        &self,
+        claims: &[Claim],
+    ) -> Result<HashMap<EventId, CopyFacts>, StoreError> {
+        let mut facts = HashMap::new();
+        if claims.is_empty() || !self.table.keeps_rows() {
+            return Ok(facts);
+        }
+        let layout = self.layout().await?;
+        if layout.has_unique_id {
+            for claims in claims.chunks(ROWS_MAX) {
+                facts.extend(self.read_copy_facts(&layout, claims).await?);
+            }
+        }
+        Ok(facts)
+    }
+
+    async fn read_copy_facts(
+        &self,
+        layout: &Arc<Layout>,
+        claims: &[Claim],
+    ) -> Result<Vec<(EventId, CopyFacts)>, StoreError> {
+        let retries = self.outbox.prepared().await?;
+        let listed = claims.iter().filter_map(|claim| layout.key.row_key(claim.event().id.as_str()));
+        let select = on_retry_table(layout, &retries, sql::COPY_ORIGIN, &[]).list("row_keys", listed);
+        let decode = |row: &Row| {
+            let origin = match row.get::<i64>("origin")? {
+                1 => CopyOrigin::Replay,
+                2 => CopyOrigin::Requeue,
+                _ => CopyOrigin::Leader,
+            };
+            Ok((
+                RowKey { checksum: row.get("checksum")?, ..RowKey::of(retries.ids.read(row, "event_id")?) },
+                origin,
+            ))
+        };
+        let (entries, origins): (Vec<RowKey>, Vec<CopyOrigin>) =
+            self.list(select, decode).await?.into_iter().unzip();
+        if entries.is_empty() {
+            return Ok(Vec::new());
+        }
+        let edited = self.edited_rows(layout, entries.clone(), &[]).await?;
+        let mut edits = HashMap::new();
+        if !edited.is_empty() {
+            let rows = self.read_rows(layout, edited).await?.into_iter();
+            edits.extend(rows.map(|row| (row.key.id, (row.key.checksum, row.event))));
+        }
+        // The states come last, so that a row which is deleted meanwhile counts as gone.
+        let select = layout.list_query(sql::INTAKE_ROW_STATES, &entries, &[]);
+        let decode = |row: &Row| Ok((layout.key.read_id(row)?, decode_state(row)?));
+        let states: HashMap<String, RowState> = self.list(select, decode).await?.into_iter().collect();
+        let state = |entry: &RowKey| states.get(&*entry.id).copied().unwrap_or(RowState::Gone);
+        let not_due = entries.iter().filter(|entry| state(entry) != RowState::Due);
+        let in_doubt = self.in_doubt(not_due.map(|entry| &*entry.id).collect()).await?;
+        let facts = entries.iter().zip(origins).map(|(entry, origin)| {
+            let row = state(entry);
+            let is_in_doubt = origin == CopyOrigin::Leader && in_doubt.contains(&*entry.id);
+            let origin = if is_in_doubt { CopyOrigin::InDoubt } else { origin };
+            let edit =
+                edits.remove(&entry.id).filter(|_| !matches!(row, RowState::NotPending | RowState::Gone));
+            (EventId::stored(&*entry.id), CopyFacts { origin, row, edit })
+        });
+        Ok(facts.collect())
+    }
+
+    /// Returns the ids of the events whose HTTP call is in doubt.
+    async fn in_doubt(&self, ids: Vec<&str>) -> Result<HashSet<String>, StoreError> {
+        if ids.is_empty() {
+            return Ok(HashSet::new());
+        }
+        let select = query(&Text::own(self.outbox.dialect(), sql::IN_DOUBT_AMONG));
+        let select = select.set("outbox", self.outbox.mapping().table().as_str()).list("ids", ids);
+        match self.outbox.store().list(select, |row| row.get("event_id")).await {
+            // Only a config with an HTTP destination has the table.
+            Err(error) if is_missing(&error) => Ok(HashSet::new()),
+            ids => Ok(ids?.into_iter().collect()),
+        }
+    }
+
+    /// Deletes the `withdrawn` copies if they are NEW, and the entries of the `detached` ones.
+    pub(super) async fn drop_copies(
+        &self,
+        withdrawn: &[EventId],
+        detached: &[EventId],
+    ) -> Result<(), StoreError> {
+        if let Some(event_id) = withdrawn.first() {
+            let layout = self.layout().await?;
+            let retries = self.outbox.prepared().await?;
+            let delete = on_retry_table(&layout, &retries, sql::COPY_REMOVE, &[("waiting", true)]);
+            self.execute(delete.list("ids", retries.ids.bind_all(withdrawn.iter().map(EventId::as_str))))
+                .await?;
+            tracing::info!(
+                table = layout.name, events = withdrawn.len(), %event_id,
+                "events are not retried, because their rows are no longer pending"
+            );
+        }
+        if let Some(event_id) = detached.first() {
+            let layout = self.layout().await?;
+            let keys: Vec<RowKey> = detached.iter().map(|id| RowKey::of(id.as_str())).collect();
+            self.execute(layout.query(sql::COPY_DELETE, &[]).list("row_keys", row_keys(&layout, &keys)))
+                .await?;
+            tracing::warn!(
+                table = layout.name, events = detached.len(), %event_id,
+                "unsent events no longer have a pending row in the source table; unless an operator has requeued \
+                 them, they are now dead letters: see `consign dead`"
+            );
+        }
+        Ok(())
+    }
+
+    /// Returns the ids of edited rows, among up to [`ROWS_MAX`] waiting copies.
+    pub(crate) async fn outdated_copies(&self) -> Result<Vec<String>, StoreError> {
+        let layout = self.layout().await?;
+        if !self.table.keeps_rows() || !layout.has_unique_id {
+            return Ok(Vec::new());
+        }
+        let entries = self.copy_entries(&layout, None).await?;
+        let edited = self.edited_rows(&layout, entries, &[("pending", true)]).await?;
+        Ok(edited.into_iter().map(|row| row.id.to_string()).collect())
+    }
+
+    /// Checks the next failed copies after the row key `after`, in a table that has no marker for failed rows. Such a
+    /// copy keeps its pending row from being published again, and must not hide any other row with that id.
+    /// Returns the key after which the next check begins.
+    pub(super) async fn uncover_changed_rows(
+        &self,
+        layout: &Arc<Layout>,
+        after: &str,
+    ) -> Result<String, StoreError> {
+        let mut entries = self.copy_entries(layout, Some(after)).await?;
+        let last = entries.get(ROWS_MAX - 1).and_then(|entry| layout.key.row_key(&entry.id));
+        if !entries.is_empty() {
+            let pending = self.read_checksums(layout, entries.clone(), &[("pending", true)]).await?;
+            let pending: HashSet<_> = pending.iter().map(|row| (&row.id, row.checksum)).collect();
+            entries.retain(|entry| !pending.contains(&(&entry.id, entry.checksum)));
+        }
+        if !entries.is_empty() {
+            self.execute(layout.query(sql::COPY_UNCOVER, &[]).list("row_keys", row_keys(layout, &entries)))
+                .await?;
+        }
+        Ok(last.unwrap_or_default())
+    }
+
+    /// Returns up to [`ROWS_MAX`] entries of `consign_copy`: those of waiting copies, or with `failed_after`, those of
+    /// the failed copies that hide a row, after that row key.
+    async fn copy_entries(
+        &self,
+        layout: &Layout,
+        failed_after: Option<&str>,
+    ) -> Result<Vec<RowKey>, StoreError> {
+        let retries = self.outbox.prepared().await?;
+        let select = layout.query(sql::COPY_ENTRIES, &[("failed", failed_after.is_some())]);
+        let decode = |row: &Row| {
+            Ok(RowKey { checksum: row.get("checksum")?, ..RowKey::of(retries.ids.read(row, "event_id")?) })
+        };
+        self.list(select.set("after", failed_after).set("limit", ROWS_MAX as u64), decode).await
+    }
+
+    /// Returns the rows whose checksum differs from that of their entry.
+    async fn edited_rows(
+        &self,
+        layout: &Arc<Layout>,
+        entries: Vec<RowKey>,
+        flags: &[(&'static str, bool)],
+    ) -> Result<Vec<RowKey>, StoreError> {
+        let copied: HashMap<_, _> =
+            entries.iter().map(|entry| (Arc::clone(&entry.id), entry.checksum)).collect();
+        let mut rows = self.read_checksums(layout, entries, flags).await?;
+        rows.retain(|row| copied.get(&row.id).is_some_and(|checksum| *checksum != row.checksum));
+        Ok(rows)
+    }
+
+    /// Reads the current checksums of rows, with further flags of `intake_read.sql`.
+    async fn read_checksums(
+        &self,
+        layout: &Arc<Layout>,
+        rows: Vec<RowKey>,
+        flags: &[(&'static str, bool)],
+    ) -> Result<Vec<RowKey>, StoreError> {
+        let layout = Arc::clone(layout);
+        let flags = [flags, &CHECKSUMS_ONLY].concat();
+        let reading = self
+            .outbox
+            .store()
+            .read(|session| async move { layout.select(session, &rows, &flags).await }.boxed());
+        Ok(reading.await?.into_iter().map(|row| row.key).collect())
+    }
+}
+
+/// Decodes a row of `intake_row_states.sql`.
+fn decode_state(row: &Row) -> Result<RowState, sqlx::Error> {
+    Ok(match row.get::<i64>("row_state")? {
+        0 => RowState::Due,
+        1 => {
+            // The time until `infinity` is NULL.
+            let wait = row.get::<Option<i64>>("wait_micros")?;
+            RowState::Scheduled(wait.map_or(Duration::MAX, |micros| Duration::from_micros(count(micros))))
+        }
+        2 => RowState::Failed,
+        _ => RowState::NotPending,
+    })
+}
