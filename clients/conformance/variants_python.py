@@ -21,7 +21,12 @@ PACKAGE = Project(
         ["env", f"PYTHONPATH={WHEEL}", sys.executable, "-S", "-c", "import consign_outbox.testing"],
     ],
 )
-PROGRAM = Project("clients/conformance/python", lint=lint_python("clients/conformance"), package=PACKAGE)
+PROGRAM = Project(
+    "clients/conformance/python",
+    # The batch poller of `cargo xtask compare` needs only packages that this environment has.
+    lint=lint_python("clients/conformance", "xtask/compare/poller"),
+    package=PACKAGE,
+)
 
 
 def launch(variant: Variant, url: URL) -> tuple[Command, str]:

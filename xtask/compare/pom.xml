@@ -54,6 +54,12 @@
 
   <build>
     <directory>${project.basedir}/../../target/compare</directory>
+    <resources>
+      <resource>
+        <directory>poller</directory>
+        <targetPath>poller</targetPath>
+      </resource>
+    </resources>
     <plugins>
       <plugin>
         <artifactId>maven-resources-plugin</artifactId>

@@ -59,6 +59,16 @@ const APPEND_ONLY: Mode = Mode {
     pending: "outboxevent",
 };
 
+/// The config that both modes of a source table share. It ends in the table of columns.
+macro_rules! source_config {
+    () => {
+        "[[outbox]]\nname = 'outbox'\ntable = 'outbox_retry'\n\
+        [outbox.source]\ntable = 'outbox'\npending = { sent_at = 'NULL' }\nsent = { sent_at = 'NOW' }\n\
+        [outbox.source.columns]\nevent_id = 'id'\naggregate_type = 'aggregate_type'\n\
+        aggregate_id = 'aggregate_id'\nevent_type = 'type'\npayload = 'payload'\n"
+    };
+}
+
 const SOURCE_TABLE: Mode = Mode {
     name: "source_table",
     schema: Some(
@@ -66,12 +76,21 @@ const SOURCE_TABLE: Mode = Mode {
             aggregate_id VARCHAR(255) NOT NULL, type VARCHAR(255) NOT NULL, payload JSONB, sent_at TIMESTAMPTZ);
         CREATE INDEX ON outbox (id) WHERE sent_at IS NULL",
     ),
-    config: "[[outbox]]\nname = 'outbox'\ntable = 'outbox_retry'\n\
-        [outbox.source]\ntable = 'outbox'\npending = { sent_at = 'NULL' }\nsent = { sent_at = 'NOW' }\n\
-        [outbox.source.columns]\nevent_id = 'id'\naggregate_type = 'aggregate_type'\n\
-        aggregate_id = 'aggregate_id'\nevent_type = 'type'\npayload = 'payload'\n",
+    config: source_config!(),
     insert_into: "outbox (id, aggregate_type, aggregate_id, type, payload)",
     pending: "outbox WHERE sent_at IS NULL",
+};
+
+/// Ordered mode needs a sequence. Each event has its own aggregate, so none waits for another.
+const SOURCE_ORDERED: Mode = Mode {
+    name: "source_ordered",
+    schema: Some(
+        "CREATE TABLE outbox (id UUID PRIMARY KEY, seq BIGSERIAL, aggregate_type VARCHAR(255) NOT NULL,
+            aggregate_id VARCHAR(255) NOT NULL, type VARCHAR(255) NOT NULL, payload JSONB, sent_at TIMESTAMPTZ);
+        CREATE INDEX ON outbox (seq, id) WHERE sent_at IS NULL",
+    ),
+    config: concat!(source_config!(), "sequence = 'seq'\n[relay]\nmode = 'ordered'\n"),
+    ..SOURCE_TABLE
 };
 
 const EXCLUSIVE: Mode = Mode { name: "exclusive", config: "[relay]\nmode = 'exclusive'\n", ..COMPETING };
@@ -84,7 +103,7 @@ const COMPETING: Mode = Mode {
     pending: "outbox_event WHERE status <> 'SENT'",
 };
 
-const MODES: [&Mode; 4] = [&APPEND_ONLY, &SOURCE_TABLE, &EXCLUSIVE, &COMPETING];
+const MODES: [&Mode; 5] = [&APPEND_ONLY, &SOURCE_TABLE, &SOURCE_ORDERED, &EXCLUSIVE, &COMPETING];
 
 #[derive(Default)]
 struct Options {
@@ -180,7 +199,7 @@ fn report(bench: &Bench, options: &Options) -> Result<ExitCode> {
         let instructions = instructions / events;
         let allocations = f64::from(u32::try_from(allocations * 10 / events)?) / 10.0;
         let line = format!(
-            "{:<12} {instructions:>7} instructions {allocations:>6.1} allocations per event",
+            "{:<14} {instructions:>7} instructions {allocations:>6.1} allocations per event",
             mode.name
         );
         if options.json {

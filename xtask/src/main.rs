@@ -5,7 +5,7 @@
 //! - [`api`] lists the public surface.
 //! - [`model`], [`simulate`], [`fuzz`] and [`torture`] start the model checker, the simulator, the fuzz
 //!   targets and the crash test.
-//! - [`cost`] counts the relay's work per event, and [`compare`] measures consign against Debezium.
+//! - [`cost`] counts the relay's work per event, and [`compare`] measures consign against Debezium and a poller.
 //! - [`dump`] writes the data of a release for the upgrade tests.
 //! - [`dist`] builds and checks the packages.
 //! - [`workspace`] locates the repository and cargo.
@@ -78,14 +78,17 @@ usage: cargo xtask <command>
 
   cost [--binary FILE] [--only MODE]... [--json]
         count the relay's instructions and allocations per event with callgrind (FILE, or a release build)
-        MODE: append_only source_table exclusive competing
+        MODE: append_only source_table source_ordered exclusive competing
 
   compare [--binary FILE] [--baseline FILE] [--only NAME[/NAME...]]... [--no-debezium] [--no-postponed]
-          [--rounds N] [--backlog-seconds N | --events N] [--steady-seconds N] [--debezium-poll-ms N] [--json]
+          [--rounds N] [--backlog-seconds N | --events N] [--steady-seconds N] [--debezium-poll-ms N]
+          [--keys 100|10000] [--limit-seconds N] [--json]
         run Debezium and consign (FILE, or a dist build) in turn; print rates, CPU time, latency and memory
         NAME, as in `--only mysql/kafka --only backlog`; those in brackets run only if they are named:
-          mysql postgres, rabbitmq kafka, append_only exclusive competing (lean),
+          mysql postgres, rabbitmq kafka, append_only exclusive competing source_table source_ordered (lean),
           backlog bulk steady (large growth delay)
+        source_table and source_ordered run on Kafka against a batch poller, with 10000 and 100 keys unless
+        --keys selects one; each of their backlogs ends after --limit-seconds (1-300, default 10)
         --baseline adds an older consign to each round; --no-postponed skips the wait for an empty table
         defaults: 5 rounds (1-100), backlogs that last 5 s (1-60) unless --events sets a size (10000-1000000),
         3 s of steady load (1-600), and Debezium's poll.interval.ms at 10 under steady load (1-1000)

@@ -6,7 +6,8 @@ import java.util.Map;
  * Fills the outbox while the relay is stopped, and measures how the relay drains it.
  *
  * <p>consign reads the table, where the size of the writing transactions makes no difference, so each drain
- * gets a table that was filled in bulk. Debezium reads the log, and has a {@link LoggedBacklog}.
+ * gets a table that was filled in bulk. Debezium reads the log, and has a {@link LoggedBacklog}. A table with
+ * a sent marker has a {@link SourceBacklog}.
  */
 class Backlog {
     /** What follows the last arrival. Each step includes the one before it. */
@@ -70,7 +71,7 @@ class Backlog {
         events = size;
     }
 
-    final Map<Figure, Double> drain(After after) throws Exception {
+    Map<Figure, Double> drain(After after) throws Exception {
         int written = prepare();
         stage.awaitQuiet(false, 1);
         stage.relay().start();
@@ -124,7 +125,7 @@ class Backlog {
     void release() throws Exception {}
 
     /** Waits until the broker holds {@code count} messages, and returns how many it holds. */
-    private long awaitArrivals(long count, int intervalMillis) throws Exception {
+    final long awaitArrivals(long count, int intervalMillis) throws Exception {
         long[] unread = {0};
         Wait.until(count + " events of " + Options.name(stage.contender()), intervalMillis, () -> {
             unread[0] = stage.broker().unread();

@@ -4,6 +4,7 @@ import java.io.IOException;
 import java.lang.ProcessBuilder.Redirect;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.nio.file.StandardOpenOption;
 import java.util.ArrayList;
 import java.util.List;
 
@@ -16,10 +17,14 @@ final class ConsignRelay implements Relay {
     private final Path folder;
     private Process process;
 
+    private ConsignRelay(Path binary, Path folder) {
+        this.binary = binary;
+        this.folder = folder;
+    }
+
     /** Writes a config, and creates consign's tables. {@code sections} starts with the keys of the destination. */
     ConsignRelay(Path binary, Servers servers, String storeUrl, String mode, String sections) throws Exception {
-        this.binary = binary;
-        folder = servers.newFolder();
+        this(binary, servers.newFolder());
         Files.writeString(folder.resolve("consign.toml"), """
                 [store]
                 url = '%s'
@@ -32,6 +37,20 @@ final class ConsignRelay implements Relay {
                 [destination.broker]
                 %s""".formatted(storeUrl, mode, sections));
         run("migrate");
+    }
+
+    /** Lets {@code consign init} write the config for a {@link SourceTable}, and creates consign's tables. */
+    static ConsignRelay forSourceTable(Path binary, Servers servers, String storeUrl, int kafkaPort, boolean isOrdered)
+            throws Exception {
+        ConsignRelay relay = new ConsignRelay(binary, servers.newFolder());
+        relay.run("init", "--database", storeUrl, "--broker", "kafka://127.0.0.1:" + kafkaPort,
+                "--table", SourceTable.NAME, "--topic", SourceTable.TOPIC, "--id-prefix", "orders-", "--yes");
+        if (isOrdered) {
+            Path config = relay.folder.resolve("consign.toml");
+            Files.writeString(config, "[relay]\nmode = 'ordered'\n", StandardOpenOption.APPEND);
+        }
+        relay.run("migrate");
+        return relay;
     }
 
     /** Returns the sections for an append-only table, whose failed events go to a table of their own. */

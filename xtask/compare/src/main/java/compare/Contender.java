@@ -15,16 +15,41 @@ enum Contender {
     COMPETING(Mode.COMPETING, false),
     BASELINE_APPEND_ONLY(Mode.APPEND_ONLY, true),
     BASELINE_EXCLUSIVE(Mode.EXCLUSIVE, true),
-    BASELINE_COMPETING(Mode.COMPETING, true);
+    BASELINE_COMPETING(Mode.COMPETING, true),
+    POLLER_10000_KEYS(null, false, 10_000),
+    SOURCE_TABLE_10000_KEYS(Mode.SOURCE_TABLE, false, 10_000),
+    SOURCE_ORDERED_10000_KEYS(Mode.SOURCE_ORDERED, false, 10_000),
+    BASELINE_SOURCE_TABLE_10000_KEYS(Mode.SOURCE_TABLE, true, 10_000),
+    BASELINE_SOURCE_ORDERED_10000_KEYS(Mode.SOURCE_ORDERED, true, 10_000),
+    POLLER_100_KEYS(null, false, 100),
+    SOURCE_TABLE_100_KEYS(Mode.SOURCE_TABLE, false, 100),
+    SOURCE_ORDERED_100_KEYS(Mode.SOURCE_ORDERED, false, 100),
+    BASELINE_SOURCE_TABLE_100_KEYS(Mode.SOURCE_TABLE, true, 100),
+    BASELINE_SOURCE_ORDERED_100_KEYS(Mode.SOURCE_ORDERED, true, 100);
 
     /** consign's mode, or null for the other contenders. */
     final Mode mode;
     /** Whether the contender runs the binary of {@code --baseline}. */
     final boolean isBaseline;
+    /** The number of distinct keys in a {@link SourceTable}, or 0 for the other tables. */
+    final int keys;
 
     Contender(Mode mode, boolean isBaseline) {
+        this(mode, isBaseline, 0);
+    }
+
+    Contender(Mode mode, boolean isBaseline, int keys) {
         this.mode = mode;
         this.isBaseline = isBaseline;
+        this.keys = keys;
+    }
+
+    boolean hasSourceTable() {
+        return keys > 0;
+    }
+
+    boolean isPoller() {
+        return hasSourceTable() && mode == null;
     }
 
     boolean isDebezium() {
@@ -35,12 +60,15 @@ enum Contender {
         return mode == Mode.APPEND_ONLY || mode == Mode.LEAN;
     }
 
-    /** Returns false for the table that {@code consign migrate} creates. */
+    /** Returns false for a source table, and for the table that {@code consign migrate} creates. */
     boolean hasDebeziumTable() {
         return isDebezium() || isAppendOnly();
     }
 
     String table() {
+        if (hasSourceTable()) {
+            return SourceTable.NAME;
+        }
         return hasDebeziumTable() ? "outboxevent" : "outbox_event";
     }
 

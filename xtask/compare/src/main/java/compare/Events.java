@@ -8,6 +8,7 @@ import java.util.List;
 import java.util.UUID;
 import java.util.concurrent.FutureTask;
 import java.util.function.IntFunction;
+import java.util.function.UnaryOperator;
 
 /** Writes backlogs inside the database. An event has a random UUID, and a JSON payload that holds its number. */
 final class Events {
@@ -32,6 +33,9 @@ final class Events {
         if (contender.hasDebeziumTable()) {
             String json = database.choose("JSON", "JSONB");
             database.createDebeziumTable(contender.table(), "VARCHAR(255) NOT NULL", json, "");
+        }
+        if (contender.hasSourceTable()) {
+            SourceTable.create(database);
         }
         database.execute(
                 "CREATE TABLE orders (id BIGINT PRIMARY KEY, customer BIGINT NOT NULL, cents BIGINT NOT NULL)");
@@ -68,8 +72,17 @@ final class Events {
     /** Returns the values for {@link Contender#insert}. Both arguments are SQL expressions. */
     private static String values(Database database, String number, String after) {
         String id = database.choose("BIN_TO_UUID(RANDOM_BYTES(16))", "gen_random_uuid()");
-        String payload = "CONCAT('%s', LPAD(CONCAT(%s), %d, '0'), %s)".formatted(BEFORE, number, DIGITS, after);
+        String payload = payloadExpression(number, after);
         return "%s, 'order', CONCAT(%s), 'OrderPaid', CAST(%s AS JSON)".formatted(id, number, payload);
+    }
+
+    /** Returns the SQL expression for a payload of the usual size. {@code number} is an SQL expression too. */
+    static String payloadExpression(String number) {
+        return payloadExpression(number, "'" + AFTER + "'");
+    }
+
+    private static String payloadExpression(String number, String after) {
+        return "CONCAT('%s', LPAD(CONCAT(%s), %d, '0'), %s)".formatted(BEFORE, number, DIGITS, after);
     }
 
     static String payload(int number) {
@@ -99,11 +112,16 @@ final class Events {
     /** Writes the events from {@code first} to below {@code end} in large transactions, without orders. */
     static void writeInBulk(Stage stage, int payloadBytes, int first, int end) throws Exception {
         String after = "'" + after(payloadBytes) + "'";
+        writeInBulk(stage, first, end,
+                number -> stage.contender().insert() + "SELECT " + values(stage.database(), number, after));
+    }
+
+    /** The same for any table. {@code insert} turns the expression for a number into an INSERT up to its FROM. */
+    static void writeInBulk(Stage stage, int first, int end, UnaryOperator<String> insert) throws Exception {
         write(stage, writer -> {
             List<String> inserts = new ArrayList<>();
             for (int at = first + writer * ROWS_PER_TRANSACTION; at < end; at += WRITERS * ROWS_PER_TRANSACTION) {
-                inserts.add(stage.contender().insert() + "SELECT %s FROM numbers WHERE n < %d"
-                        .formatted(values(stage.database(), "n + " + at, after), end - at));
+                inserts.add(insert.apply("n + " + at) + " FROM numbers WHERE n < " + (end - at));
             }
             return inserts;
         });

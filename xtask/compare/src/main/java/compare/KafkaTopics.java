@@ -18,25 +18,31 @@ import org.apache.kafka.clients.consumer.KafkaConsumer;
 import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.serialization.ByteArrayDeserializer;
 
-/** Kafka topics of twelve partitions, which are read without a consumer group. */
+/** Kafka topics, which are read without a consumer group. */
 final class KafkaTopics implements Broker {
     private static final int PARTITIONS = 12;
     private static final Map<String, String> DELETE_AT_ONCE = Map.of("file.delete.delay.ms", "0");
 
     private final Admin admin;
     private final List<String> names;
+    private final int partitionsPerTopic;
     private final List<TopicPartition> partitions = new ArrayList<>();
     private final KafkaConsumer<byte[], byte[]> consumer;
 
     KafkaTopics(int port, List<String> names) throws ExecutionException, InterruptedException {
+        this(port, names, PARTITIONS);
+    }
+
+    KafkaTopics(int port, List<String> names, int partitionsPerTopic) throws ExecutionException, InterruptedException {
         this.names = names;
+        this.partitionsPerTopic = partitionsPerTopic;
         admin = Admin.create(Map.<String, Object>of("bootstrap.servers", "127.0.0.1:" + port));
         var existing = admin.listTopics().names().get();
         var missing = names.stream().filter(name -> !existing.contains(name));
-        var topics = missing.map(name -> new NewTopic(name, PARTITIONS, (short) 1).configs(DELETE_AT_ONCE));
+        var topics = missing.map(name -> new NewTopic(name, partitionsPerTopic, (short) 1).configs(DELETE_AT_ONCE));
         admin.createTopics(topics.toList()).all().get();
         for (String name : names) {
-            for (int partition = 0; partition < PARTITIONS; partition++) {
+            for (int partition = 0; partition < partitionsPerTopic; partition++) {
                 partitions.add(new TopicPartition(name, partition));
             }
         }
@@ -87,7 +93,7 @@ final class KafkaTopics implements Broker {
 
     @Override
     public String consignDestination(int port) {
-        String topic = "{ name = '%s', partitions = " + PARTITIONS + ", replicas = 1 }";
+        String topic = "{ name = '%s', partitions = " + partitionsPerTopic + ", replicas = 1 }";
         String topics = String.join(", ", names.stream().map(topic::formatted).toList());
         return "type = 'kafka'\nurl = 'kafka://127.0.0.1:" + port + "'\ntopic = [" + topics + "]\n";
     }

@@ -3,6 +3,7 @@ package compare;
 import compare.Options.Mode;
 import java.io.Closeable;
 import java.io.IOException;
+import java.nio.file.Path;
 import java.sql.SQLException;
 import java.util.EnumMap;
 import java.util.List;
@@ -17,6 +18,7 @@ final class Lineup implements Closeable {
     private final Broker broker;
     private final Map<Contender, Stage> stages = new EnumMap<>(Contender.class);
     private DebeziumRelay debezium;
+    private Broker sourceTopic;
 
     Lineup(Options options, Servers servers, Database.Kind databaseKind, Broker.Kind brokerKind) throws Exception {
         this.options = options;
@@ -53,17 +55,42 @@ final class Lineup implements Closeable {
         if (!stages.containsKey(contender)) {
             Database database = new Database(databaseKind, servers, Options.name(contender));
             Events.createTables(database, contender);
-            Relay relay = contender.isDebezium() ? debezium() : null;
-            if (contender.mode != null) {
-                ConsignRelay consign = consign(contender, database, databasePort(), brokerPort());
-                if (contender.isAppendOnly()) {
-                    consign.adopt();
-                }
-                relay = consign;
-            }
-            stages.put(contender, new Stage(database, broker, servers.get(brokerKind.service).pid(), contender, relay));
+            Broker destination = contender.hasSourceTable() ? sourceTopic() : broker;
+            long brokerPid = servers.get(brokerKind.service).pid();
+            stages.put(contender, new Stage(database, destination, brokerPid, contender, relay(contender, database)));
         }
         return stages.get(contender);
+    }
+
+    private Broker sourceTopic() throws Exception {
+        if (sourceTopic == null) {
+            sourceTopic = new KafkaTopics(brokerPort(), List.of(SourceTable.TOPIC), SourceTable.PARTITIONS);
+            sourceTopic.reset();
+        }
+        return sourceTopic;
+    }
+
+    /** Returns null for the contender without an outbox. */
+    private Relay relay(Contender contender, Database database) throws Exception {
+        if (contender.hasSourceTable()) {
+            String url = database.consignUrl(databasePort());
+            boolean isOrdered = contender.mode == Mode.SOURCE_ORDERED;
+            return contender.isPoller()
+                    ? new PollerRelay(url, brokerPort())
+                    : ConsignRelay.forSourceTable(binary(contender), servers, url, brokerPort(), isOrdered);
+        }
+        if (contender.mode == null) {
+            return contender.isDebezium() ? debezium() : null;
+        }
+        ConsignRelay consign = consign(contender, database, databasePort(), brokerPort());
+        if (contender.isAppendOnly()) {
+            consign.adopt();
+        }
+        return consign;
+    }
+
+    private Path binary(Contender contender) {
+        return contender.isBaseline ? options.baseline() : options.binary();
     }
 
     /** Returns the stage of one of consign's contenders, with a relay that connects through the proxies. */
@@ -84,7 +111,7 @@ final class Lineup implements Closeable {
             sections += ConsignRelay.appendOnly(contender.table());
         }
         return new ConsignRelay(
-                contender.isBaseline ? options.baseline() : options.binary(),
+                binary(contender),
                 servers,
                 database.consignUrl(databasePort),
                 contender.mode == Mode.COMPETING ? "competing" : "exclusive",
@@ -95,6 +122,9 @@ final class Lineup implements Closeable {
     public void close() throws IOException {
         if (debezium != null) {
             debezium.close();
+        }
+        if (sourceTopic != null) {
+            sourceTopic.close();
         }
         try (broker) {
             for (Stage stage : stages.values()) {

@@ -5,7 +5,7 @@ import java.util.EnumMap;
 import java.util.List;
 
 /**
- * Runs Debezium and consign in turn on the same servers. {@code cargo xtask compare} starts this program.
+ * Runs Debezium, a batch poller and consign in turn on the same servers. {@code cargo xtask compare} starts it.
  *
  * <ul>
  *   <li>{@link Options} is the command line, and {@link Servers} starts and removes the servers.
@@ -17,6 +17,8 @@ import java.util.List;
  *       in Debezium's process, and publishes through a {@link Sink}.
  *   <li>{@link Events} and {@link Load} write events, {@link Arrivals} checks that they arrive, and
  *       {@link Usage} reads the CPU time and memory of the processes.
+ *   <li>{@link SourceBacklog} measures consign and the {@link PollerRelay} on a {@link SourceTable}, and
+ *       {@link KeyOrder} counts the events that arrive out of order.
  *   <li>{@link Wire} compares the Kafka records of both relays for the {@link WireRows}.
  * </ul>
  */

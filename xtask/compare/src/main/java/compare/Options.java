@@ -21,6 +21,8 @@ record Options(
         int rounds,
         OptionalInt events,
         int backlogSeconds,
+        int limitSeconds,
+        OptionalInt keys,
         int steadySeconds,
         int debeziumPollMillis,
         List<Database.Kind> databases,
@@ -44,7 +46,15 @@ record Options(
         /** The same with lean AMQP properties. */
         LEAN,
         EXCLUSIVE,
-        COMPETING
+        COMPETING,
+        /** The default mode on a table with a sent marker. */
+        SOURCE_TABLE,
+        /** Ordered mode on that table. */
+        SOURCE_ORDERED;
+
+        boolean hasSourceTable() {
+            return this == SOURCE_TABLE || this == SOURCE_ORDERED;
+        }
     }
 
     static Options parse(List<String> arguments) {
@@ -57,6 +67,8 @@ record Options(
         int rounds = 5;
         OptionalInt events = OptionalInt.empty();
         int backlogSeconds = 5;
+        int limitSeconds = 10;
+        OptionalInt keys = OptionalInt.empty();
         int steadySeconds = 3;
         int pollMillis = 10;
         List<String> only = new ArrayList<>();
@@ -72,6 +84,8 @@ record Options(
                 case "--rounds" -> rounds = number(option, words, 1, 100);
                 case "--events" -> events = OptionalInt.of(number(option, words, 10_000, 1_000_000));
                 case "--backlog-seconds" -> backlogSeconds = number(option, words, 1, 60);
+                case "--limit-seconds" -> limitSeconds = number(option, words, 1, 300);
+                case "--keys" -> keys = OptionalInt.of(keys(option, words));
                 case "--steady-seconds" -> steadySeconds = number(option, words, 1, 600);
                 case "--debezium-poll-ms" -> pollMillis = number(option, words, 1, 1000);
                 case "--only" -> only.addAll(List.of(value(option, words).split("[/,]", -1)));
@@ -89,7 +103,7 @@ record Options(
             bulk = only.contains("bulk") || Arrays.stream(Workload.values()).noneMatch(it -> only.contains(name(it)));
             only.replaceAll(word -> word.equals("bulk") ? name(Workload.BACKLOG) : word);
             workloads = take(only, Workload.values(), List.of(Workload.BACKLOG, Workload.STEADY));
-            modes = take(only, Mode.values(), List.of(Mode.APPEND_ONLY, Mode.EXCLUSIVE, Mode.COMPETING));
+            modes = take(only, Mode.values(), Arrays.stream(Mode.values()).filter(it -> it != Mode.LEAN).toList());
         }
         if (!only.isEmpty()) {
             String known = wire ? "mysql or postgres" : "the name of a database, broker, workload or mode";
@@ -101,8 +115,28 @@ record Options(
             }
             brokers = List.of(Broker.Kind.RABBITMQ);
         }
-        return new Options(json, wire, binary, baseline, debezium, bulk, postponed, rounds, events, backlogSeconds,
-                steadySeconds, pollMillis, databases, brokers, workloads, modes);
+        if (!wire && modes.stream().allMatch(Mode::hasSourceTable)) {
+            if (!brokers.contains(Broker.Kind.KAFKA)) {
+                throw new IllegalArgumentException("the modes of source tables need the broker kafka");
+            }
+            brokers = List.of(Broker.Kind.KAFKA);
+            // These modes are compared with the poller.
+            debezium = false;
+        }
+        Options options = new Options(json, wire, binary, baseline, debezium, bulk, postponed, rounds, events,
+                backlogSeconds, limitSeconds, keys, steadySeconds, pollMillis, databases, brokers, workloads, modes);
+        if (!wire && brokers.stream().allMatch(broker -> options.workloads(broker).isEmpty())) {
+            throw new IllegalArgumentException(
+                    "the mode `source_table` needs the workload backlog or growth, and `source_ordered` needs backlog");
+        }
+        return options;
+    }
+
+    /** Returns the selected workloads in which one of the selected modes takes part with this broker. */
+    List<Workload> workloads(Broker.Kind broker) {
+        return workloads.stream()
+                .filter(workload -> contenders(workload, broker).stream().anyMatch(it -> it.mode != null))
+                .toList();
     }
 
     List<Contender> contenders(Workload workload, Broker.Kind broker) {
@@ -112,8 +146,18 @@ record Options(
             case DEBEZIUM -> debezium && workload != Workload.GROWTH && workload != Workload.DELAY;
             case DEBEZIUM_BULK -> debezium && bulk && workload == Workload.BACKLOG;
             case LEAN -> modes.contains(Mode.LEAN) && broker == Broker.Kind.RABBITMQ;
-            default -> modes.contains(contender.mode) && (baseline != null || !contender.isBaseline);
+            case POLLER_10000_KEYS, POLLER_100_KEYS -> workload == Workload.BACKLOG
+                    && modes.stream().anyMatch(Mode::hasSourceTable) && fits(contender, workload, broker);
+            default -> modes.contains(contender.mode) && (baseline != null || !contender.isBaseline)
+                    && (!contender.hasSourceTable() || fits(contender, workload, broker));
         }).toList();
+    }
+
+    /** Returns whether a contender with a source table takes part in this workload. */
+    private boolean fits(Contender contender, Workload workload, Broker.Kind broker) {
+        boolean hasWorkload =
+                workload == Workload.BACKLOG || workload == Workload.GROWTH && contender.mode == Mode.SOURCE_TABLE;
+        return hasWorkload && broker == Broker.Kind.KAFKA && keys.orElse(contender.keys) == contender.keys;
     }
 
     /** Returns the name of a constant on the command line and in the results. */
@@ -143,6 +187,14 @@ record Options(
                     option + " takes a number from " + min + " to " + max + ", not `" + text + "`");
         }
         return number;
+    }
+
+    private static int keys(String option, Iterator<String> words) {
+        String text = value(option, words);
+        if (!List.of("100", "10000").contains(text)) {
+            throw new IllegalArgumentException(option + " takes 100 or 10000, not `" + text + "`");
+        }
+        return Integer.parseInt(text);
     }
 
     private static Path executable(String option, Iterator<String> words) {

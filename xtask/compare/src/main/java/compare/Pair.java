@@ -51,7 +51,7 @@ final class Pair {
     static void run(Options options, Servers servers, Result result) throws Exception {
         try (Lineup lineup = new Lineup(options, servers, result.database(), result.broker())) {
             Pair pair = new Pair(options, lineup, result);
-            for (Workload workload : options.workloads()) {
+            for (Workload workload : options.workloads(result.broker())) {
                 switch (workload) {
                     case BACKLOG -> pair.backlog(workload, Events.PAYLOAD_BYTES);
                     case LARGE -> pair.backlog(workload, Events.LARGE_PAYLOAD_BYTES);
@@ -65,10 +65,15 @@ final class Pair {
 
     private void backlog(Workload workload, int payloadBytes) throws Exception {
         Map<Contender, Backlog> backlogs = new EnumMap<>(Contender.class);
+        Contender firstPoller = contenders(workload).stream().filter(Contender::isPoller).findFirst().orElse(null);
         for (Contender contender : contenders(workload)) {
             Backlog backlog = newBacklog(contender, payloadBytes, contender == Contender.DEBEZIUM_BULK);
-            warmUp(workload, backlog);
-            backlog.resize(size(contender));
+            // The contenders with a source table have no JVM, so one of them warms up the broker for all.
+            Contender sizedBy = contender.hasSourceTable() ? firstPoller : contender;
+            if (contender == sizedBy) {
+                warmUp(workload, backlog);
+            }
+            backlog.resize(size(sizedBy));
             backlogs.put(contender, backlog);
         }
         rounds(workload, (contender, round) -> {
@@ -103,7 +108,7 @@ final class Pair {
         warmUpConsign(Workload.GROWTH);
         int small = options.events().orElse(GROWTH_EVENTS);
         rounds(Workload.GROWTH, (contender, round) -> withReference(round, isReference -> {
-            Backlog backlog = new Backlog(lineup.stage(contender), Events.PAYLOAD_BYTES);
+            Backlog backlog = unlimitedBacklog(contender);
             backlog.resize(isReference ? small : small * GROWTH_FACTOR);
             return backlog.drain(After.VERIFY);
         }));
@@ -145,7 +150,8 @@ final class Pair {
 
     private Map<Figure, Double> drainSized(Backlog backlog, After after) throws Exception {
         Map<Figure, Double> figures = backlog.drain(after);
-        if (options.events().isEmpty() && figures.get(Figure.SECONDS) < options.backlogSeconds()) {
+        boolean hasOwnSize = options.events().isEmpty() && !backlog.stage.contender().hasSourceTable();
+        if (hasOwnSize && figures.get(Figure.SECONDS) < options.backlogSeconds()) {
             Main.progress("warning: %s drained its backlog in only %.1f s"
                     .formatted(Options.name(backlog.stage.contender()), figures.get(Figure.SECONDS)));
         }
@@ -154,6 +160,9 @@ final class Pair {
 
     private Backlog newBacklog(Contender contender, int payloadBytes, boolean logInBulk) throws Exception {
         Stage stage = lineup.stage(contender);
+        if (contender.hasSourceTable()) {
+            return new SourceBacklog(stage, options.limitSeconds());
+        }
         if (!contender.isDebezium()) {
             return new Backlog(stage, payloadBytes);
         }
@@ -161,10 +170,21 @@ final class Pair {
         return new LoggedBacklog(stage, lineup.debezium(), payloadBytes, logInBulk);
     }
 
+    /** Returns a backlog that one of consign's contenders drains to its end. */
+    private Backlog unlimitedBacklog(Contender contender) throws Exception {
+        Stage stage = lineup.stage(contender);
+        return contender.hasSourceTable()
+                ? new SourceBacklog(stage, Wait.LIMIT_SECONDS)
+                : new Backlog(stage, Events.PAYLOAD_BYTES);
+    }
+
     private void warmUpConsign(Workload workload) throws Exception {
         for (Contender contender : contenders(workload)) {
-            if (contender.mode != null && !warmRates.containsKey(contender)) {
-                warmUp(workload, new Backlog(lineup.stage(contender), Events.PAYLOAD_BYTES));
+            boolean isWarm = contender.hasSourceTable()
+                    ? warmRates.keySet().stream().anyMatch(Contender::hasSourceTable)
+                    : warmRates.containsKey(contender);
+            if (contender.mode != null && !isWarm) {
+                warmUp(workload, unlimitedBacklog(contender));
             }
         }
     }
@@ -221,11 +241,16 @@ final class Pair {
         for (Contender contender : relays) {
             Map<Figure, Double> own = all.get(contender);
             for (Contender other : relays) {
+                if (other.keys != contender.keys) {
+                    continue;
+                }
                 double ratio = own.get(compared) / all.get(other).get(compared);
                 if (other == Contender.DEBEZIUM) {
                     own.put(isSteady ? Figure.CPU_RATIO : Figure.RATIO_TO_DEBEZIUM, ratio);
                 } else if (other == Contender.DEBEZIUM_BULK) {
                     own.put(Figure.RATIO_TO_DEBEZIUM_BULK, ratio);
+                } else if (other.isPoller()) {
+                    own.put(Figure.RATIO_TO_POLLER, ratio);
                 } else if (other.isBaseline && other.mode == contender.mode) {
                     own.put(isSteady ? Figure.CPU_RATIO_TO_BASELINE : Figure.RATIO_TO_BASELINE, ratio);
                 }

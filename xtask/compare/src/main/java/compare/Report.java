@@ -68,6 +68,7 @@ final class Report {
                 .put("rounds", options.rounds())
                 .put("events", options.events().orElse(largestBacklog(results)))
                 .put("backlog_seconds", options.events().isPresent() ? null : (Integer) options.backlogSeconds())
+                .put("limit_seconds", options.limitSeconds())
                 .put("steady_seconds", options.steadySeconds())
                 .put("debezium_poll_ms", options.debeziumPollMillis());
         notes(options).forEach(document.putArray("notes")::add);
@@ -111,7 +112,7 @@ final class Report {
         return Math.round(value * 1000) / 1000.0;
     }
 
-    /** Returns each figure's median over the rounds that measured it. */
+    /** Returns each figure's median over the rounds that measured it, but the most events out of order. */
     static Round medians(List<Round> rounds) {
         Map<Contender, Map<Figure, Double>> medians = new EnumMap<>(Contender.class);
         for (Contender contender : rounds.get(0).figures().keySet()) {
@@ -123,7 +124,8 @@ final class Report {
                         .sorted()
                         .toList();
                 if (!sorted.isEmpty()) {
-                    row.put(figure, (sorted.get((sorted.size() - 1) / 2) + sorted.get(sorted.size() / 2)) / 2);
+                    double median = (sorted.get((sorted.size() - 1) / 2) + sorted.get(sorted.size() / 2)) / 2;
+                    row.put(figure, figure == Figure.OUT_OF_ORDER ? sorted.get(sorted.size() - 1) : median);
                 }
             }
             medians.put(contender, row);
@@ -143,6 +145,12 @@ final class Report {
                         .formatted(options.debeziumPollMillis()),
                 "consign needs neither MySQL's binary log nor wal_level = logical, but pays for both here.",
                 "Others: the share of the machine that the kernel and other processes took."));
+        if (options.brokers().contains(Broker.Kind.KAFKA)
+                && options.contenders(Workload.BACKLOG, Broker.Kind.KAFKA).stream().anyMatch(Contender::isPoller)) {
+            notes.add("Source tables: a backlog ends after at most %d s. The poller has the same backlog and keys."
+                    .formatted(options.limitSeconds()));
+            notes.add("Out of order: events that first arrived after a later one of their key, in the worst round.");
+        }
         if (options.workloads().contains(Workload.GROWTH)) {
             notes.add("Growth: the reference is a backlog that is " + Pair.GROWTH_FACTOR + " times smaller.");
         }

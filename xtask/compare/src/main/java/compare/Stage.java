@@ -56,6 +56,9 @@ record Stage(Database database, Broker broker, long brokerPid, Contender contend
         if (relay != null) {
             database.execute("TRUNCATE TABLE " + contender.table());
         }
+        if (contender.hasSourceTable() && !contender.isPoller()) {
+            database.execute("TRUNCATE TABLE " + SourceTable.RETRY_TABLE);
+        }
         if (contender.isAppendOnly() && database.kind == Database.Kind.MYSQL) {
             // A relay that is stopped right after a backlog has not cleared its receipts.
             database.execute("TRUNCATE TABLE consign_receipt");
