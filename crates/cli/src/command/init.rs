@@ -24,7 +24,6 @@ use anyhow::{Context, anyhow, ensure};
 use consign_config::{Config, ConfigArguments, Database, parts};
 use consign_core::relay::Order;
 use consign_operations::output::{self, Exit, Table};
-use consign_store::SourceTable;
 use serde_json::json;
 
 use crate::command::preview::messages::{self, Preview};
@@ -212,14 +211,8 @@ async fn init(arguments: &Arguments) -> anyhow::Result<Exit> {
     }
     let destination = destination?;
     let config = draft.config()?;
-    if config.outboxes[0].append_only.as_ref().is_some_and(SourceTable::has_order)
-        && config.relay.settings.order == Order::Competing
-    {
-        draft.notes.push(
-            "events with the same key can overtake each other, even without a failure. If consumers rely on your \
-             poller's order, add [relay] with mode = \"ordered\", which is slower."
-                .into(),
-        );
+    if let Some(table) = &config.outboxes[0].append_only {
+        draft.notes.extend(source::order_notes(&config, table));
     } else if matches!(destination, Destination::Existing) && config.relay.settings.order == Order::Competing
     {
         draft.notes.push(

@@ -62,6 +62,7 @@ mod shards;
 mod shared_queue;
 mod signals;
 mod source_rows;
+mod source_sequence;
 mod source_table;
 mod statement_checks;
 mod telemetry;

@@ -44,7 +44,10 @@ fn assert_no_complaint(deployment: &Deployment) {
     let mut codes = complaints(&deployment.config);
     // MySQL's findings include any configured time zone that is not the server's.
     codes.retain(|code| code != "source-index-missing" && code != "session-time-zone");
-    assert_eq!(codes, [""; 0], "{}", run_command(&["doctor"], &deployment.config).stdout);
+    // These tables have no serial number, so a creation time becomes their sequence.
+    let is_ordered_by_time = deployment.read_config().contains("columns.created_at");
+    let expected = if is_ordered_by_time { &["outbox-order-sequence"][..] } else { &[] };
+    assert_eq!(codes, expected, "{}", run_command(&["doctor"], &deployment.config).stdout);
 }
 
 async fn check(case: &toml::Value, database: Database) {

@@ -16,7 +16,7 @@ use std::sync::{Arc, Mutex};
 use anyhow::Context;
 use consign::partitions::RelayOutbox;
 use consign::pause::Pauses;
-use consign_core::finding::Finding;
+use consign_core::finding::{Finding, Severity};
 use consign_core::ports::StoreError;
 use consign_core::problem::{Problem, ProblemKind};
 use consign_core::relay::Order;
@@ -297,6 +297,7 @@ impl Store {
             if findings.iter().all(|finding| finding.code != "append-only-table") {
                 findings
                     .extend(consign_store::internal::contradiction_findings(store.database(), table).await?);
+                findings.extend(consign_store::internal::sequence_finding(store.database(), table).await?);
             }
             if config.destinations.values().any(|destination| destination.imitates_debezium()) {
                 findings.extend(debezium::findings(config, store.database(), table).await?);
@@ -317,7 +318,12 @@ impl Store {
         }
         findings.extend(effects::findings(config, &store).await?);
         if let Some(settings) = order_settings(config) {
-            findings.extend(store.ordered(settings).ordered_findings().await?);
+            let mut ordered = store.ordered(settings).ordered_findings().await?;
+            if outbox.append_only.is_some() {
+                // The source table's sequence defines the order, so only problems of the retry table's matter.
+                ordered.retain(|it| it.code != "outbox-order-sequence" || it.severity != Severity::Fine);
+            }
+            findings.extend(ordered);
         }
         if outbox.database.is_some() {
             // Table names may repeat across databases.

@@ -2,7 +2,8 @@
 //!
 //! `content` finds the columns of a message, and `marker` those that show whether it was sent, with the meanings of
 //! their values from `values`. `name` takes column names apart, `cursor` recognises tables that cannot be published,
-//! `rows` asks about data that contradicts the settings, and `summary` shows the result.
+//! `rows` asks about data that contradicts the settings, `summary` shows the result, and `order` says which order
+//! the config keeps.
 //!
 //! A *standard column* is a meaning that consign knows, such as `payload`. `--column payload=body` maps one to a
 //! column of the table.
@@ -11,6 +12,7 @@ mod content;
 mod cursor;
 mod marker;
 mod name;
+mod order;
 mod rows;
 mod summary;
 mod values;
@@ -27,6 +29,7 @@ use super::draft::{Draft, Usage, usage};
 use super::table::Existing;
 use content::Content;
 use marker::Marker;
+pub use order::order_notes;
 pub use summary::Summary;
 
 /// Debezium's names for the standard columns.

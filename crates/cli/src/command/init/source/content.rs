@@ -7,6 +7,7 @@
 use std::collections::BTreeMap;
 
 use consign_core::json::Json;
+use consign_store::internal::exact_sequence;
 use consign_store::introspection::{Column, ColumnKind};
 use consign_store::{SourceTable, headers};
 
@@ -155,11 +156,13 @@ impl<'t> Content<'t> {
         let is_amqp = arguments.broker.as_ref().is_some_and(|url| url.starts_with("amqp"));
         Ok(match standard {
             "sequence" => {
-                // Prefer an auto-increment column, even if it is also the id.
-                let numbered = table.columns.iter().map(|(column, _)| column).find(|column| column.numbered);
-                let counter = self.free_named("sequence sequencenumber seq position");
-                let counter = counter.filter(|column| column.kind == ColumnKind::Integer && !column.nullable);
-                numbered.or(counter).or(self.others.get("created_at").copied())
+                // An auto-increment column is the sequence even if it is also the id.
+                let numbered =
+                    table.columns.iter().map(|(column, _)| column).filter(|column| column.numbered);
+                let candidates: Vec<&Column> = numbered.chain(free).collect();
+                let version =
+                    self.column("aggregate_version").filter(|_| self.column("aggregate_id").is_some());
+                exact_sequence(&candidates, version).or(self.column("created_at"))
             }
             "attempts" => free.find(|column| is_attempts(column)),
             "last_error" => free.find(|column| is_last_error(column)),

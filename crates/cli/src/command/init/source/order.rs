@@ -1,0 +1,58 @@
+//! Says which order a config keeps for a source table.
+
+use consign_config::Config;
+use consign_core::relay::Order;
+use consign_store::SourceTable;
+
+/// The destination types that keep the order in which the default mode publishes.
+const ORDER_KEEPING_TYPES: [&str; 2] = ["kafka", "rabbitmq"];
+
+/// Returns the notes about the order of `table`'s events.
+pub fn order_notes(config: &Config, table: &SourceTable) -> Vec<String> {
+    let Some(sequence) = &table.sequence else {
+        return vec![
+            "events are published in no order, because the config has no columns.sequence. If consumers need an \
+             order, read docs/guides/ordering.md."
+                .into(),
+        ];
+    };
+    let key = table.column("aggregate_id").map_or("topic or queue".into(), ToString::to_string);
+    let kept = format!(
+        "events with the same {key} are published in the order of {sequence}, provided that the transactions that \
+         write them do not overlap."
+    );
+    let remedy = if table.has_order() {
+        "add [relay] with mode = \"ordered\""
+    } else {
+        "map columns.aggregate_id, and add [relay] with mode = \"ordered\""
+    };
+    let keeps_order = !config.destinations.is_empty()
+        && config.destinations.values().all(|destination| ORDER_KEEPING_TYPES.contains(&destination.kind()));
+    let mut notes = vec![if config.relay.settings.order != Order::Competing {
+        format!(
+            "{kept} An event that fails or is scheduled for later holds back the later events of its key."
+        )
+    } else if keeps_order {
+        format!(
+            "{kept} Later events overtake an event that fails or is scheduled for later; to prevent that, {remedy}."
+        )
+    } else {
+        format!(
+            "rows are read in the order of {sequence}, but their events can overtake each other on the way to this \
+             destination. If consumers rely on the order, {remedy}."
+        )
+    }];
+    if table.sequence == table.created_at {
+        notes.push(format!(
+            "{sequence} is a time, so the order is not exact: the events of one transaction, for example, can have \
+             the same time. For an exact order, map a serial number to columns.sequence."
+        ));
+    } else if table.sequence == table.aggregate_version {
+        notes.push(format!(
+            "the index of the pending rows must sort by {sequence} and then by {}. All first versions of a backlog \
+             are sent before any second one.",
+            table.event_id
+        ));
+    }
+    notes
+}
