@@ -45,7 +45,8 @@ pub struct Findings {
     pub phantoms: u64,
     /// Messages whose body differs from their outbox row.
     pub changed: u64,
-    /// In ordered mode, events that first arrived before their predecessor, or in another partition.
+    /// In ordered mode, events that first arrived before their predecessor, or in another partition. For a source
+    /// table with a marker, the result of [`count_overtaken`].
     pub out_of_order: u64,
     /// Markers without their effect.
     pub markers_alone: u64,
@@ -126,6 +127,19 @@ SELECT COUNT(*) FROM (
     JOIN outbox_event USING (event_id)
     WINDOW earlier AS (PARTITION BY aggregate_id ORDER BY event_id)
 ) AS steps WHERE distance < 0 OR moved <> 0";
+/// The default mode lets later events of an aggregate overtake only an event whose own publish failed, was refused
+/// or timed out. A publish that was released before it was sent is none of these.
+const OVERTAKEN: &str = "
+SELECT COUNT(*) FROM (
+    SELECT event_id, arrival, MIN(arrival) OVER this_and_later AS earliest
+    FROM (SELECT event_id, MIN(id) AS arrival FROM copy GROUP BY event_id) AS arrived
+    JOIN outboxevent ON CONCAT(outboxevent.id) = event_id
+    WINDOW this_and_later AS (PARTITION BY aggregateid ORDER BY seq DESC ROWS UNBOUNDED PRECEDING)
+) AS steps
+WHERE earliest < arrival AND event_id NOT IN (
+    SELECT event_id FROM consign_attempt
+    WHERE outcome NOT IN ('confirmed', 'released') OR detail LIKE 'unknown: %' OR detail LIKE '%(basic.nack)%'
+)";
 const MARKERS_ALONE: &str = "
 SELECT COUNT(*) FROM consumed_operation
 LEFT JOIN effect ON effect.number = CAST(SUBSTRING(business_key, 7) AS DECIMAL(19)) WHERE effect.id IS NULL";
@@ -200,6 +214,12 @@ pub async fn query_findings(database: &Database, mode: Mode) -> Result<Findings>
         client_duplicates: number(RESENT).await?,
         unclear_attempts: number(UNCLEAR).await?,
     })
+}
+
+/// Counts the events of a source table that first arrived after a later event of their aggregate, although no
+/// publish of theirs had failed. [`audit`] must have stored the copies.
+pub async fn count_overtaken(database: &Database) -> Result<u64> {
+    database.number(OVERTAKEN).await
 }
 
 /// Publishes an end-of-queue message, and returns every message before it.

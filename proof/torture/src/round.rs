@@ -169,7 +169,12 @@ async fn conclude(stage: &mut Stage) -> Result<Findings> {
         }
     };
     let copies = timeout(READ_LIMIT, reading).await.context("timed out reading the messages")??;
-    audit::audit(&stage.database, &copies, stage.mode, &acknowledged).await
+    let mut findings = audit::audit(&stage.database, &copies, stage.mode, &acknowledged).await?;
+    // A standard queue of SQS keeps no order.
+    if stage.mode == Mode::SourceTable && stage.broker != Broker::Sqs {
+        findings.out_of_order = audit::count_overtaken(&stage.database).await?;
+    }
+    Ok(findings)
 }
 
 /// Keeps the database and logs of a failed round for inspection.

@@ -48,11 +48,15 @@ CREATE INDEX idx_event ON copy (event_id);";
 pub fn source_tables(kind: Kind, mode: Mode) -> String {
     let [uuid, json, object] =
         kind.either(["CHAR(36)", "JSON", "JSON_OBJECT"], ["uuid", "jsonb", "jsonb_build_object"]);
-    let index =
-        if mode == Mode::SourceTable { "CREATE INDEX idx_unsent ON outboxevent (sent_at, id);" } else { "" };
+    let (sequence, index) = if mode == Mode::SourceTable {
+        (", seq SERIAL", "CREATE INDEX idx_unsent ON outboxevent (sent_at, seq, id);")
+    } else {
+        ("", "")
+    };
     format!(
         "CREATE TABLE outboxevent (id {uuid} PRIMARY KEY, aggregatetype VARCHAR(255) NOT NULL,
-            aggregateid VARCHAR(255) NOT NULL, type VARCHAR(255) NOT NULL, payload {json}, sent_at TIMESTAMP NULL);
+            aggregateid VARCHAR(255) NOT NULL, type VARCHAR(255) NOT NULL, payload {json}, sent_at TIMESTAMP NULL
+            {sequence});
         {index}
         CREATE VIEW all_events AS
         SELECT ledger.event_id,
@@ -288,7 +292,8 @@ fn config(name: &str, store: &str, broker: &str, plan: &Plan) -> String {
             "exclusive".into(),
             "batch_rows = 50\nheld_rows = 150",
             "[[outbox]]\n[outbox.source]\ntable = \"outboxevent\"\npending.sent_at = \"NULL\"\nsent.sent_at = \"NOW\"\n\
-             columns = { aggregate_type = \"aggregatetype\", aggregate_id = \"aggregateid\", event_type = \"type\" }",
+             columns = { aggregate_type = \"aggregatetype\", aggregate_id = \"aggregateid\", event_type = \"type\", \
+             sequence = \"seq\" }",
         ),
         mode => (format!("{mode:?}").to_lowercase(), "batch_rows = 200", ""),
     };

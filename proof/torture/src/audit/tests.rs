@@ -106,6 +106,33 @@ async fn append_only_mode_finds_rows_that_are_left_and_rows_that_were_deleted_wi
 
 #[tokio::test]
 #[ignore = "needs MySQL and PostgreSQL"]
+async fn only_an_event_that_failed_may_be_overtaken_in_a_source_table() {
+    let mysql = mysql::TestDatabase::new(mysql::Server::MySql).await;
+    let postgres = postgres::TestDatabase::new().await;
+    for database in [Database::Mysql(mysql.pool.clone()), Database::Postgres(postgres.pool.clone())] {
+        let overtaken_after = async |sql: &str| {
+            database
+                .run(&sql.replace("'e-", "'00000000-0000-4000-8000-00000000000"))
+                .await
+                .expect("valid SQL");
+            super::count_overtaken(&database).await.expect("the query succeeds")
+        };
+        let source = source_tables(database.kind(), Mode::SourceTable);
+        let rows = "INSERT INTO outboxevent (id, aggregatetype, aggregateid, type) VALUES
+            ('e-1', 'Order', '1', 'Paid'), ('e-2', 'Order', '1', 'Paid'), ('e-3', 'Order', '1', 'Paid')";
+        assert_eq!(overtaken_after(&format!("{TABLES} {PRODUCT} {source} {HEALTHY} {rows}")).await, 0);
+
+        assert_eq!(overtaken_after("UPDATE copy SET id = id + 9 WHERE event_id <> 'e-3'").await, 2);
+        assert_eq!(
+            overtaken_after("UPDATE consign_attempt SET outcome = 'retry' WHERE event_id = 'e-1'").await,
+            1
+        );
+        assert_eq!(overtaken_after("UPDATE outboxevent SET aggregateid = '2' WHERE id = 'e-3'").await, 0);
+    }
+}
+
+#[tokio::test]
+#[ignore = "needs MySQL and PostgreSQL"]
 async fn a_retry_of_the_kafka_client_is_counted_separately() {
     let found =
         findings("INSERT INTO copy (event_id, body, resent) VALUES ('e-1', '{\"n\": 1}', TRUE)").await;
