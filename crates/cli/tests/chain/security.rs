@@ -170,7 +170,7 @@ impl Drop for Account {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RabbitMQ"]
 async fn the_documented_privileges_are_sufficient() {
-    let page = include_str!("../../../../docs/reference/privileges.md");
+    let page = include_str!("../../../../docs/operations/security.md");
     let deployment = Deployment::unmigrated().await;
     let name = account(&deployment).to_owned();
     let broker = Broker::RabbitMq.url();

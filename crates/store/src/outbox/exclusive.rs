@@ -238,7 +238,7 @@ impl<D: Backend> ExclusiveOutbox<D> {
             tracing::warn!(
                 relay = self.leadership.relay,
                 "the leader claims every row, because the table does not allow reading rows in one query: \
-                 see docs/reference/relay.md"
+                 see docs/operations/performance.md"
             );
         }
         Ok(Arc::clone(cached().insert(Arc::new(table))))

@@ -90,7 +90,7 @@ impl Privileges {
             "account-rights",
             "account",
             format!("the account has global privileges: {shown}"),
-            "use an account with only the privileges that consign needs; docs/reference/privileges.md lists \
+            "use an account with only the privileges that consign needs; docs/operations/security.md lists \
              them",
         )
     }

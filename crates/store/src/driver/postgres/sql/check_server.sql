@@ -52,7 +52,7 @@ FROM me, LATERAL (VALUES
         'run `consign migrate` if the schema does not exist. Otherwise grant USAGE on it, or correct schema in [store]'),
     (current_setting('is_superuser') = 'off', 'account-rights', 'fine', 'account', 'the role is not a superuser', ''),
     (current_setting('is_superuser') = 'on', 'account-rights', 'warning', 'account', 'the role is a superuser',
-        'use a role with only the privileges that consign needs; docs/reference/privileges.md lists them')
+        'use a role with only the privileges that consign needs; docs/operations/security.md lists them')
 ) AS checks (found, code, severity, subject, text, fix)
 WHERE found
 UNION ALL
