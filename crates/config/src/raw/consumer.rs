@@ -72,8 +72,8 @@ sections! {
         pub key: Option<String>,
         /// The bindings that a duplicate must share with the first message. They are stored in marker columns:
         /// `["user_id"]`, or `{ column = "binding" }`. `[]` compares nothing. If `key` uses `{event_id}`, the
-        /// default is [the type and the whole payload](consumers.md#reused-ids). Otherwise a SQL consumer needs this key
-        /// or `fingerprint`.
+        /// default is [the type and the whole payload](../guides/sql-consumers.md#reused-ids). Otherwise a SQL
+        /// consumer needs this key or `fingerprint`.
         pub compare: Option<RawCompare>,
         /// Instead of `compare`: the bindings whose SHA-256 is stored in the column `fingerprint`.
         pub fingerprint: Option<Vec<String>>,
