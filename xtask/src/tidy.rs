@@ -3,7 +3,7 @@
 //!
 //! - [`advice`]: every `doctor` finding has a test for its suggested fix.
 //! - [`arrows`]: allowed dependencies between crates. [`statements`]: the store's SQL files and drivers.
-//! - [`text`]: file length, module names and banned words. [`proofs`]: tests named in the docs exist.
+//! - [`text`]: file length, module names and banned words. [`proofs`]: tests named in the indexes exist.
 
 mod advice;
 mod arrows;

@@ -5,7 +5,7 @@ use consign_core::time::Monotonic;
 use crate::situation::Coverage;
 use crate::trace::{Actor, Step, Trace};
 
-/// A violated invariant. The ids are listed in `docs/internals/proof/simulator.md`.
+/// A violated invariant. The ids are listed in `docs/internals/guarantees.md`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Violation {
     /// The id of the invariant, for example `I2`.

@@ -2,7 +2,7 @@
 //! outages.
 //!
 //! The database and the processes do not fail here; `world` and `effects` cover that. This scenario checks
-//! that each failure is attributed to its real cause (P1 to P4 in `docs/internals/proof/simulator.md`).
+//! that each failure is attributed to its real cause (P1 to P4 in `docs/internals/guarantees.md`).
 
 use std::ops::Range;
 use std::sync::Arc;

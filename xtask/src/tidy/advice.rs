@@ -1,8 +1,8 @@
-//! Checks that `docs/internals/proof/advice.md` lists a test for the suggested fix of every finding code.
+//! Checks that `proof/advice.tsv` lists a test for the suggested fix of every finding code.
 
 use std::path::Path;
 
-const PAGE: &str = "docs/internals/proof/advice.md";
+const INDEX: &str = "proof/advice.tsv";
 
 /// Hyphenated strings that look like finding codes but are not.
 const OTHERS: [&str; 12] = [
@@ -28,12 +28,12 @@ pub fn check(root: &Path, path: &Path, content: &str) -> Vec<String> {
     if !ships || !["consign_core::finding", "Mistake"].iter().any(|word| shipped.contains(word)) {
         return Vec::new();
     }
-    let page = std::fs::read_to_string(root.join(PAGE)).unwrap_or_default();
-    let lacking = codes(shipped).filter(|code| !has_row(&page, code));
+    let index = std::fs::read_to_string(root.join(INDEX)).unwrap_or_default();
+    let lacking = codes(shipped).filter(|code| !has_row(&index, code));
     lacking
         .map(|code| {
             format!(
-                "{name}: {PAGE} lists no test for the finding {code}: add a test that applies the suggested \
+                "{name}: {INDEX} lists no test for the finding {code}: add a test that applies the suggested \
                  fix, and list it there"
             )
         })
@@ -55,9 +55,9 @@ fn codes(content: &str) -> impl Iterator<Item = &str> {
     })
 }
 
-fn has_row(page: &str, code: &str) -> bool {
-    let start = format!("| `{code}` |");
-    page.lines().any(|line| line.starts_with(&start) && line.contains(".rs::"))
+fn has_row(index: &str, code: &str) -> bool {
+    let start = format!("`{code}`\t");
+    index.lines().any(|line| line.starts_with(&start) && line.contains(".rs::"))
 }
 
 #[cfg(test)]
@@ -77,9 +77,10 @@ mod tests {
 
     #[test]
     fn a_row_counts_only_if_it_names_a_test() {
-        let page = "| `table-lost` | the table is made | `store/tests/it/a.rs::b` |\n| `queue-gone` | it is made | |";
+        let index =
+            "`table-lost`\tthe table is made\t`store/tests/it/a.rs::b`\n`queue-gone`\tit is made\tnone";
 
-        assert!(has_row(page, "table-lost"));
-        assert!(!has_row(page, "queue-gone") && !has_row(page, "table"));
+        assert!(has_row(index, "table-lost"));
+        assert!(!has_row(index, "queue-gone") && !has_row(index, "table"));
     }
 }

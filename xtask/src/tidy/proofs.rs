@@ -1,4 +1,4 @@
-//! Checks that every test named in `docs/internals/proof` exists.
+//! Checks that every test named in `proof/*.tsv` or `docs/internals` exists.
 
 use std::path::Path;
 
@@ -12,7 +12,8 @@ pub fn exists(proof: &str, file: impl Fn(&str) -> Option<String>) -> bool {
 }
 
 pub fn check(root: &Path, path: &Path, content: &str) -> Vec<String> {
-    if !path.starts_with("docs/internals/proof") {
+    let is_index = path.starts_with("proof") && path.extension().is_some_and(|extension| extension == "tsv");
+    if !is_index && !path.starts_with("docs/internals") {
         return Vec::new();
     }
     let read = |file: &str| std::fs::read_to_string(root.join(file)).ok();

@@ -1,4 +1,4 @@
-//! Parses the fault catalogue in `docs/internals/proof/faults.md`, checks it against the code, and prints it.
+//! Parses the fault catalogue in `proof/faults.tsv`, checks it against the code, and prints it.
 
 use std::path::Path;
 
@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use crate::tidy::proofs;
 
-const CATALOGUE: &str = include_str!("../../../docs/internals/proof/faults.md");
+const CATALOGUE: &str = include_str!("../../../proof/faults.tsv");
 /// The source file that defines the torture's faults.
 const FAULTS: &str = "proof/torture/src/fault.rs";
 /// The expected number of faults for each id prefix.
@@ -44,7 +44,7 @@ impl Automated {
 pub fn list(root: &Path, as_json: bool) -> Result<()> {
     let faults = read(CATALOGUE)?;
     let findings = findings(&faults, |file| std::fs::read_to_string(root.join(file)).ok());
-    ensure!(findings.is_empty(), "docs/internals/proof/faults.md:\n{}", findings.join("\n"));
+    ensure!(findings.is_empty(), "proof/faults.tsv:\n{}", findings.join("\n"));
     if as_json {
         println!("{}", document(&faults));
         return Ok(());
@@ -80,13 +80,13 @@ fn document(faults: &[Fault]) -> Value {
 }
 
 fn read(text: &str) -> Result<Vec<Fault>> {
-    let rows = text.lines().filter(|line| line.starts_with("| ") && !line.starts_with("| #"));
+    let rows = text.lines().filter(|line| !line.is_empty() && !line.starts_with('#'));
     rows.map(row).collect()
 }
 
 fn row(line: &str) -> Result<Fault> {
-    let cells: Vec<&str> = line.trim_matches('|').split('|').map(str::trim).collect();
-    let [number, what, automated, by, missing] = cells.as_slice() else {
+    let cells: Vec<&str> = line.split('\t').map(str::trim).collect();
+    let [number, what, by, missing, automated] = cells.as_slice() else {
         bail!("{line:?} has {} cells instead of 5", cells.len());
     };
     let automated = [Automated::Yes, Automated::Part, Automated::No]
@@ -158,7 +158,7 @@ mod tests {
 
     #[test]
     fn missing_tests_and_missing_reasons_are_reported() {
-        let table = "| F1 | a | yes | `torture:gone` `x.rs::here` `x.rs::gone` |  |\n| F2 | b | no |  |  |\n";
+        let table = "F1\ta\t`torture:gone` `x.rs::here` `x.rs::gone`\t\tyes\nF2\tb\t\t\tno\n";
 
         let findings = findings(&read(table).unwrap(), |_| Some("fn here() {}".into()));
 
