@@ -21,7 +21,7 @@ use super::tracker::{Answer, Call, Limits, Request, Settlement, Ticket, Tracker}
 use crate::rocketmq::CONNECT_ADVICE;
 
 /// Long-poll duration, set to the proxy's minimum. Polls outlive a crashed consumer, and messages that they
-/// receive are delayed, or lost if the broker is misconfigured (see docs/reference/rocketmq.md).
+/// receive are delayed, or lost if the broker is misconfigured (see docs/guides/rocketmq.md).
 const POLL: Duration = Duration::from_secs(5);
 /// The most messages that a proxy returns per receive.
 const RECEIVE_MAX: usize = 32;

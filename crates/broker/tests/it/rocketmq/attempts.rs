@@ -62,7 +62,7 @@ async fn stopping_a_consumer_uses_no_attempt_in_cluster_mode() {
     assert_eq!(counts, [1, 1, 1, 2], "only the failed delivery may be counted");
 }
 
-/// A limitation documented in docs/reference/rocketmq.md (`ChangeInvisibleTimeProcessor` of apache/rocketmq).
+/// A limitation documented in docs/guides/rocketmq.md (`ChangeInvisibleTimeProcessor` of apache/rocketmq).
 #[tokio::test]
 #[ignore = "needs RocketMQ"]
 async fn an_ordered_group_counts_untried_messages_of_a_stopped_consumer() {

@@ -55,7 +55,7 @@ async fn daylight_saving_time_is_reported_until_the_session_uses_utc(server: Ser
 
 /// Uses the statements from the documentation page that the finding links to.
 async fn pending_events_keep_their_due_time_when_the_server_switches_to_utc(server: Server) {
-    const PAGE: &str = include_str!("../../../../../docs/reference/server-settings.md");
+    const PAGE: &str = include_str!("../../../../../docs/guides/mysql.md");
     const HOUR: Duration = Duration::from_hours(1);
     let (_, rest) = PAGE.split_once("```sql").expect("the page has its statements");
     let (switch, _) = rest.split_once("```").expect("the code block is closed");

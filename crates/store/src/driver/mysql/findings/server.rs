@@ -113,6 +113,6 @@ fn daylight_saving(minutes: &str) -> Option<Finding> {
              in-flight events are published twice; in autumn, waiting events and those of a crashed relay \
              are delayed by {shift} minutes"
         ),
-        "switch the server to UTC with default_time_zone = '+00:00'; see docs/reference/server-settings.md",
+        "switch the server to UTC with default_time_zone = '+00:00'; see docs/guides/mysql.md",
     ))
 }
