@@ -269,8 +269,9 @@ sections! {
         /// Ordered and exclusive mode on a database server: how long a relay keeps its partitions or its
         /// leadership after its last renewal, 3 to 3600.
         pub partition_lease_seconds: u64 = partitions::LEASE.as_secs(),
-        /// Maximum rows per claim, 1 to 10000. With the default, batches [size themselves](../operations/performance.md#batch-sizes) from
-        /// 500 rows up. Any other value is used from the start.
+        /// Maximum rows per claim, 1 to 10000. With the default, batches
+        /// [size themselves](../operations/performance.md#batch-sizes) from 500 rows up. Any other value is
+        /// used from the start.
         pub batch_rows: u64 = RelaySettings::default().batch_rows.into(),
         /// Maximum payload bytes per claim. A claim can always take one row.
         pub batch_bytes: u64 = whole(RelaySettings::default().batch_bytes),
@@ -295,8 +296,8 @@ sections! {
         /// The longest delay between [polls](../operations/performance.md#polling) while the outbox is idle.
         /// Default: 90, or `poll_min_milliseconds` if that is longer.
         pub poll_max_milliseconds: Option<u64>,
-        /// How long the relay [collects successes](../operations/performance.md#batch-sizes) after it has recorded a batch
-        /// of results, 0 to 1000. A result on which a delivery depends waits at most 5 ms.
+        /// How long the relay [collects successes](../operations/performance.md#batch-sizes) after it has
+        /// recorded a batch of results, 0 to 1000. A result on which a delivery depends waits at most 5 ms.
         pub settle_linger_milliseconds: u64 = milliseconds(RelaySettings::default().settle_linger),
         /// The interval between sweeps, which recover rows whose lease has expired. Default: 2 (1 in ordered
         /// mode).

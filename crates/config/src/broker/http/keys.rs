@@ -45,9 +45,9 @@ sections! {
         /// Networks that the relay may reach although they are not public, or over plain `http://`, such as
         /// `"10.1.0.0/16"`.
         pub allow_networks: Vec<String>,
-        /// How to use the [proxy](../guides/http-calls.md#proxies) of `HTTPS_PROXY` or `HTTP_PROXY`. `"checked"` (the
-        /// default) first resolves the host and checks it against `allow_networks`. `"trusted"` leaves host
-        /// names to the proxy. `"none"` ignores the variables.
+        /// How to use the [proxy](../guides/http-calls.md#proxies) of `HTTPS_PROXY` or `HTTP_PROXY`.
+        /// `"checked"` (the default) first resolves the host and checks it against `allow_networks`.
+        /// `"trusted"` leaves host names to the proxy. `"none"` ignores the variables.
         pub proxy: Option<String>,
         /// Certificate authorities to trust instead of the system's.
         pub tls_ca_file: Option<String>,
