@@ -13,12 +13,14 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 
 use self::batch::Batch;
+use self::holds::Holds;
 use self::producers::{Producers, Shared};
 use super::{ConnectOptions, KafkaError};
 use crate::envelope;
 
 mod batch;
 mod debezium;
+mod holds;
 mod outcome;
 mod producers;
 pub(crate) mod record;
@@ -128,6 +130,7 @@ pub struct KafkaDestination {
     /// Also changes after each lookup of a topic. It closes when the supervisor has ended.
     readiness: watch::Receiver<Readiness>,
     supervisor: Thread,
+    holds: Holds,
     origin: Instant,
 }
 
@@ -151,7 +154,13 @@ impl KafkaDestination {
             .name("kafka-producer".to_owned())
             .spawn(move || supervised.supervise(first, &sender))
             .map_err(|error| KafkaError::new(format!("cannot start the Kafka producer's thread: {error}")))?;
-        Ok(Self { shared, readiness, supervisor: supervisor.thread().clone(), origin })
+        Ok(Self {
+            shared,
+            readiness,
+            supervisor: supervisor.thread().clone(),
+            holds: Holds::default(),
+            origin,
+        })
     }
 
     /// Disconnects, and waits until librdkafka's threads have ended. Unconfirmed publishes become unknown.

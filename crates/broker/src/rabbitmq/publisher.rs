@@ -1,5 +1,6 @@
 //! Publishes to one exchange with publisher confirms.
 
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::task::Poll;
@@ -113,6 +114,8 @@ pub struct RabbitMqDestination {
     /// Whether `message_bytes_max` follows the default of the broker's version.
     has_default_size_limit: bool,
     window: Vec<watch::Receiver<Option<Publisher>>>,
+    /// One turn for each channel. Its queue is fair, so messages that wait for the channel keep their order.
+    turns: [Semaphore; CHANNELS_MAX as usize],
     next: AtomicUsize,
     quarantine: Quarantine,
     bindings: Arc<OwnBindings>,
@@ -140,6 +143,7 @@ impl RabbitMqDestination {
             message_bytes_max: limit,
             has_default_size_limit: message_bytes_max.is_none(),
             window: Vec::new(),
+            turns: std::array::from_fn(|_| Semaphore::new(1)),
             next: AtomicUsize::new(0),
             quarantine: Quarantine::new(connect),
             bindings,
@@ -177,13 +181,35 @@ impl RabbitMqDestination {
         Ok(publication)
     }
 
-    async fn publish_in_window(&self, publication: Publication, deadline: Instant) -> Outcome {
-        let publisher = match timeout_at(deadline, self.window_channel()).await {
-            Ok(Ok(publisher)) => publisher,
+    /// Returns the channel of an aggregate, because RabbitMQ keeps the order only within one channel. Events without
+    /// an aggregate id use the channels in rotation.
+    fn channel_of(&self, event: &Event) -> usize {
+        let number = match &event.aggregate.id {
+            _ if self.window.len() == 1 => 0,
+            Some(id) => BuildHasherDefault::<DefaultHasher>::default().hash_one(id).to_le_bytes()[0].into(),
+            None => self.next.fetch_add(1, Ordering::Relaxed),
+        };
+        number % self.window.len()
+    }
+
+    async fn publish_in_window(
+        &self,
+        publication: Publication,
+        channel: usize,
+        deadline: Instant,
+    ) -> Outcome {
+        let opened = timeout_at(deadline, async {
+            let turn =
+                self.turns[channel].acquire().await.map_err(|_| "the destination is closed".to_owned())?;
+            Ok((turn, self.window_channel(channel).await?))
+        });
+        let (turn, publisher) = match opened.await {
+            Ok(Ok(opened)) => opened,
             Ok(Err(reason)) => return refused(reason),
             Err(_) => return refused("no channel was open before the publish deadline".to_owned()),
         };
         let publishing = publisher.publish(publication, deadline);
+        drop(turn);
         // The message is now queued for the socket or already written.
         failpoint::pass("publish.before_confirm");
         let verdict = publishing.await;
@@ -191,10 +217,9 @@ impl RabbitMqDestination {
         outcome(verdict, publisher.id(), publisher.ended(), other_channels)
     }
 
-    /// Returns the next channel in rotation. Waits if it is being reopened on a ready connection.
-    async fn window_channel(&self) -> Result<Publisher, String> {
-        let turn = self.next.fetch_add(1, Ordering::Relaxed) % self.window.len();
-        let slot = &self.window[turn];
+    /// Returns a publisher channel. Waits if it is being reopened on a ready connection.
+    async fn window_channel(&self, channel: usize) -> Result<Publisher, String> {
+        let slot = &self.window[channel];
         if let Some(publisher) = open(slot.borrow().as_ref()) {
             return Ok(publisher);
         }
@@ -242,6 +267,7 @@ impl Destination for RabbitMqDestination {
             Arc::make_mut(&mut publish.event).mark_repeat();
         }
         let deadline = self.origin + publish.deadline.since_origin();
+        let channel = self.channel_of(&publish.event);
         let publication = match self.message(publish) {
             Ok(publication) => publication,
             Err(rejected) => return rejected,
@@ -255,7 +281,7 @@ impl Destination for RabbitMqDestination {
         let outcome = if is_alone {
             self.quarantine.publish(publication, &self.bindings, deadline).await
         } else {
-            self.publish_in_window(publication, deadline).await
+            self.publish_in_window(publication, channel, deadline).await
         };
         if is_alone || is_denied_key(&outcome) {
             self.denied_keys.record(key, &outcome);

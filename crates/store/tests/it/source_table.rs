@@ -5,6 +5,7 @@ mod expressions;
 mod operators;
 mod order;
 mod shapes;
+mod stale_copies;
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -268,7 +269,7 @@ async fn a_dead_letter_is_marked_as_failed_and_either_side_can_revive_it(place: 
     assert_eq!(corrected.event().payload.as_deref(), Some(&b"short"[..]));
     settle(&relay, [sent(corrected)]).await;
     assert_eq!(states(&site).await, ["done"; 3]);
-    assert_eq!(site.lines("SELECT event_id FROM outbox_event").await, ["c"]);
+    assert_eq!(site.number("SELECT COUNT(*) FROM outbox_event").await, 0);
 }
 
 async fn the_next_leader_finishes_what_a_crash_has_interrupted(place: Place) {

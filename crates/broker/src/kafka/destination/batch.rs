@@ -3,7 +3,9 @@
 //! A record waits unsent while its topic is looked up or the producer's queue is full. Kafka fails all records that
 //! it received together if one of them is invalid, so such records are sent again one by one. The relay's own
 //! quarantine would stop all other publishes meanwhile, and a consumer that publishes a dead letter has none.
+//! In both cases the later records of the topic wait too (`holds.rs`).
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use consign_core::lease::Publish;
@@ -15,6 +17,7 @@ use tokio::sync::{mpsc, watch};
 use tokio::time::{Instant, sleep_until};
 
 use super::KafkaDestination;
+use super::holds::Place;
 use super::outcome::{self, Stage, refused};
 use super::producers::{Delivery, DeliveryTicket};
 use super::record::Record;
@@ -37,6 +40,7 @@ enum Attempt {
     Finished(Outcome),
     AwaitsTopic,
     AwaitsRoom,
+    AwaitsEarlier,
 }
 
 pub(super) struct Batch<'a, 'r> {
@@ -47,6 +51,9 @@ pub(super) struct Batch<'a, 'r> {
     open_count: usize,
     /// The indexes of the records that the producer has yet to take, in order.
     unsent: Vec<usize>,
+    /// The indexes of the records that were sent again one by one, and may still be open.
+    resent: Vec<usize>,
+    place: Place<'a>,
     deadline: Instant,
     /// A missing topic counts as missing only if it was looked up after this time.
     started: std::time::Instant,
@@ -72,6 +79,8 @@ impl<'a, 'r> Batch<'a, 'r> {
             report,
             open_count: open.len(),
             unsent: (0..open.len()).collect(),
+            resent: Vec::new(),
+            place: destination.holds.join(),
             open,
             deadline: destination.origin + deadline.since_origin(),
             started: std::time::Instant::now(),
@@ -89,6 +98,7 @@ impl<'a, 'r> Batch<'a, 'r> {
             if self.open_count == 0 {
                 return;
             }
+            self.hold_topics();
             let retry = if is_queue_full { Instant::now() + QUEUE_WAIT } else { self.deadline };
             let wake = self.deadline.min(leader_check).min(retry);
             tokio::select! {
@@ -97,6 +107,7 @@ impl<'a, 'r> Batch<'a, 'r> {
                     deliveries.drain(..).for_each(|delivery| self.handle_delivery(delivery));
                 }
                 Ok(()) = self.readiness.changed(), if !self.unsent.is_empty() => {}
+                () = self.place.released(), if !self.unsent.is_empty() => {}
                 () = sleep_until(wake) => {
                     if wake == self.deadline {
                         self.fail_sent(|_, _| Some(Code::MessageTimedOut));
@@ -122,9 +133,13 @@ impl<'a, 'r> Batch<'a, 'r> {
         };
         let is_late = self.deadline <= Instant::now();
         let mut is_queue_full = false;
+        let mut held = self.place.held_by_earlier();
+        self.unsent.sort_unstable();
         for index in std::mem::take(&mut self.unsent) {
             let attempt = if is_queue_full {
                 Attempt::AwaitsRoom
+            } else if !is_late && self.topic(index).is_some_and(|topic| held.contains(topic)) {
+                Attempt::AwaitsEarlier
             } else {
                 self.send(index, unavailable.as_deref(), is_late)
             };
@@ -134,15 +149,29 @@ impl<'a, 'r> Batch<'a, 'r> {
                 Attempt::Finished(outcome) => self.finish(index, outcome),
                 Attempt::AwaitsTopic => {
                     self.destination.supervisor.unpark();
+                    held.extend(self.topic(index).map(str::to_owned));
                     self.unsent.push(index);
                 }
                 Attempt::AwaitsRoom => {
                     is_queue_full = true;
                     self.unsent.push(index);
                 }
+                Attempt::AwaitsEarlier => self.unsent.push(index),
             }
         }
         is_queue_full
+    }
+
+    /// Returns the topic of a record that has no outcome yet.
+    fn topic(&self, index: usize) -> Option<&str> {
+        self.open[index].as_ref().map(|open| open.publish.route.key.as_str())
+    }
+
+    fn hold_topics(&mut self) {
+        let waiting = self.unsent.iter().chain(&self.resent);
+        let topics: BTreeSet<&str> = waiting.filter_map(|index| self.topic(*index)).collect();
+        let topics = topics.into_iter().map(str::to_owned).collect();
+        self.place.hold(topics);
     }
 
     /// Tries to send one record. `unavailable` is the reason why the destination takes no records, if it has one.
@@ -189,6 +218,7 @@ impl<'a, 'r> Batch<'a, 'r> {
                 open.mode = PublishMode::Quarantine;
                 open.stage = Stage::Unsent;
                 self.started = std::time::Instant::now();
+                self.resent.push(index);
                 return self.unsent.push(index);
             }
             Err(code) => outcome::outcome_of_failure(code, topic, Stage::Sent),

@@ -1,6 +1,8 @@
 //! Publishing to a real broker, and to librdkafka's mock cluster for errors that one node cannot produce.
 
+use std::pin::{Pin, pin};
 use std::sync::Arc;
+use std::task::Poll;
 use std::time::UNIX_EPOCH;
 
 use consign_broker::kafka::{ConnectOptions, DestinationOptions, SaslMechanism};
@@ -64,6 +66,26 @@ async fn mock(partitions: i32) -> (MockCluster<'static, DefaultProducerContext>,
     cluster.create_topic("t", partitions, 1).unwrap();
     let connect = ConnectOptions::parse(&format!("kafka://{}", cluster.bootstrap_servers())).unwrap();
     (cluster, Arc::new(Publisher::connected(connect, |_| {}).await))
+}
+
+/// The first batch waits for the lookup of the topic, and is polled last after that.
+#[tokio::test]
+async fn a_batch_does_not_overtake_an_earlier_one_that_waited_for_its_topic() {
+    let (_cluster, publisher) = mock(1).await;
+    let mut first = pin!(publisher.publish("t", keyed(Some("k"))));
+    assert!(poll_once(first.as_mut()).await.is_pending());
+    let second = publisher.publish("t", keyed(Some("k")));
+    // The destination looks topics up in order, so it knows "t" when it has an outcome for this one.
+    publisher.publish("other", keyed(None)).await;
+
+    let (second, first) = tokio::join!(biased; second, first);
+
+    let at = |offset| Outcome::Confirmed(Proof::Appended { partition: 0, offset });
+    assert_eq!([first, second], [at(0), at(1)]);
+}
+
+async fn poll_once<F: Future>(mut future: Pin<&mut F>) -> Poll<F::Output> {
+    std::future::poll_fn(|context| Poll::Ready(future.as_mut().poll(context))).await
 }
 
 /// librdkafka's default partitioner would choose partition 9 (<https://github.com/Blizzard/node-rdkafka/issues/616>).

@@ -93,20 +93,23 @@ async fn classic_quorum_and_stream_queues_confirm() {
 
 #[tokio::test]
 #[ignore = "needs RabbitMQ"]
-async fn two_window_channels_confirm_under_their_own_numbers() {
+async fn an_aggregate_stays_on_one_of_two_channels_and_other_events_use_both() {
     let fixture = Fixture::new(Server::V4, "classic").await;
     let options = DestinationOptions { channels: 2, ..fixture.destination_options() };
     let destination = fixture.destination_with(options).await;
-    let mut numbers = HashSet::new();
 
-    for id in ["a", "b"] {
-        match fixture.publish(&destination, event(id, "{}")).await {
-            Outcome::Confirmed(Proof::PublisherConfirm { channel, .. }) => numbers.insert(channel.number),
-            other => panic!("{other:?}"),
-        };
+    for (aggregate_id, expected) in [(Some("42"), 1), (None, 2)] {
+        let mut numbers = HashSet::new();
+        for id in ["a", "b"] {
+            let mut event = event(id, "{}");
+            event.aggregate.id = aggregate_id.map(Into::into);
+            match fixture.publish(&destination, event).await {
+                Outcome::Confirmed(Proof::PublisherConfirm { channel, .. }) => numbers.insert(channel.number),
+                other => panic!("{other:?}"),
+            };
+        }
+        assert_eq!(numbers.len(), expected, "{aggregate_id:?}");
     }
-
-    assert_eq!(numbers.len(), 2);
 }
 
 /// rabbitmq/rabbitmq-server#1812: one oversized message closes its channel. Other messages without a confirm

@@ -127,8 +127,9 @@ async fn select(
     if !layout.has_unique_id {
         // The engine can hold only one row with each id.
         let mut ids = HashSet::new();
-        let repeated = rows.found.iter().position(|row| !ids.insert(Arc::clone(&row.key.id)));
-        rows.cut(repeated);
+        let count = rows.found.len();
+        rows.found.retain(|row| ids.insert(Arc::clone(&row.key.id)));
+        rows.is_cut_short |= rows.found.len() < count;
     }
     Ok((!has_cut_payload).then_some(rows))
 }

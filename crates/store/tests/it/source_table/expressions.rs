@@ -126,7 +126,7 @@ async fn in_ordered_mode_a_failing_row_holds_back_only_its_aggregate(place: Plac
 
     assert_idle(&relay).await;
     correct_rows(&site).await;
-    assert_eq!(send(&relay, 9).await, "a1a2");
+    assert_eq!(send(&relay, 9).await, "a1*a2");
 }
 
 async fn a_changing_value_is_no_edit_but_a_changed_input_is(place: Place) {

@@ -34,7 +34,7 @@ async fn a_failed_event_holds_back_its_aggregate_across_a_takeover(place: Place)
     end_lease(&site).await;
     let new = relay(&site).await;
 
-    assert_eq!(send(&new, 9).await, "b1");
+    assert_eq!(send(&new, 9).await, "b1*");
 
     assert_idle(&new).await;
     make_due(&site).await;
@@ -57,7 +57,7 @@ async fn a_row_that_cannot_be_read_holds_back_its_aggregate(place: Place) {
     insert(&site, "a4 b2").await;
     assert_eq!(send(&relay, 9).await, "b2");
     site.run("UPDATE jobs SET kind = 'T'; UPDATE consign_passed_by SET retry_at = '2020-01-01'").await;
-    assert_eq!(send(&relay, 9).await, "a2a3a4");
+    assert_eq!(send(&relay, 9).await, "a2*a3a4");
 }
 
 async fn a_corrected_dead_letter_keeps_its_place(place: Place) {
