@@ -118,7 +118,7 @@ async fn a_discarded_copy_does_not_hide_a_new_row_with_its_id(place: Place) {
         let relay = relay_of(&site, table, order).await;
         insert(&site, "a1").await;
         settle(&relay, take(&relay, 9).await.into_iter().map(|claim| claim.dead("too large"))).await;
-        relay.outbox().discard_dead(&[EventId::stored("a1".to_owned())], &audit()).await.unwrap();
+        relay.outbox().discard(&[EventId::stored("a1".to_owned())], &audit()).await.unwrap();
         assert_idle(&relay).await;
 
         site.run(
