@@ -76,7 +76,7 @@ async fn a_batch_does_not_overtake_an_earlier_one_that_waited_for_its_topic() {
     assert!(poll_once(first.as_mut()).await.is_pending());
     let second = publisher.publish("t", keyed(Some("k")));
     // The destination looks topics up in order, so it knows "t" when it has an outcome for this one.
-    publisher.publish("other", keyed(None)).await;
+    let _ = publisher.publish("other", keyed(None)).await;
 
     let (second, first) = tokio::join!(biased; second, first);
 
