@@ -31,7 +31,7 @@ use crate::shutdown::{Shutdown, ShutdownTrigger};
 
 mod parked;
 mod process;
-mod progress;
+pub(crate) mod progress;
 mod shared;
 pub(crate) mod unordered;
 

@@ -1,4 +1,6 @@
 //! Keeps the [`Problem`]s of a running relay or consumer in the database, for `status` and `doctor`.
+//!
+//! `stalls` detects claims and settles that keep failing, and `pending` detects relays that disagree about a source table.
 
 use std::time::Duration;
 
@@ -9,6 +11,9 @@ use tokio::time::timeout;
 
 use crate::draw::SystemDraw;
 use crate::shutdown::Shutdown;
+
+pub(crate) mod pending;
+pub(crate) mod stalls;
 
 const REPORT_INTERVAL: Duration = Duration::from_secs(2);
 /// How long the report of a killed process stays visible.
@@ -26,7 +31,7 @@ pub(crate) async fn report<F>(
 ) where
     F: Future<Output = Result<(), StoreError>>,
 {
-    let reporter = format!("{:032x}", u128::from_le_bytes(SystemDraw.bits()));
+    let reporter = new_reporter();
     let mut reported: Vec<Problem> = Vec::new();
     let mut has_warned = false;
     loop {
@@ -56,4 +61,9 @@ pub(crate) async fn report<F>(
             return;
         }
     }
+}
+
+/// Returns a random id for the entries that one task writes to `consign_process`.
+fn new_reporter() -> String {
+    format!("{:032x}", u128::from_le_bytes(SystemDraw.bits()))
 }

@@ -21,10 +21,14 @@ pub enum ProblemKind {
     BlockedGroup,
     /// Rows of a source table wait in their order, because their destination keeps failing.
     WaitingRows,
+    /// A relay's claims or settles keep failing.
+    StalledRelay,
+    /// Two running relays have different `pending` settings for one source table.
+    PendingDiffers,
 }
 
 impl ProblemKind {
-    const ALL: [Self; 7] = [
+    const ALL: [Self; 9] = [
         Self::CannotRead,
         Self::PositionAsKey,
         Self::RejectedRows,
@@ -32,6 +36,8 @@ impl ProblemKind {
         Self::UnboundQueue,
         Self::BlockedGroup,
         Self::WaitingRows,
+        Self::StalledRelay,
+        Self::PendingDiffers,
     ];
 
     /// Returns the code of the finding. It is also stored in tables, so do not change it.
@@ -44,12 +50,21 @@ impl ProblemKind {
             Self::UnboundQueue => "queue-unbound",
             Self::BlockedGroup => "consumer-blocked",
             Self::WaitingRows => "source-rows-waiting",
+            Self::StalledRelay => "relay-stalled",
+            Self::PendingDiffers => "source-pending-differs",
         }
     }
 
     /// Returns whether the subject is an outbox table, and not a consumer or a destination.
     pub const fn is_of_outbox(self) -> bool {
-        matches!(self, Self::RejectedRows | Self::HiddenRows | Self::WaitingRows)
+        matches!(
+            self,
+            Self::RejectedRows
+                | Self::HiddenRows
+                | Self::WaitingRows
+                | Self::StalledRelay
+                | Self::PendingDiffers
+        )
     }
 
     /// Returns `None` for the code of a later release.
@@ -125,6 +140,23 @@ impl Problem {
                 subject,
                 format!("rows wait in the source table because their destination keeps failing: {detail}"),
                 "fix the cause that the error names; the relay tries again by itself, and keeps the rows' order",
+            ),
+            ProblemKind::StalledRelay => Finding::error(
+                kind.code(),
+                subject,
+                format!("a running relay {detail}"),
+                "fix the cause that the error names, such as a privilege, a lock, a trigger or a constraint; the \
+                 relay tries again by itself",
+            ),
+            ProblemKind::PendingDiffers => Finding::error(
+                kind.code(),
+                subject,
+                format!(
+                    "two running relays disagree about which rows are pending, so some rows may never be published: \
+                     {detail}"
+                ),
+                "give all relays of the table one `pending` that covers every row to publish, and send the events to \
+                 their destinations with routes; or give each service its own table",
             ),
             ProblemKind::RejectedRows => Finding::error(
                 kind.code(),

@@ -5,6 +5,7 @@ use std::pin::pin;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use consign::internal::Stalls;
 use consign::metrics::consumed::MeasuredConsumer;
 use consign::shutdown::Shutdown;
 use futures_util::FutureExt;
@@ -26,6 +27,8 @@ pub struct Health {
     problems: Mutex<BTreeMap<String, &'static str>>,
     /// The consumers whose progress affects readiness, by part name.
     consumers: Mutex<BTreeMap<String, Arc<MeasuredConsumer>>>,
+    /// The failing claims and settles of each relay, by part name.
+    relays: Mutex<BTreeMap<String, Arc<Stalls>>>,
     /// The parts whose problems do not count, and until when.
     excused: Mutex<BTreeMap<String, Instant>>,
 }
@@ -38,6 +41,7 @@ impl Health {
             heartbeats: Mutex::default(),
             problems: Mutex::new(problems),
             consumers: Mutex::default(),
+            relays: Mutex::default(),
             excused: Mutex::default(),
         }
     }
@@ -64,6 +68,11 @@ impl Health {
         let observer = Arc::new(observer);
         lock(&self.consumers).insert(format!("consumer {consumer}"), Arc::clone(&observer));
         observer
+    }
+
+    /// Makes the process unready while the claims or settles of this outbox's relay keep failing.
+    pub(crate) fn watch_stalls(&self, outbox: &str, stalls: Arc<Stalls>) {
+        lock(&self.relays).insert(format!("relay of {outbox}"), stalls);
     }
 
     pub fn has_started(&self) -> bool {
@@ -109,6 +118,9 @@ impl Health {
         }
         for (part, consumer) in lock(&self.consumers).iter() {
             unready.extend(consumer.stall().map(|why| format!("{part}: {why}")));
+        }
+        for (part, stalls) in lock(&self.relays).iter() {
+            unready.extend(stalls.current().map(|why| format!("{part}: {why}")));
         }
         unready.extend(self.stuck());
         unready

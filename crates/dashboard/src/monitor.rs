@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use consign::consumer::ConsumerEnd;
+use consign::internal::Stalls;
 use consign::metrics::Registry;
 use consign::metrics::consumed::MeasuredConsumer;
 use consign::relay::Totals;
@@ -17,6 +18,10 @@ impl Monitor for Dashboard {
 
     fn observe_consumer(&self, consumer: &str) -> Arc<MeasuredConsumer> {
         self.health.watch(consumer, MeasuredConsumer::new(&self.registry, consumer))
+    }
+
+    fn watch_stalls(&self, outbox: &str, stalls: Arc<Stalls>) {
+        self.health.watch_stalls(outbox, stalls);
     }
 
     fn watch_relay(self: Arc<Self>, outbox: &str, relay: Work<Totals>) -> Work<Totals> {

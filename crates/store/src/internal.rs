@@ -8,6 +8,7 @@ pub use crate::inbox::unfilled::unfilled_column_findings;
 pub use crate::operators::source::contradictions::{
     Contradiction, ContradictionKind, contradiction_findings, find_contradictions,
 };
+pub use crate::operators::source::pending::PendingSetting;
 pub use crate::operators::source::sequence::{exact_sequence, sequence_finding};
 pub use crate::operators::source::spellings::{
     PENDING_VALUES, SENT_VALUES, TRUTHS, is_boolean, is_version, truth,

@@ -1,6 +1,7 @@
 //! End-to-end tests that run the `consign` binary against real databases and brokers.
 //!
-//! - Relay: `rows`, `routing`, `ordered`, `exclusive`, `append_only`, `source_table`, `many_relays`, `shards`, `deployment`, `reloading`
+//! - Relay: `rows`, `routing`, `ordered`, `exclusive`, `append_only`, `source_table`, `source_relays`,
+//!   `many_relays`, `shards`, `deployment`, `reloading`
 //! - Consumer: `consumer`, `consumer_options`, `shared_queue`, `statement_checks`
 //! - Faults: `crash`, `consumer_kills`, `lost_confirms`, `recovery`, `row_locks`, `constraints`, `clock`,
 //!   `signals`
@@ -61,6 +62,7 @@ mod security;
 mod shards;
 mod shared_queue;
 mod signals;
+mod source_relays;
 mod source_rows;
 mod source_sequence;
 mod source_table;

@@ -158,7 +158,7 @@ fn describe_blockage(message: &str, error: &str) -> String {
     format!("message {:?}: {error}", one_line(message))
 }
 
-fn one_line(error: &str) -> String {
+pub(crate) fn one_line(error: &str) -> String {
     error[..error.floor_char_boundary(ERROR_BYTES_MAX)].replace(char::is_control, " ")
 }
 

@@ -24,6 +24,7 @@ use crate::{Backend, Outbox, SourceTable};
 pub(crate) mod contradictions;
 mod deletes;
 mod marker;
+pub(crate) mod pending;
 pub(crate) mod sequence;
 pub(crate) mod spellings;
 

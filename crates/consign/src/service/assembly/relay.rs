@@ -9,14 +9,17 @@ use consign_core::route::{DestinationName, RouteTable};
 use consign_store::{Backend, Database};
 use futures_util::FutureExt;
 use futures_util::future::join_all;
+use tokio::sync::watch;
 
 use super::tasks::{Ended, Service, TaskKind};
-use super::{Monitor, RelayOptions};
+use super::{Monitor, RelayMode, RelayOptions};
 use crate::adapters::AnyDestination;
 use crate::clock::ProcessClock;
 use crate::metrics::measured::measured_with_routes;
 use crate::partitions::{self, RelayOutbox};
 use crate::pause::Pauses;
+use crate::problems::pending::SourceRelay;
+use crate::problems::stalls::{Stalls, WatchedOutbox};
 use crate::relay::RelayRuntime;
 use crate::reload::Reload;
 use crate::retention::{RetentionPeriods, purge};
@@ -79,13 +82,15 @@ impl<B: Backend> RelaySpec<B> {
         #[cfg(feature = "postgres")]
         self.start_listening(service, shutdown.clone());
         self.start_lease_renewal(service, shutdown.clone());
-        self.start_reporting(service, shutdown.clone());
+        let stalls = Arc::new(Stalls::default());
+        monitor.watch_stalls(&self.options.outbox_name, Arc::clone(&stalls));
+        self.start_reporting(service, Arc::clone(&stalls), shutdown.clone());
         let name = self.options.outbox_name;
         let table = self.outbox.table().clone();
         let (store, destinations) = measured_with_routes(
             monitor.registry(),
             &name,
-            Arc::new(self.outbox),
+            Arc::new(WatchedOutbox::new(self.outbox, stalls)),
             &self.destinations,
             &self.routes,
         );
@@ -136,17 +141,37 @@ impl<B: Backend> RelaySpec<B> {
     }
 
     /// Starts the task that reports the outbox's faults, and stores its and the destinations' problems for `status` and `doctor`.
-    fn start_reporting(&self, service: &mut Service, shutdown: Shutdown) {
+    fn start_reporting(&self, service: &mut Service, stalls: Arc<Stalls>, shutdown: Shutdown) {
         let name = self.options.outbox_name.clone();
         let outbox = self.outbox.clone();
         let home = self.home.clone();
         let destinations = self.destinations.clone();
+        let source =
+            if let RelayMode::Source(table) = &self.options.mode { Some(table.clone()) } else { None };
         let reporting = async move {
+            let table = outbox.table().mapping().table().as_str();
+            let pending_conflict = watch::Sender::new(None);
+            let comparing = async {
+                let Some(source) = &source else { return };
+                let database = outbox.table().database().clone().into();
+                let relay = SourceRelay { outbox: &name, table: source, database: &database, home: &home };
+                relay.compare_pending(&pending_conflict, shutdown.clone()).await;
+            };
+            let current = || {
+                let stall =
+                    stalls.current().map(|detail| Problem::new(ProblemKind::StalledRelay, table, detail));
+                let conflict = pending_conflict.borrow().clone();
+                let conflict =
+                    conflict.map(|detail| Problem::new(ProblemKind::PendingDiffers, table, detail));
+                stall.into_iter().chain(conflict).collect()
+            };
             let report = |(name, destination)| report_destination(name, destination, &home, shutdown.clone());
             tokio::join!(
                 join_all(destinations.into_iter().map(report)),
                 outbox.report_faults(&name, shutdown.clone()),
-                outbox.report_problems(home.clone(), shutdown.clone())
+                outbox.report_problems(home.clone(), shutdown.clone()),
+                report_to(&home, current, shutdown.clone()),
+                comparing
             );
         };
         service.spawn_support(TaskKind::RelaySupport, reporting.boxed());
@@ -161,6 +186,10 @@ async fn report_destination(
 ) {
     let problem = |detail| Problem::new(ProblemKind::UnboundQueue, name.as_str(), detail);
     let current = || Vec::from_iter(destination.binding_failure().map(problem));
+    report_to(home, current, stop).await;
+}
+
+async fn report_to(home: &Database, current: impl Fn() -> Vec<Problem>, stop: Shutdown) {
     let write = |reporter: String, problem, duration| async move {
         home.report_problem(&reporter, &problem, duration).await
     };

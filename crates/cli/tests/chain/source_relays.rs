@@ -1,0 +1,70 @@
+//! Several relays of one source table.
+
+use std::path::PathBuf;
+
+use crate::harness::child::drain;
+use crate::harness::command::{doctor_finding, set_up, until_no_problem, until_problem};
+use crate::harness::config::base_config;
+use crate::harness::{Broker, Child, Database, Deployment, WAIT_LIMIT, assert_contains};
+
+const CODE: &str = "source-pending-differs";
+const BILLING: &str = r#"pending = { sent_at = "NULL", service = "billing" }"#;
+const SHIPPING: &str = r#"pending = { sent_at = "NULL", service = "shipping" }"#;
+
+fn write_config(deployment: &Deployment, table: &str, retry_table: &str, pending: &str) -> PathBuf {
+    let text = format!(
+        "{}[destination.main]\ntype = 'embedded'\npath = 'queue.db'\n\
+         [[destination.main.queue]]\nname = 'all'\nbindings = ['*']\n\
+         [[route]]\nevent_type = '*'\ndestination = 'main'\n\
+         [[outbox]]\nname = 'events'\nid_prefix = 'events-'\ntable = '{retry_table}'\n\
+         [outbox.source]\ntable = '{table}'\n{pending}\nsent = {{ sent_at = 'NOW' }}\n\
+         columns = {{ event_id = 'id', event_type = 'type', payload = 'payload' }}\n",
+        base_config(&deployment.store_url())
+    );
+    let config = deployment.write_file(&format!("{table}.{retry_table}.toml"), &text);
+    set_up(&config);
+    config
+}
+
+/// The second relay spells the table as `spelling`. It stands by if it has the retry table of the first.
+async fn check_relays(database: Database, spelling: &str, retry_table: &str) {
+    let deployment = Deployment::new(database, Broker::Embedded).await;
+    deployment
+        .run("CREATE TABLE outbox (id INT PRIMARY KEY, service TEXT, type TEXT, payload TEXT, sent_at TIMESTAMP NULL)")
+        .await;
+    let billing = write_config(&deployment, "outbox", "retry", BILLING);
+    let shipping = write_config(&deployment, spelling, retry_table, SHIPPING);
+
+    let first = Child::start("relay", &billing, &[]);
+    let second = Child::start("relay", &shipping, &[]);
+
+    for (relay, config) in [(&first, &billing), (&second, &shipping)] {
+        assert_contains(&until_problem(config, CODE).await, &[BILLING, SHIPPING]);
+        assert_eq!(doctor_finding(config, CODE).unwrap()["severity"], "error");
+        relay.until_lines(WAIT_LIMIT, &["ERROR", BILLING, SHIPPING, "give all relays"], 1).await;
+    }
+
+    drain(second).await;
+    let agreeing = write_config(&deployment, spelling, retry_table, BILLING);
+    let second = Child::start("relay", &agreeing, &[]);
+    deployment
+        .until(
+            WAIT_LIMIT,
+            "SELECT COUNT(*) FROM consign_process WHERE subject LIKE 'pending %' AND facts LIKE '%billing%'",
+            2,
+        )
+        .await;
+    until_no_problem(&billing).await;
+    assert!(!second.log().contains("disagree"), "{}", second.log());
+    drain(first).await;
+    drain(second).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL"]
+async fn relays_with_different_pending_settings_are_reported_until_they_agree() {
+    tokio::join!(
+        check_relays(Database::Postgres, "public.outbox", "other_retry"),
+        check_relays(Database::Sqlite, "OUTBOX", "retry"),
+    );
+}

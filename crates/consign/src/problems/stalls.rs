@@ -1,0 +1,227 @@
+//! Detects claims and settles that keep failing, in any mode and for any cause.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use consign_core::lease::ClaimRequest;
+use consign_core::ports::{Claimed, OutboxStore, StoreError};
+use consign_core::settle::{SettleBatch, Settled, SweepRequest, Swept};
+use consign_core::systemic::{SystemicFailure, SystemicFailureNote};
+use consign_store::Backend;
+use tokio::time::Instant;
+
+use crate::consumer::progress::one_line;
+use crate::partitions::RelayOutbox;
+
+/// Work that has failed for this long is stalled.
+const STALLED_AFTER: Duration = Duration::from_secs(10);
+/// A failure that has not recurred for this long is over, as when an operator has deleted the rejected row. The relay
+/// tries such a row again about once a minute.
+const FORGOTTEN_AFTER: Duration = Duration::from_mins(3);
+/// This many successful claims in a row end a failure. One is too few, because a leader claims from two tables in turn.
+const CLAIMS_TO_RECOVER: u8 = 3;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Work {
+    Claim,
+    /// The update of single rows, which the store skips if the database rejects it.
+    UpdateRows,
+    /// A settle to this status. An event whose SENT is rejected returns to NEW, and that success is no recovery.
+    Settle(&'static str),
+}
+
+/// Failures of one kind of work, without a recovery in between.
+#[derive(Debug)]
+struct Failures {
+    first: Instant,
+    last: Instant,
+    error: String,
+}
+
+/// The failing claims and settles of one relay.
+#[derive(Debug, Default)]
+pub struct Stalls(Mutex<State>);
+
+#[derive(Debug, Default)]
+struct State {
+    failing: BTreeMap<Work, Failures>,
+    claims_since_failure: u8,
+    /// The store's last description of the rows that it skips.
+    skipped_rows: Option<String>,
+}
+
+impl Stalls {
+    /// Describes the work that keeps failing, with its last error.
+    pub fn current(&self) -> Option<String> {
+        let state = self.state();
+        let mut recent = state.failing.iter().filter(|(_, it)| it.last.elapsed() < FORGOTTEN_AFTER);
+        let (work, Failures { error, .. }) = recent.find(|(work, it)| match work {
+            // A relay stops claiming while its destinations are down, so time alone proves nothing.
+            Work::Claim => it.last - it.first >= STALLED_AFTER,
+            Work::UpdateRows | Work::Settle(_) => it.first.elapsed() >= STALLED_AFTER,
+        })?;
+        Some(match work {
+            Work::Claim => format!("keeps failing to claim events: {error}"),
+            Work::UpdateRows => {
+                format!("has published no event since the database rejected the update of {error}")
+            }
+            Work::Settle(status) => format!("keeps failing to mark events as {status}: {error}"),
+        })
+    }
+
+    fn record_claim(&self, error: Option<&StoreError>) {
+        let mut state = self.state();
+        if let Some(error) = error {
+            state.claims_since_failure = 0;
+            state.record_failure(Work::Claim, &error.to_string());
+        } else {
+            state.claims_since_failure = state.claims_since_failure.saturating_add(1);
+            if state.claims_since_failure >= CLAIMS_TO_RECOVER {
+                state.failing.remove(&Work::Claim);
+            }
+        }
+    }
+
+    /// Skipped rows stall the relay from their rejection until a claim returns other rows.
+    fn record_skipped_rows(&self, skipped_rows: Option<String>, has_claimed_others: bool) {
+        let mut state = self.state();
+        let is_new = skipped_rows != state.skipped_rows;
+        match &skipped_rows {
+            Some(rows)
+                if !has_claimed_others && (is_new || state.failing.contains_key(&Work::UpdateRows)) =>
+            {
+                state.record_failure(Work::UpdateRows, rows);
+            }
+            Some(_) | None => drop(state.failing.remove(&Work::UpdateRows)),
+        }
+        state.skipped_rows = skipped_rows;
+    }
+
+    fn record_settle(&self, statuses: impl Iterator<Item = &'static str>, error: Option<&StoreError>) {
+        let mut state = self.state();
+        if let Some(error) = error {
+            let error = error.to_string();
+            statuses.for_each(|status| state.record_failure(Work::Settle(status), &error));
+        } else if !state.failing.is_empty() {
+            statuses.for_each(|status| drop(state.failing.remove(&Work::Settle(status))));
+        }
+    }
+
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl State {
+    fn record_failure(&mut self, work: Work, error: &str) {
+        let now = Instant::now();
+        let earlier = self.failing.get(&work).filter(|it| now - it.last < FORGOTTEN_AFTER);
+        let first = earlier.map_or(now, |it| it.first);
+        self.failing.insert(work, Failures { first, last: now, error: one_line(error) });
+    }
+}
+
+/// An outbox that records the results of its claims and settles in [`Stalls`].
+pub(crate) struct WatchedOutbox<B> {
+    outbox: RelayOutbox<B>,
+    stalls: Arc<Stalls>,
+}
+
+impl<B> WatchedOutbox<B> {
+    pub(crate) const fn new(outbox: RelayOutbox<B>, stalls: Arc<Stalls>) -> Self {
+        Self { outbox, stalls }
+    }
+}
+
+impl<B: Backend> OutboxStore for WatchedOutbox<B> {
+    async fn claim(&self, request: ClaimRequest) -> Result<Claimed, StoreError> {
+        let result = self.outbox.claim(request).await;
+        self.stalls.record_claim(result.as_ref().err());
+        if let Ok(claimed) = &result {
+            let skipped_rows = self.outbox.table().rejected_rows().map(|problem| problem.detail);
+            self.stalls.record_skipped_rows(skipped_rows, !claimed.claims.is_empty());
+        }
+        result
+    }
+
+    async fn settle(&self, batch: &SettleBatch) -> Result<Vec<Settled>, StoreError> {
+        let result = self.outbox.settle(batch).await;
+        let statuses = batch.settlements.iter().map(|settlement| settlement.to().status());
+        self.stalls.record_settle(statuses, result.as_ref().err());
+        result
+    }
+
+    async fn sweep(&self, request: SweepRequest) -> Result<Swept, StoreError> {
+        self.outbox.sweep(request).await
+    }
+
+    async fn share_trouble(&self, notes: &[SystemicFailureNote]) -> Result<Vec<SystemicFailure>, StoreError> {
+        self.outbox.share_trouble(notes).await
+    }
+
+    fn stand_by(&self, standing_by: bool) {
+        self.outbox.stand_by(standing_by);
+    }
+
+    fn suits_large_batches(&self) -> bool {
+        self.outbox.suits_large_batches()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::iter::once;
+
+    use tokio::time::advance;
+
+    use super::*;
+
+    fn error() -> StoreError {
+        StoreError::Data("frozen".into())
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn claims_stall_even_if_those_of_a_second_table_succeed_in_between() {
+        let stalls = Stalls::default();
+        stalls.record_claim(Some(&error()));
+        stalls.record_claim(None);
+        advance(STALLED_AFTER).await;
+        assert_eq!(stalls.current(), None, "one failure is no stall");
+
+        stalls.record_claim(Some(&error()));
+        assert_eq!(stalls.current(), Some(format!("keeps failing to claim events: {}", error())));
+
+        (0..CLAIMS_TO_RECOVER).for_each(|_| stalls.record_claim(None));
+        assert_eq!(stalls.current(), None);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_rejected_status_stalls_until_it_is_written_or_no_longer_tried() {
+        let stalls = Stalls::default();
+        stalls.record_settle(["SENT", "DEAD"].into_iter(), Some(&error()));
+        stalls.record_settle(["NEW", "DEAD"].into_iter(), None);
+        assert_eq!(stalls.current(), None);
+        advance(STALLED_AFTER).await;
+        assert_eq!(stalls.current(), Some(format!("keeps failing to mark events as SENT: {}", error())));
+
+        advance(FORGOTTEN_AFTER).await;
+        assert_eq!(stalls.current(), None);
+        stalls.record_settle(once("SENT"), Some(&error()));
+        assert_eq!(stalls.current(), None, "the earlier failure is forgotten");
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn skipped_rows_stall_only_until_another_row_is_claimed() {
+        let stalls = Stalls::default();
+        let skip = |has_claimed_others| stalls.record_skipped_rows(Some("1 row".into()), has_claimed_others);
+        skip(false);
+        advance(STALLED_AFTER).await;
+        assert!(stalls.current().is_some());
+
+        skip(true);
+        skip(false);
+        advance(STALLED_AFTER).await;
+        assert_eq!(stalls.current(), None);
+    }
+}
