@@ -8,6 +8,7 @@
 //! - `service_options`: the builder's metrics, HTTP destinations, duplicate filter and payload limit
 //! - `custom_broker`: a user's own destination and source
 //! - `testing`: scenarios for an application's own tests
+//! - `outbox_kinds`: the behaviours that every kind of outbox shares
 //! - `relay`: when a relay polls; `wakeup`: how producers wake it
 
 mod broker_retries;
@@ -17,6 +18,7 @@ mod database_errors;
 mod first_release_api;
 mod order_api;
 mod outages;
+mod outbox_kinds;
 mod publish_timeout;
 mod relay;
 mod reused_ids;
