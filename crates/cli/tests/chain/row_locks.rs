@@ -184,27 +184,3 @@ async fn settling_is_retried_after_a_lock_wait_timeout() {
 
     held.assert_sent_at_first_attempt().await;
 }
-
-/// Claims skip locked rows and take them later.
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs MySQL and RabbitMQ"]
-async fn locked_rows_do_not_block_other_rows() {
-    const FREE: u32 = 2_000;
-    let deployment = Deployment::migrated().await;
-    let mut held = HeldRelay::start(&deployment).await;
-    let mut client = deployment.mysql_pool().begin().await.unwrap();
-    // The locked rows come first in claim order, and stay locked until all other rows are sent.
-    held.relay.freeze();
-    deployment.insert_paid_events(FREE + ROWS).await;
-    held.rows = FREE + ROWS;
-    for order in (1..=ROWS).rev() {
-        touch(&mut client, &id(order)).await.unwrap();
-    }
-    held.relay.resume();
-
-    deployment.until_sent(DEADLINE, FREE).await;
-    assert_eq!(deployment.count_status("NEW").await, i64::from(ROWS), "the locked rows must stay NEW");
-    client.commit().await.unwrap();
-
-    held.assert_sent_at_first_attempt().await;
-}

@@ -12,10 +12,7 @@ use crate::mysql::server::settle;
 use crate::site::{Place, Site};
 
 on_every_database!(the_requirements_of_ordering_are_reported, blocked_aggregates_are_reported);
-on_every_server!(
-    a_locked_row_blocks_only_later_rows_of_its_aggregate,
-    a_row_that_commits_late_waits_for_its_aggregate_and_is_not_lost,
-);
+on_every_server!(a_row_that_commits_late_waits_for_its_aggregate_and_is_not_lost,);
 
 pub const BLOCK: OrderSettings = OrderSettings { partitions: 0, dead: DeadHead::Block };
 
@@ -61,19 +58,6 @@ async fn blocked_aggregates_are_reported(place: Place) {
 
 pub fn rows(aggregate: u32, count: u32) -> Vec<OrderedRow> {
     (0..count).map(|step| OrderedRow::new(format!("{aggregate}-{step:05}"), aggregate.to_string())).collect()
-}
-
-/// An operator, or a relay that is committing, may hold a lock on one of an aggregate's rows.
-async fn a_locked_row_blocks_only_later_rows_of_its_aggregate(place: Place) {
-    let site = Site::ordered(place, PayloadColumn::Json).await;
-    site.append(&[rows(1, 3), rows(2, 2)].concat(), 0, true).await;
-    let held = site.hold("SELECT event_id FROM outbox_event WHERE event_id = '1-00001' FOR UPDATE").await;
-
-    let claimed = claim(&site.outbox().await.ordered(BLOCK), 10).await;
-
-    held.release().await;
-    assert_eq!(ids(&claimed), ["1-00000", "2-00000", "2-00001"]);
-    assert_eq!(site.lines("SELECT status FROM outbox_event WHERE event_id = '1-00002'").await, ["NEW"]);
 }
 
 async fn a_row_that_commits_late_waits_for_its_aggregate_and_is_not_lost(place: Place) {

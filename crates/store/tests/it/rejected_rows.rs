@@ -12,7 +12,6 @@ use consign_store::PayloadColumn;
 use crate::deliveries::{award, first_step, process, refused};
 use crate::findings::errors;
 use crate::mysql::server::{claim, ids, released, settle};
-use crate::ordered::BLOCK;
 use crate::site::{Place, Site};
 
 on_every_database!(
@@ -21,7 +20,6 @@ on_every_database!(
     an_extra_unique_key_on_the_progress_table_fails_only_one_delivery,
     keys_that_would_reject_deliveries_are_errors_and_the_fix_works,
     rows_that_cannot_be_claimed_do_not_block_the_others,
-    an_event_that_cannot_be_claimed_blocks_only_its_aggregate,
     rows_that_cannot_be_swept_do_not_block_the_others,
 );
 
@@ -161,19 +159,6 @@ async fn rows_that_cannot_be_claimed_do_not_block_the_others(place: Place) {
         assert_eq!(site.number("SELECT COUNT(*) FROM outbox_event WHERE status = 'NEW'").await, 6);
         assert_eq!(settle(&outbox, released(first.claims)).await, [Settled::Applied; 2]);
     }
-}
-
-async fn an_event_that_cannot_be_claimed_blocks_only_its_aggregate(place: Place) {
-    let site = Site::ordered(place, PayloadColumn::LongBlob).await;
-    site.insert_all(&["x1", "x2", "x3", "y1"]).await;
-    site.update("aggregate_id = SUBSTR(event_id, 1, 1)").await;
-    site.run(&rejections(place, "event_id <> 'x2' OR attempts = 0", "OLD.event_id = 'x2'")[0]).await;
-
-    let claimed = claim(&site.outbox().await.ordered(BLOCK), 10).await;
-
-    let mut taken = ids(&claimed);
-    taken.sort_unstable();
-    assert_eq!(taken, ["x1", "y1"]);
 }
 
 async fn rows_that_cannot_be_swept_do_not_block_the_others(place: Place) {

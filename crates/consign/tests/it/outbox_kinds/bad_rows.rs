@@ -25,7 +25,8 @@ async fn check_only_bad_row_stays(case: &Case) {
     case.insert(&ids("b-4")).await;
     case.until_pending(&blocked).await;
 
-    relay.drain().await;
+    // An exclusive leader would not resign until its lease on a row that it cannot update has ended.
+    drop(relay);
     let mut healthy = case.arrivals();
     healthy.retain(|id| id != "a-2" && !id.starts_with("other"));
     healthy.sort();
