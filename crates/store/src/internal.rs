@@ -15,5 +15,5 @@ pub use crate::operators::source::spellings::{
 };
 pub use crate::outbox::source::latest::{LatestEvents, LatestRow, latest_events};
 pub use crate::outbox::source::trace::has_ignored_row;
-pub use crate::outbox::source::waiting_rows;
+pub use crate::outbox::source::{take_marking_failure, waiting_rows};
 pub use crate::table::introspection::catalog::check_not_hidden;

@@ -11,7 +11,16 @@ const CODE: &str = "source-pending-differs";
 const BILLING: &str = r#"pending = { sent_at = "NULL", service = "billing" }"#;
 const SHIPPING: &str = r#"pending = { sent_at = "NULL", service = "shipping" }"#;
 
-fn write_config(deployment: &Deployment, table: &str, retry_table: &str, pending: &str) -> PathBuf {
+pub async fn deploy(database: Database) -> Deployment {
+    let deployment = Deployment::new(database, Broker::Embedded).await;
+    deployment
+        .run("CREATE TABLE outbox (id INT PRIMARY KEY, service TEXT, type TEXT, payload TEXT, sent_at TIMESTAMP NULL)")
+        .await;
+    deployment
+}
+
+/// Writes a config for the table of [`deploy`], and creates its retry table.
+pub fn write_config(deployment: &Deployment, table: &str, retry_table: &str, pending: &str) -> PathBuf {
     let text = format!(
         "{}[destination.main]\ntype = 'embedded'\npath = 'queue.db'\n\
          [[destination.main.queue]]\nname = 'all'\nbindings = ['*']\n\
@@ -28,10 +37,7 @@ fn write_config(deployment: &Deployment, table: &str, retry_table: &str, pending
 
 /// The second relay spells the table as `spelling`. It stands by if it has the retry table of the first.
 async fn check_relays(database: Database, spelling: &str, retry_table: &str) {
-    let deployment = Deployment::new(database, Broker::Embedded).await;
-    deployment
-        .run("CREATE TABLE outbox (id INT PRIMARY KEY, service TEXT, type TEXT, payload TEXT, sent_at TIMESTAMP NULL)")
-        .await;
+    let deployment = deploy(database).await;
     let billing = write_config(&deployment, "outbox", "retry", BILLING);
     let shipping = write_config(&deployment, spelling, retry_table, SHIPPING);
 

@@ -200,7 +200,7 @@ impl<D: Backend> RelayOutbox<D> {
     }
 
     /// Returns the leader's store for a source table and its retry table, if the relay has a source table.
-    fn source_outbox(&self) -> Option<&SourceOutbox<D>> {
+    pub(crate) fn source_outbox(&self) -> Option<&SourceOutbox<D>> {
         if let Self::Exclusive(exclusive) = self { exclusive.append_only() } else { None }
     }
 

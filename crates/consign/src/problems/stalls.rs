@@ -1,6 +1,7 @@
 //! Detects claims and settles that keep failing, in any mode and for any cause.
 
 use std::collections::BTreeMap;
+use std::iter::once;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -9,6 +10,7 @@ use consign_core::ports::{Claimed, OutboxStore, StoreError};
 use consign_core::settle::{SettleBatch, Settled, SweepRequest, Swept};
 use consign_core::systemic::{SystemicFailure, SystemicFailureNote};
 use consign_store::Backend;
+use consign_store::internal::take_marking_failure;
 use tokio::time::Instant;
 
 use crate::consumer::progress::one_line;
@@ -17,10 +19,11 @@ use crate::partitions::RelayOutbox;
 /// Work that has failed for this long is stalled.
 const STALLED_AFTER: Duration = Duration::from_secs(10);
 /// A failure that has not recurred for this long is over, as when an operator has deleted the rejected row. The relay
-/// tries such a row again about once a minute.
-const FORGOTTEN_AFTER: Duration = Duration::from_mins(3);
+/// tries such a row again at shorter intervals.
+const FORGOTTEN_AFTER: Duration = Duration::from_mins(5);
 /// This many successful claims in a row end a failure. One is too few, because a leader claims from two tables in turn.
 const CLAIMS_TO_RECOVER: u8 = 3;
+const SENT: &str = "SENT";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Work {
@@ -98,11 +101,10 @@ impl Stalls {
         state.skipped_rows = skipped_rows;
     }
 
-    fn record_settle(&self, statuses: impl Iterator<Item = &'static str>, error: Option<&StoreError>) {
+    fn record_settle(&self, statuses: impl Iterator<Item = &'static str>, error: Option<&str>) {
         let mut state = self.state();
         if let Some(error) = error {
-            let error = error.to_string();
-            statuses.for_each(|status| state.record_failure(Work::Settle(status), &error));
+            statuses.for_each(|status| state.record_failure(Work::Settle(status), error));
         } else if !state.failing.is_empty() {
             statuses.for_each(|status| drop(state.failing.remove(&Work::Settle(status))));
         }
@@ -148,7 +150,15 @@ impl<B: Backend> OutboxStore for WatchedOutbox<B> {
     async fn settle(&self, batch: &SettleBatch) -> Result<Vec<Settled>, StoreError> {
         let result = self.outbox.settle(batch).await;
         let statuses = batch.settlements.iter().map(|settlement| settlement.to().status());
-        self.stalls.record_settle(statuses, result.as_ref().err());
+        let marking_failure = self.outbox.source_outbox().and_then(take_marking_failure);
+        match (&result, marking_failure) {
+            (Err(error), _) => self.stalls.record_settle(statuses, Some(&error.to_string())),
+            (Ok(_), None) => self.stalls.record_settle(statuses, None),
+            (Ok(_), Some(reason)) => {
+                self.stalls.record_settle(statuses.filter(|status| *status != SENT), None);
+                self.stalls.record_settle(once(SENT), Some(&reason));
+            }
+        }
         result
     }
 
@@ -171,8 +181,6 @@ impl<B: Backend> OutboxStore for WatchedOutbox<B> {
 
 #[cfg(test)]
 mod tests {
-    use std::iter::once;
-
     use tokio::time::advance;
 
     use super::*;
@@ -199,15 +207,15 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_rejected_status_stalls_until_it_is_written_or_no_longer_tried() {
         let stalls = Stalls::default();
-        stalls.record_settle(["SENT", "DEAD"].into_iter(), Some(&error()));
+        stalls.record_settle(["SENT", "DEAD"].into_iter(), Some("frozen"));
         stalls.record_settle(["NEW", "DEAD"].into_iter(), None);
         assert_eq!(stalls.current(), None);
         advance(STALLED_AFTER).await;
-        assert_eq!(stalls.current(), Some(format!("keeps failing to mark events as SENT: {}", error())));
+        assert_eq!(stalls.current(), Some("keeps failing to mark events as SENT: frozen".into()));
 
         advance(FORGOTTEN_AFTER).await;
         assert_eq!(stalls.current(), None);
-        stalls.record_settle(once("SENT"), Some(&error()));
+        stalls.record_settle(once("SENT"), Some("frozen"));
         assert_eq!(stalls.current(), None, "the earlier failure is forgotten");
     }
 

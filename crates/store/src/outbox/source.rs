@@ -85,9 +85,15 @@ struct Shared {
     /// the row key up to which the failed copies were last checked.
     following_copies: tokio::sync::Mutex<String>,
     adoption_warning: Once,
+    /// See [`take_marking_failure`].
+    marking_failure: Mutex<Option<String>>,
 }
 
 impl Shared {
+    fn marking_failure(&self) -> MutexGuard<'_, Option<String>> {
+        self.marking_failure.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     fn leader(&self) -> MutexGuard<'_, SourceLeader> {
         self.leader.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -114,6 +120,7 @@ impl<D: Backend> Outbox<D> {
             leader: SourceLeader::new(order, held_max).into(),
             following_copies: tokio::sync::Mutex::default(),
             adoption_warning: Once::new(),
+            marking_failure: Mutex::default(),
         });
         SourceOutbox { retries: outbox.led_by(Arc::clone(&leadership)), leadership, ordered, intake, shared }
     }
@@ -292,4 +299,10 @@ pub fn waiting_rows<D: Backend>(source: &SourceOutbox<D>) -> Option<Problem> {
     let waiting = leader.waiting(source.now(), REPORT_WAITING_AFTER)?;
     let detail = format!("event {} and later ones: {}", waiting.event_id, waiting.reason);
     Some(Problem::new(ProblemKind::WaitingRows, source.outbox().mapping().table().as_str(), detail))
+}
+
+/// Returns the reason if the leader's last write of sent rows could mark or delete none of them. The settle succeeds
+/// all the same, because the rows are skipped.
+pub fn take_marking_failure<D: Backend>(source: &SourceOutbox<D>) -> Option<String> {
+    source.shared.marking_failure().take()
 }

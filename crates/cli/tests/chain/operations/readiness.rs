@@ -1,10 +1,15 @@
 //! The readiness of a consumer or relay that makes no progress.
 
+use std::path::Path;
+
 use crate::harness::child::{DEBUG_LOG, drain};
 use crate::harness::command::{doctor_finding, until_no_problem, until_problem};
-use crate::harness::{Child, Deployment, WAIT_LIMIT, assert_contains};
+use crate::harness::{Child, Database, Deployment, WAIT_LIMIT, assert_contains};
 use crate::metrics::LISTEN;
+use crate::source_relays;
 use crate::web::Client;
+
+const REJECTED_SENT: &[&str] = &["keeps failing to mark events as SENT", "frozen"];
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_consumer_is_not_ready_while_its_only_message_keeps_failing() {
@@ -27,42 +32,54 @@ async fn a_consumer_is_not_ready_while_its_only_message_keeps_failing() {
     drain(program).await;
 }
 
-/// Makes a trigger run `action` whenever an event changes to `status`. The relay must report `symptom` until the
-/// trigger is dropped.
-async fn check_stall(status: &str, action: &str, symptom: &[&str]) {
-    let deployment = Deployment::on_sqlite_and_embedded().await;
-    let config = &deployment.config;
+/// Adds `trigger`, and then runs `insert`. The relay must report `symptom` until the trigger is dropped and the query
+/// `unsent` counts no row.
+async fn check_stall(deployment: &Deployment, config: &Path, case: [&str; 3], symptom: &[&str]) {
+    let [trigger, insert, unsent] = case;
     let relay = Child::monitored("relay", config, &[("CONSIGN__RETRY__CAP_SECONDS", "1")]);
     let client = Client::of(&relay).await;
     client.until("/readyz", "ready\n").await;
-    deployment
-        .run(&format!(
-            "CREATE TRIGGER obstacle BEFORE UPDATE ON outbox_event WHEN NEW.status = '{status}' BEGIN {action}; END"
-        ))
-        .await;
 
-    deployment.insert_payment("e-1", 1, 7, 10).await;
-    deployment.insert_payment("e-2", 2, 7, 10).await;
+    deployment.run(&format!("CREATE TRIGGER obstacle BEFORE UPDATE ON {trigger}; {insert}")).await;
 
     assert_contains(&until_problem(config, "relay-stalled").await, symptom);
     assert_contains(&client.until("/readyz", "relay of ").await, symptom);
     assert_eq!(doctor_finding(config, "relay-stalled").unwrap()["severity"], "error");
 
     deployment.run("DROP TRIGGER obstacle").await;
-    deployment.until_sent(WAIT_LIMIT, 2).await;
+    deployment.until(2 * WAIT_LIMIT, unsent, 0).await;
     client.until("/readyz", "ready\n").await;
     until_no_problem(config).await;
     drain(relay).await;
 }
 
+async fn check_outbox_stall(status: &str, action: &str, symptom: &[&str]) {
+    let deployment = Deployment::on_sqlite_and_embedded().await;
+    let case = [
+        &format!("outbox_event WHEN NEW.status = '{status}' BEGIN {action}; END"),
+        "INSERT INTO outbox_event (event_id, event_type, payload) VALUES ('a', 'OrderPaid', '{}'), ('b', 'OrderPaid', '{}')",
+        "SELECT COUNT(*) FROM outbox_event WHERE status <> 'SENT'",
+    ];
+    check_stall(&deployment, &deployment.config, case, symptom).await;
+}
+
+async fn check_source_table_stall() {
+    let deployment = source_relays::deploy(Database::Sqlite).await;
+    let config =
+        source_relays::write_config(&deployment, "outbox", "retry", "pending = { sent_at = 'NULL' }");
+    let case = [
+        "outbox BEGIN SELECT RAISE(ABORT, 'frozen'); END",
+        "INSERT INTO outbox (id, type, payload) VALUES (1, 'Paid', '{}'), (2, 'Paid', '{}')",
+        "SELECT COUNT(*) FROM outbox WHERE sent_at IS NULL",
+    ];
+    check_stall(&deployment, &config, case, REJECTED_SENT).await;
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn a_relay_is_not_ready_while_its_claims_or_settles_keep_failing() {
     tokio::join!(
-        check_stall("SENDING", "DELETE FROM missing", &["keeps failing to claim events", "missing"]),
-        check_stall(
-            "SENT",
-            "SELECT RAISE(ABORT, 'frozen')",
-            &["keeps failing to mark events as SENT", "frozen"]
-        ),
+        check_outbox_stall("SENDING", "DELETE FROM missing", &["keeps failing to claim events", "missing"]),
+        check_outbox_stall("SENT", "SELECT RAISE(ABORT, 'frozen')", REJECTED_SENT),
+        check_source_table_stall(),
     );
 }

@@ -198,6 +198,10 @@ impl Leased {
             // The operator may widen a column of the retry table before the next try.
             self.intake.outbox.look_again();
         }
+        if how == Removal::Sent {
+            let first = skipped.first().filter(|_| skipped.len() == rows.len());
+            *self.shared.marking_failure() = first.map(|(row, reason)| format!("event {}: {reason}", row.id));
+        }
         self.skip(&skipped).await?;
         Ok(Written::Except(skipped.into_iter().map(|(row, _)| row.id).chain(edited).collect()))
     }
