@@ -1,10 +1,11 @@
-//! Several relays of one source table.
+//! What the running relays of a source table report.
 
 use std::path::PathBuf;
 
 use crate::harness::child::drain;
 use crate::harness::command::{doctor_finding, set_up, until_no_problem, until_problem};
 use crate::harness::config::base_config;
+use crate::harness::rabbitmq::RabbitMqClient;
 use crate::harness::{Broker, Child, Database, Deployment, WAIT_LIMIT, assert_contains};
 
 const CODE: &str = "source-pending-differs";
@@ -73,4 +74,36 @@ async fn relays_with_different_pending_settings_are_reported_until_they_agree() 
         check_relays(Database::Postgres, "public.outbox", "other_retry"),
         check_relays(Database::Sqlite, "OUTBOX", "retry"),
     );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL and RabbitMQ"]
+async fn rows_that_a_full_queue_refuses_wait_in_their_table_and_are_reported() {
+    let deployment = deploy(Database::Postgres).await.with_broker(Broker::RabbitMq);
+    let queue = deployment.queue_name("audit");
+    let text = format!(
+        "{}[destination.main]\ntype = 'rabbitmq'\nurl = '{}'\nexchange = {{ name = '{}' }}\n\
+         queue = [{{ name = '{queue}', type = 'classic', bindings = ['#'], max_length = 1, overflow = 'reject-publish' }}]\n\
+         [[route]]\nevent_type = '*'\ndestination = 'main'\n\
+         [[outbox]]\nid_prefix = 'e-'\ntable = 'retry'\n\
+         [outbox.source]\ntable = 'outbox'\npending.sent_at = 'NULL'\nsent.sent_at = 'NOW'\n\
+         columns = {{ event_id = 'id', event_type = 'type', sequence = 'id' }}\n",
+        base_config(&deployment.store_url()),
+        Broker::RabbitMq.url(),
+        deployment.name
+    );
+    let config = deployment.write_file("consign.toml", &text);
+    set_up(&config);
+    deployment.run("INSERT INTO outbox (id, type, payload) VALUES (1, 'T', '{}'), (2, 'T', '{}')").await;
+
+    let relay = Child::start("relay", &config, &[]);
+
+    assert_contains(&until_problem(&config, "source-rows-waiting").await, &["e-2", "nack"]);
+    assert_eq!(deployment.number("SELECT COUNT(*) FROM retry").await, 0);
+    let client = RabbitMqClient::open(Broker::RabbitMq).await;
+    assert_eq!(client.take(&queue).await.unwrap().id, "e-1");
+    deployment.until(WAIT_LIMIT, "SELECT COUNT(*) FROM outbox WHERE sent_at IS NULL", 0).await;
+    assert_eq!(client.take(&queue).await.unwrap().id, "e-2");
+    until_no_problem(&config).await;
+    drain(relay).await;
 }
