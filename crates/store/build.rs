@@ -1,4 +1,5 @@
-//! Embeds the SQL files, so that adding a statement means adding one file. See `src/sql.rs`.
+//! Embeds the SQL files, so that adding a statement means adding one file. See `src/sql.rs`. It also defines a
+//! constant for each flag in those files. See `src/statement/flag.rs`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
@@ -11,6 +12,7 @@ fn main() {
     let drivers = entries(&source.join("driver")).into_iter().filter(|folder| folder.is_dir());
     let folders = drivers.map(|driver| (stem(&driver), driver.join("sql"))).filter(|(_, sql)| sql.is_dir());
     let mut names = BTreeSet::new();
+    let mut texts = Vec::new();
     for (set, folder) in folders.chain([("portable".to_owned(), source.join("sql"))]) {
         println!("cargo::rerun-if-changed={}", folder.display());
         let mut files = BTreeMap::new();
@@ -18,6 +20,7 @@ fn main() {
         let mut table = String::new();
         for (name, path) in files {
             writeln!(table, "({name:?}, include_str!({:?})),", path.to_string_lossy()).unwrap();
+            texts.push((name.clone(), fs::read_to_string(&path).expect("cannot read an SQL file")));
             names.insert(name);
         }
         fs::write(out.join(format!("{set}.rs")), format!("&[{table}]")).expect("cannot write to OUT_DIR");
@@ -28,6 +31,54 @@ fn main() {
         writeln!(constants, "pub(crate) const {}: File = File({name:?});", name.to_uppercase()).unwrap();
     }
     fs::write(out.join("names.rs"), constants).expect("cannot write to OUT_DIR");
+    fs::write(out.join("flags.rs"), flag_constants(&texts)).expect("cannot write to OUT_DIR");
+}
+
+/// Returns the source of the `Flag` constants. `files` has the name and text of each SQL file.
+fn flag_constants(files: &[(String, String)]) -> String {
+    let tables = files.iter().filter(|(name, _)| name.starts_with("create_"));
+    let columns: BTreeSet<&str> = tables.flat_map(|(_, text)| text.lines().filter_map(first_word)).collect();
+    let all: String = files.iter().map(|(_, text)| text.as_str()).collect();
+    let mut constants = String::new();
+    for flag in flag_names(&all) {
+        let lint = if columns.contains(flag.as_str()) { "#[allow(dead_code)] " } else { "" };
+        let upper = flag.to_uppercase();
+        let prefix = if flag == upper { "STATUS_" } else { "" };
+        writeln!(constants, "    {lint}pub(crate) const {prefix}{upper}: Self = Self({flag:?});").unwrap();
+    }
+    format!("impl Flag {{\n{constants}}}\n")
+}
+
+/// Returns the names in all `-- ?` conditions of `sql`.
+fn flag_names(sql: &str) -> BTreeSet<String> {
+    let mut flags = BTreeSet::new();
+    let mut macro_name = "";
+    for line in sql.lines() {
+        if let Some(head) = line.strip_prefix("-- @define ") {
+            macro_name = before(head, '(');
+        }
+        let Some((_, rest)) = line.split_once("-- ? ") else { continue };
+        for name in before(rest, ':').split_whitespace().map(|term| term.trim_start_matches('!')) {
+            if let Some((prefix, _)) = name.split_once('{') {
+                // A name such as `keep_{column}` ends in the macro's only parameter, so each call has its own flag.
+                let call = format!("@{macro_name}(");
+                flags.extend(sql.split(&call).skip(1).map(|rest| format!("{prefix}{}", before(rest, ')'))));
+            } else {
+                flags.insert(name.to_owned());
+            }
+        }
+    }
+    flags
+}
+
+/// Returns the first word of a line without its quotes. In a CREATE TABLE, that is usually the name of a column.
+fn first_word(line: &str) -> Option<&str> {
+    line.split_whitespace().next().map(|word| word.trim_matches(['"', '`']))
+}
+
+/// Returns `text` up to the first `end`, or all of it.
+fn before(text: &str, end: char) -> &str {
+    text.split_once(end).map_or(text, |(start, _)| start)
 }
 
 /// Adds the SQL files below `folder`, by name.

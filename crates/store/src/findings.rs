@@ -13,6 +13,7 @@ use crate::inbox::check::CheckedStatement;
 use crate::inbox::held;
 use crate::outbox::systemic_failures;
 use crate::schema::{CONFLICT_ADDED, DEAD_DELIVERY_ADDED, OUTBOX_CONTENT};
+use crate::statement::flag::{Flag, enabled_flags};
 use crate::table::introspection::Index;
 use crate::table::introspection::catalog::{self, own_columns};
 use crate::table::introspection::{Column, TableShape};
@@ -323,8 +324,8 @@ pub(crate) fn subject(table: &Identifier, column: &Column) -> String {
 }
 
 /// Renders the SQL of a fix on one line. The template can use the macros in `doctor_macros.sql`.
-fn fix_sql(dialect: Dialect, mapping: &OutboxMapping, flags: &[&str], template: &str) -> String {
-    let flags = flags.iter().map(|&flag| flag.to_owned()).collect();
+fn fix_sql(dialect: Dialect, mapping: &OutboxMapping, flags: &[(Flag, bool)], template: &str) -> String {
+    let flags = enabled_flags(flags.iter().copied()).collect();
     let sql = dialect.rendering().names(mapping.names()).present(&flags).render(template);
     sql.lines().map(str::trim).collect::<Vec<_>>().join(" ")
 }

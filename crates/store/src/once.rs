@@ -24,7 +24,7 @@ use crate::sql::{
     REQUEST_ANSWER, REQUEST_COUNT, REQUEST_EXPIRE, REQUEST_FORGET, REQUEST_INSERT, REQUEST_SELECT,
     TRANSACTION_NOW,
 };
-use crate::statement::text::Text;
+use crate::statement::rendered::Sql;
 use crate::table::append::AppendError;
 
 /// How often a duplicate request checks whether the original has finished.
@@ -72,9 +72,9 @@ pub struct Once<D = Database> {
 struct Requests {
     database: Database,
     settings: OnceSettings,
-    select: Text,
-    insert: Text,
-    answer: Text,
+    select: Sql,
+    insert: Sql,
+    answer: Sql,
 }
 
 /// The result of [`Once::begin`].
@@ -109,7 +109,7 @@ impl<D: Backend> Once<D> {
     pub fn new(database: D, settings: OnceSettings) -> Self {
         let database = database.into().driver().for_requests(settings.connections, settings.silent_max);
         let [select, insert, answer] = [REQUEST_SELECT, REQUEST_INSERT, REQUEST_ANSWER]
-            .map(|file| Text::own(Database::dialect(&database), file));
+            .map(|file| Sql::own(Database::dialect(&database), file));
         Self {
             requests: Requests { database, settings, select, insert, answer }.into(),
             backend: PhantomData,
@@ -150,7 +150,7 @@ impl<D: Backend> Once<D> {
     /// Counts the responses and markers that are older than their retention periods.
     pub async fn old(&self) -> Result<Forgotten, StoreError> {
         let Requests { database, settings, .. } = &*self.requests;
-        let select = query(&Text::own(database.dialect(), REQUEST_COUNT))
+        let select = query(&Sql::own(database.dialect(), REQUEST_COUNT))
             .set("answer_age", micros(settings.answers_kept))
             .set("marker_age", micros(settings.markers_kept));
         let read = |row: &Row| {
@@ -165,7 +165,7 @@ impl<D: Backend> Once<D> {
         let [answers, markers] =
             [(REQUEST_EXPIRE, settings.answers_kept), (REQUEST_FORGET, settings.markers_kept)].map(
                 |(file, kept)| {
-                    query(&Text::own(database.dialect(), file)).set("age", micros(kept)).set("limit", rows)
+                    query(&Sql::own(database.dialect(), file)).set("age", micros(kept)).set("limit", rows)
                 },
             );
         let unit = database.transact(Purpose::General, |session| {
@@ -206,7 +206,7 @@ impl Requests {
 }
 
 /// Binds the request's key. A short caller name is bound as text, because in SQLite a blob never equals text.
-fn bind_key(text: &Text, call: &Call) -> Query {
+fn bind_key(text: &Sql, call: &Call) -> Query {
     let caller: Bind<'_> = call.hashed_caller().map_or_else(|| call.caller().into(), Into::into);
     query(text).set("caller", caller).set("token", call.token())
 }

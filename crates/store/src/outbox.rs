@@ -25,7 +25,7 @@ use crate::outbox::bookmark::Bookmark;
 use crate::outbox::prepared::{ClaimOptions, Prepared};
 use crate::outbox::source::Intake;
 use crate::outbox::source::kept::KeptRows;
-use crate::statement::text::Text;
+use crate::statement::rendered::Sql;
 use crate::table::cache::Cached;
 use crate::table::introspection::TableShape;
 use crate::table::mapping::OutboxMapping;
@@ -110,8 +110,8 @@ struct Shared {
 
 impl Shared {
     fn read_definition(self: &Arc<Self>) -> BoxFuture<'_, Result<Prepared, StoreError>> {
-        if let Some(intake) = &self.view_of {
-            return intake.read_view_definition();
+        if let Some(source) = &self.view_of {
+            return source.read_view_definition();
         }
         let shared = Arc::clone(self);
         let reading = self.database.read(move |session| {
@@ -262,7 +262,7 @@ impl<D: Backend> Outbox<D> {
     }
 
     /// Returns whether `select` finds a row. The next poll sees any row that this one misses.
-    async fn poll(&self, select: &Text) -> Result<bool, StoreError> {
+    async fn poll(&self, select: &Sql) -> Result<bool, StoreError> {
         let select = query(select).set("limit", 1_u32);
         let poll = self.store().transact(Purpose::Poll, move |session| {
             async move { Ok(select.fetch_optional(session).await?.is_some()) }.boxed()
@@ -274,7 +274,7 @@ impl<D: Backend> Outbox<D> {
     /// every claim polls first, so that an idle relay does not lock the whole file.
     pub(crate) async fn unless_idle(
         &self,
-        poll: &Text,
+        poll: &Sql,
         claim: impl Future<Output = Result<Claimed, StoreError>>,
     ) -> Result<Claimed, StoreError> {
         let Shared { empty_claims, bookmark, .. } = &*self.shared;

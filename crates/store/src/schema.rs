@@ -17,7 +17,7 @@ use crate::driver::session::Session;
 use crate::driver::unit::{UnitError, run_uncancelled};
 use crate::findings::missing_columns_fix;
 use crate::outbox::attempts::INLINE_COLUMNS;
-use crate::outbox::order::{index_holds_type, index_word};
+use crate::outbox::order::{index_flag, index_holds_type};
 use crate::outbox::ordered::aggregate_index;
 use crate::outbox::prepared::PADDING_COLUMN;
 use crate::outbox::source::{self, SourceTable};
@@ -30,7 +30,7 @@ use crate::sql::{
     CREATE_OUTBOX_EVENT, EXTEND_CONSIGN_ATTEMPT, EXTEND_CONSIGN_CONFLICT, EXTEND_CONSIGN_DEAD_DELIVERY,
     EXTEND_CONSUMED_OPERATION, EXTEND_OUTBOX_EVENT, File,
 };
-use crate::statement::text::enabled_flags;
+use crate::statement::flag::{Flag, enabled_flags};
 use crate::table::introspection::DELAY_COLUMN;
 use crate::table::introspection::catalog::{self, own_columns};
 use crate::table::mapping::{
@@ -370,15 +370,15 @@ impl Tables {
         let server = session.features().await?;
         let mut names = with_index_names(server, mapping);
         let Some(shape) = catalog::shape(session, OutboxMapping::TABLE, mapping.names()).await? else {
-            let words = [
-                ("longblob", self.payload == PayloadColumn::LongBlob || self.append_only),
-                ("text_payload", self.text_payload),
-                ("ordered", self.ordered),
-                ("wide", self.append_only),
-                ("long_words", mapping.statuses().longest() > STATUS_LENGTH),
-                ("all_visible", !server.invisible_columns),
+            let flags = [
+                (Flag::LONGBLOB, self.payload == PayloadColumn::LongBlob || self.append_only),
+                (Flag::TEXT_PAYLOAD, self.text_payload),
+                (Flag::ORDERED, self.ordered),
+                (Flag::WIDE, self.append_only),
+                (Flag::LONG_WORDS, mapping.statuses().longest() > STATUS_LENGTH),
+                (Flag::ALL_VISIBLE, !server.invisible_columns),
             ];
-            return Ok(vec![render(dialect, CREATE_OUTBOX_EVENT, &names, &enabled_flags(words).collect())]);
+            return Ok(vec![render(dialect, CREATE_OUTBOX_EVENT, &names, &enabled_flags(flags).collect())]);
         };
         let table = mapping.table();
         let lacking = shape.missing(&OUTBOX_REQUIRED);
@@ -395,23 +395,23 @@ impl Tables {
         // Collect the flags for `extend_outbox_event.sql`, starting with what already exists.
         let mut present = shape.present();
         if catalog::has_pending_index(session, mapping).await? {
-            present.insert("idx_pending".into());
+            present.insert(Flag::IDX_PENDING.name().into());
         }
         // The flag that adds the index for ordered claims, if that is needed and possible.
-        let index = match index_word(&shape) {
-            Some(word) if self.ordered && aggregate_index(session, mapping, &shape).await?.is_none() => {
-                Some(word)
+        let index = match index_flag(&shape) {
+            Some(flag) if self.ordered && aggregate_index(session, mapping, &shape).await?.is_none() => {
+                Some(flag)
             }
             _ => None,
         };
-        present.extend(index.map(str::to_owned));
+        present.extend(index.map(|flag| flag.name().to_owned()));
         // `visible` keeps the new columns from being hidden, where a hidden timestamp would get NULL instead of
         // the current time. `untyped` omits `aggregate_type` from an index that would be too long.
         let visible =
             server.skips_invisible_clocks && !shape.missing(&["available_at", "created_at"]).is_empty();
-        present.extend(enabled_flags([("untyped", !index_holds_type(&shape)), ("visible", visible)]));
+        present.extend(enabled_flags([(Flag::UNTYPED, !index_holds_type(&shape)), (Flag::VISIBLE, visible)]));
         // `sequence` is never added to an existing table; see `extend_outbox_event.sql`.
-        present.insert("sequence".into());
+        present.insert(Flag::SEQUENCE.name().into());
         // A new visible column breaks statements without a column list. So if the server lacks invisible
         // columns, add consign's own only when other columns are added anyway, and only those that pay off.
         let gains_columns =
@@ -423,12 +423,14 @@ impl Tables {
         let is_wanted = |column: &str| server.invisible_columns || gains_columns && pays_off(column);
         let need_not_add = |column: &&str| !is_wanted(column) || shape.others.contains_key(*column);
         present.extend(own.iter().copied().filter(need_not_add).map(str::to_owned));
-        let mut wanted = own.iter().chain(&["idx_pending"]);
-        if index.is_none() && !gains_columns && wanted.all(|&column| present.contains(column)) {
+        let mut wanted = own.iter().copied().chain([Flag::IDX_PENDING.name()]);
+        if index.is_none() && !gains_columns && wanted.all(|name| present.contains(name)) {
             return Ok(Vec::new());
         }
         let indexes = session.indexes(table).await?;
-        for name in ["idx_pending", "idx_aggregate"] {
+        for (name, taken) in
+            [("idx_pending", Flag::IDX_PENDING_TAKEN), ("idx_aggregate", Flag::IDX_AGGREGATE_TAKEN)]
+        {
             let called = names.get(name).map_or(name, Identifier::as_str);
             if indexes.iter().all(|index| !index.name.eq_ignore_ascii_case(called)) {
                 continue;
@@ -439,7 +441,7 @@ impl Tables {
                 let next = Identifier::column(&format!("{called}_next"));
                 names.insert(name, next.map_err(|error| StoreError::Schema(error.to_string()))?);
             } else {
-                present.insert(format!("{name}_taken"));
+                present.insert(taken.name().into());
             }
         }
         Ok(vec![render(dialect, EXTEND_OUTBOX_EVENT, &names, &present)])
@@ -495,7 +497,12 @@ async fn missing_comparison(
     let statements = lacking.map(|column| {
         let mut names = mapping.names().clone();
         names.insert("comparison_column", column.name.clone());
-        render(dialect, ADD_COMPARISON_COLUMN, &names, &BTreeSet::from([column.word().to_owned()]))
+        render(
+            dialect,
+            ADD_COMPARISON_COLUMN,
+            &names,
+            &BTreeSet::from([column.type_flag().name().to_owned()]),
+        )
     });
     Ok(statements.collect())
 }

@@ -6,7 +6,7 @@
 //! IN (:ids)                         a list of any length, which is one parameter
 //! @now, @after(@now, :lease)        a macro, which each database spells in its own way (`sql/macros.sql`)
 //! @verbatim(0)                      SQL from the config, in which nothing is replaced
-//! -- ? sent_at: , "sent_at" = @now  a line for tables that have the column, or if a flag of that name is set
+//! -- ? sent_at: , "sent_at" = @now  a line for tables that have the column, or if a `Flag` of that name is set
 //! -- ? !sent_at: …                  a line for tables that lack it
 //! "payload" JSON, -- ? !longblob    the same, with the condition last
 //! -- * comparison: , "comparison"   a line for each name of a list
@@ -23,10 +23,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::statement::macros::Macros;
 use crate::table::mapping::{Identifier, Names, OutboxMapping, STATUSES};
 
+pub(crate) mod flag;
 mod listing;
 pub(crate) mod macros;
 pub(crate) mod packet;
-pub(crate) mod text;
+pub(crate) mod rendered;
 
 pub use listing::Statement;
 
@@ -232,10 +233,10 @@ impl<'a> Rendering<'a> {
 
     /// Returns whether every term of the condition holds.
     fn condition_holds(&self, condition: &str) -> bool {
-        let has = |column: &str| self.present.is_some_and(|present| present.contains(column));
+        let has = |name: &str| self.present.is_some_and(|present| present.contains(name));
         condition
             .split_whitespace()
-            .all(|word| word.strip_prefix('!').map_or_else(|| has(word), |column| !has(column)))
+            .all(|term| term.strip_prefix('!').map_or_else(|| has(term), |name| !has(name)))
     }
 
     /// Copies one line up to its `--` comment, and replaces parameters, macros, names and statuses. No

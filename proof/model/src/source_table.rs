@@ -3,8 +3,8 @@
 //!
 //! | Action | Production code in `store/src/outbox/source` |
 //! |---|---|
-//! | `Read` | `intake_read.sql` with `@is_unsent` |
-//! | `Mark` | `finish_in` (`removal.rs`) with `intake_mark.sql` |
+//! | `Read` | `source_read.sql` with `@is_unsent` |
+//! | `Mark` | `finish_in` (`removal.rs`) with `source_mark.sql` |
 //! | `Copy` | `move_in` (`removal.rs`) and `insert` (`copies.rs`) |
 //! | `Look`, `Follow` | `copy_changed.sql`, and `follow_group` (`copies.rs`) |
 //!
@@ -150,7 +150,7 @@ impl SourceTable {
         !state.is_deleted && state.row == Status::Pending && !is_copied
     }
 
-    /// `intake_mark.sql`.
+    /// `source_mark.sql`.
     fn mark(self, state: &mut State, content: usize, to: Status) {
         let is_same = state.content == content || !self.has(Guard::SameContent);
         if !state.is_deleted && is_same && (state.row != Status::Sent || !self.has(Guard::FailsOnlyPending)) {

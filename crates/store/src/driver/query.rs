@@ -14,13 +14,13 @@ use crate::driver::row::Row;
 use crate::driver::session::Session;
 use crate::driver::value::Bind;
 use crate::driver::{Argument, Bound, Take};
-use crate::statement::text::Text;
+use crate::statement::rendered::Sql;
 use crate::statement::{Draft, Part, bucket, packet};
 
 /// A statement with its values. It borrows nothing, so it can move to another task. Values that the
 /// statement does not use are ignored.
 pub(crate) struct Query {
-    text: Text,
+    text: Sql,
     positional: Vec<Bind<'static>>,
     named: Vec<(Cow<'static, str>, Parameter)>,
     /// Whether the prepared statement is cached; see [`Self::once`].
@@ -57,7 +57,7 @@ struct Piece {
 }
 
 /// Starts a query from a rendered statement.
-pub(crate) fn query(text: &Text) -> Query {
+pub(crate) fn query(text: &Sql) -> Query {
     Query {
         text: text.clone(),
         positional: Vec::new(),
@@ -103,7 +103,7 @@ impl Query {
         self
     }
 
-    /// Sets the next `?` of a [written](Text::written) statement.
+    /// Sets the next `?` of a [written](Sql::written) statement.
     pub(crate) fn bind<'v>(self, value: impl Into<Bind<'v>>) -> Self {
         self.bind_all([value])
     }

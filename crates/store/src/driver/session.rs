@@ -11,7 +11,8 @@ pub(crate) use crate::driver::row::{ColumnKey, Row};
 pub(crate) use crate::driver::value::Bind;
 use crate::driver::{Connection, SqlxBackend};
 use crate::sql::File;
-use crate::statement::text::Text;
+use crate::statement::flag::Flag;
+use crate::statement::rendered::Sql;
 
 /// A borrowed connection.
 pub(crate) struct Session<'c>(Box<dyn Connection + 'c>);
@@ -27,13 +28,13 @@ impl<'c> Session<'c> {
     }
 
     /// Renders a statement that needs no name mapping, such as one on consign's own tables.
-    pub(crate) fn own(&self, file: File) -> Text {
-        Text::own(self.dialect(), file)
+    pub(crate) fn own(&self, file: File) -> Sql {
+        Sql::own(self.dialect(), file)
     }
 
     /// Like [`Self::own`], with template flags.
-    pub(crate) fn own_where<'w>(&self, file: File, words: impl IntoIterator<Item = (&'w str, bool)>) -> Text {
-        Text::own_where(self.dialect(), file, words)
+    pub(crate) fn own_where(&self, file: File, flags: impl IntoIterator<Item = (Flag, bool)>) -> Sql {
+        Sql::own_where(self.dialect(), file, flags)
     }
 
     /// Runs one or more statements that have no bound values.

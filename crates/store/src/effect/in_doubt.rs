@@ -24,7 +24,8 @@ use crate::driver::session::{Query, query};
 use crate::outbox::Outbox;
 use crate::outbox::settling::micros;
 use crate::sql::{IN_DOUBT_ATTEMPT_ENDED, IN_DOUBT_RETRY};
-use crate::statement::text::Text;
+use crate::statement::flag::Flag;
+use crate::statement::rendered::Sql;
 
 /// Maximum number of calls per INSERT, so that the statement fits one packet.
 const BATCH_MAX: usize = 64;
@@ -139,14 +140,14 @@ impl InDoubtLog for InDoubtTable {
     /// Returns false if another attempt has started or an answer has arrived, so that no retry may be sent.
     async fn depart_again(&self, departure: &Departure, previous_token: &str) -> Result<bool, StoreError> {
         let update =
-            query(&Text::own(self.outbox.dialect(), IN_DOUBT_RETRY)).set("within", micros(departure.within));
+            query(&Sql::own(self.outbox.dialect(), IN_DOUBT_RETRY)).set("within", micros(departure.within));
         self.update_record(update.set("next_token", &departure.token), departure, previous_token).await
     }
 
     /// `cleared` means that no call can have taken effect, so the event is no longer in doubt.
     async fn land(&self, departure: &Departure, cleared: bool) -> Result<(), StoreError> {
         let update =
-            query(&Text::own_where(self.outbox.dialect(), IN_DOUBT_ATTEMPT_ENDED, [("cleared", cleared)]));
+            query(&Sql::own_where(self.outbox.dialect(), IN_DOUBT_ATTEMPT_ENDED, [(Flag::CLEARED, cleared)]));
         self.update_record(update, departure, &departure.token).await.map(drop)
     }
 }

@@ -23,7 +23,8 @@ use crate::outbox::prepared::Prepared;
 use crate::outbox::settling::{count, micros};
 use crate::sql::{EFFECT_COUNT, EVENTS_STANDING, IN_DOUBT_LIST, RESULT_LIST, RESULT_PAGE, RESULT_RESOLVE};
 use crate::statement::LIST_MAX;
-use crate::statement::text::Text;
+use crate::statement::flag::Flag;
+use crate::statement::rendered::Sql;
 use crate::table::introspection::catalog;
 use crate::table::mapping::{Identifier, OutboxMapping};
 
@@ -84,7 +85,7 @@ impl<D: Backend> Outbox<D> {
         limit: u32,
     ) -> Result<OpenEffects, StoreError> {
         let listed = |file| {
-            query(&Text::own_where(self.dialect(), file, [("by_destination", true)]))
+            query(&Sql::own_where(self.dialect(), file, [(Flag::BY_DESTINATION, true)]))
                 .set("outbox", self.mapping().table().as_str())
                 .set("destination", destination)
                 .set("grace", micros(grace))
@@ -105,13 +106,13 @@ impl<D: Backend> Outbox<D> {
     /// Returns the newest results that need no operator action.
     pub async fn latest_results(&self, limit: u32) -> Result<Vec<ResultRecord>, StoreError> {
         let select =
-            query(&Text::own(self.dialect(), RESULT_LIST)).set("outbox", self.mapping().table().as_str());
+            query(&Sql::own(self.dialect(), RESULT_LIST)).set("outbox", self.mapping().table().as_str());
         self.store().list(select.set("doubled", false).set("limit", limit), ResultRecord::read).await
     }
 
     /// Marks a duplicate execution as resolved. Returns false if the event has no unresolved one.
     pub async fn resolve_double(&self, id: &EventId, audit: &Audit) -> Result<bool, StoreError> {
-        let update = query(&Text::own(self.dialect(), RESULT_RESOLVE))
+        let update = query(&Sql::own(self.dialect(), RESULT_RESOLVE))
             .set("id", id)
             .set("outbox", self.mapping().table().as_str());
         let line = AuditDraft::new(audit, "event_double_resolve", id.as_str());
@@ -149,7 +150,7 @@ impl<D: Backend> Outbox<D> {
 /// whose events all still exist are skipped.
 async fn purge(session: &mut Session<'_>, prepared: &Prepared, before: &str) -> Result<bool, UnitError> {
     let Prepared { names, shape, ids, .. } = prepared;
-    let events = Text::new(session.dialect(), EVENTS_STANDING, names, shape);
+    let events = Sql::new(session.dialect(), EVENTS_STANDING, names, shape);
     let mut skipped = 0;
     loop {
         let page = query(&session.own(RESULT_PAGE))

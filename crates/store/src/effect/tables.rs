@@ -21,6 +21,7 @@ use crate::sql::{
     IN_DOUBT_NEW_KEY, IN_DOUBT_SELECT, IN_DOUBT_SHARE_IDS, RESTORE_CONSIGN_EFFECT, RESULT_DELETE,
     RESULT_SELECT,
 };
+use crate::statement::flag::Flag;
 use crate::table::introspection::catalog::own_columns;
 use crate::table::mapping::{Identifier, Names, OutboxMapping};
 
@@ -181,7 +182,7 @@ impl<'p> Tables<'p> {
 
     /// Returns a statement for the current layout, with `:outbox` set.
     pub(super) fn query(self, session: &Session<'_>, file: File) -> Query {
-        query(&session.own_where(file, [("digest", self.migrated)])).set("outbox", self.outbox)
+        query(&session.own_where(file, [(Flag::DIGEST, self.migrated)])).set("outbox", self.outbox)
     }
 
     /// Reads the records of `ids`, and locks them if `locked` is set. A settle replaces an in-doubt record
@@ -194,7 +195,8 @@ impl<'p> Tables<'p> {
     ) -> Result<Known, sqlx::Error> {
         let mut known = Known::default();
         for (table, file) in Table::BOTH.into_iter().zip([IN_DOUBT_SELECT, RESULT_SELECT]) {
-            let select = query(&session.own_where(file, [("locked", locked), ("digest", self.migrated)]));
+            let select =
+                query(&session.own_where(file, [(Flag::LOCKED, locked), (Flag::DIGEST, self.migrated)]));
             for row in select.list("ids", ids).fetch_all(session).await? {
                 self.add(&mut known, table, &row)?;
             }

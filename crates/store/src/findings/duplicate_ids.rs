@@ -10,7 +10,8 @@ use crate::findings::{fix_sql, ids, run_sample, subject};
 use crate::operators::status::{UNTAKEN_MAX, UntakenRows};
 use crate::outbox::duplicate_ids::NAMED_MAX;
 use crate::sql::SAMPLE_DUPLICATE_IDS;
-use crate::statement::text::Text;
+use crate::statement::flag::Flag;
+use crate::statement::rendered::Sql;
 use crate::table::introspection::{TableShape, catalog};
 use crate::table::mapping::OutboxMapping;
 
@@ -85,9 +86,9 @@ async fn find_repeated_ids(
     any_status: bool,
 ) -> Result<Vec<String>, UnitError> {
     let Some(ids) = ids::usable_id_format(mapping, shape) else { return Ok(Vec::new()) };
-    let words = [("any_status", any_status)];
+    let flags = [(Flag::ANY_STATUS, any_status)];
     let select =
-        query(&Text::with_words(session.dialect(), SAMPLE_DUPLICATE_IDS, mapping.names(), shape, words));
+        query(&Sql::with_flags(session.dialect(), SAMPLE_DUPLICATE_IDS, mapping.names(), shape, flags));
     let rows = run_sample(session, select.set("limit", SAMPLE)).await?;
     Ok(rows.iter().filter_map(|row| ids.find(row, "event_id").transpose()).collect::<Result<_, _>>()?)
 }

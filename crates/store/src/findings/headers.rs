@@ -7,7 +7,7 @@ use crate::driver::unit::UnitError;
 use crate::findings::{ids, run_sample, subject};
 use crate::operators::status::UNTAKEN_MAX;
 use crate::sql::WAITING_HEADERS;
-use crate::statement::text::Text;
+use crate::statement::rendered::Sql;
 use crate::table::headers;
 use crate::table::introspection::TableShape;
 use crate::table::mapping::OutboxMapping;
@@ -21,7 +21,7 @@ pub(super) async fn unreadable_header_findings(
     let (Some(column), Some(ids)) = (shape.column("headers"), ids::usable_id_format(mapping, shape)) else {
         return Ok(None);
     };
-    let select = query(&Text::new(session.dialect(), WAITING_HEADERS, mapping.names(), shape));
+    let select = query(&Sql::new(session.dialect(), WAITING_HEADERS, mapping.names(), shape));
     let rows = run_sample(session, select.set("limit", UNTAKEN_MAX)).await?;
     let mut unreadable = Vec::new();
     for row in &rows {

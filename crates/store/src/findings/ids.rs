@@ -9,7 +9,8 @@ use crate::driver::unit::UnitError;
 use crate::findings::{fix_sql, subject};
 use crate::inbox::demand::Typing;
 use crate::sql::SAMPLE_IDS;
-use crate::statement::text::Text;
+use crate::statement::flag::Flag;
+use crate::statement::rendered::Sql;
 use crate::table::ids::{IdKind, IdSettings, Ids, UuidBytes};
 use crate::table::introspection::{Column, ColumnKind, TableShape};
 use crate::table::mapping::OutboxMapping;
@@ -66,7 +67,7 @@ pub(crate) async fn other_order(
     let order = mapping.ids().bytes;
     let Some(kind @ IdKind::Bytes(_)) = IdKind::of(column, order) else { return Ok(None) };
     let ids = Ids::new(kind, &IdSettings::default());
-    let sample = Text::new(session.dialect(), SAMPLE_IDS, mapping.names(), shape);
+    let sample = Sql::new(session.dialect(), SAMPLE_IDS, mapping.names(), shape);
     let rows = query(&sample).set("limit", SAMPLE).once().fetch_all(session).await?;
     let sample = rows.iter().map(|row| Ok(ids.read(row, "event_id")?.parse().ok()));
     let sample: Vec<Uuid> = sample.collect::<Result<Option<_>, sqlx::Error>>()?.unwrap_or_default();
@@ -101,7 +102,7 @@ fn text_copy_fix(dialect: Dialect, mapping: &OutboxMapping, column: &Column) -> 
     if dialect.typing == Typing::Affinity {
         return "copy the rows into a table whose id column is TEXT, BLOB or INTEGER".into();
     }
-    let flags = if column.kind == ColumnKind::Bytes { &["binary"][..] } else { &[] };
-    let add = fix_sql(dialect, mapping, flags, "@add_text_id");
+    let flags = [(Flag::BINARY, column.kind == ColumnKind::Bytes)];
+    let add = fix_sql(dialect, mapping, &flags, "@add_text_id");
     format!("{add}; then write columns = {{ event_id = \"event_name\" }} under [[outbox]]")
 }

@@ -16,7 +16,8 @@ use crate::inbox::demand::Typing;
 use crate::operators::status::{UNTAKEN_MAX, UntakenRows};
 use crate::outbox::settling::count;
 use crate::sql::{self, File};
-use crate::statement::text::Text;
+use crate::statement::flag::Flag;
+use crate::statement::rendered::Sql;
 use crate::table::ids::IdKind;
 use crate::table::introspection::TableShape;
 use crate::table::mapping::OutboxMapping;
@@ -102,8 +103,8 @@ impl Search<'_, '_> {
         let mut unknown = Vec::new();
         let mut last = None::<String>;
         for _ in 0..STATUS_VALUES_MAX {
-            let select =
-                query(&self.text(sql::UNTAKEN_WORD, ("after", last.is_some()))).set("after", last.as_deref());
+            let select = query(&self.text(sql::UNTAKEN_WORD, (Flag::AFTER, last.is_some())))
+                .set("after", last.as_deref());
             let Some(row) = select.once().fetch_optional(self.session).await? else { break };
             let word = String::from_utf8_lossy(&row.get::<Vec<u8>>("word")?).into_owned();
             if last.as_ref() == Some(&word) {
@@ -247,7 +248,7 @@ impl Search<'_, '_> {
 
     /// Counts the rows that `file` finds; `None` if there are none.
     async fn count(&mut self, file: File, status: Option<&str>) -> Result<Option<Matches>, UnitError> {
-        let select = query(&self.text(file, ("any_type", self.any_type))).set("status", status);
+        let select = query(&self.text(file, (Flag::ANY_TYPE, self.any_type))).set("status", status);
         let row = select.set("limit", UNTAKEN_MAX).once().fetch_one(self.session).await?;
         let ahead: Option<i64> = if row.has("ahead_micros") { row.get("ahead_micros")? } else { None };
         let matches = Matches {
@@ -260,8 +261,8 @@ impl Search<'_, '_> {
         Ok((matches.rows > 0).then_some(matches))
     }
 
-    fn text(&self, file: File, flag: (&str, bool)) -> Text {
-        Text::with_words(self.session.dialect(), file, self.mapping.names(), self.shape, [flag])
+    fn text(&self, file: File, flag: (Flag, bool)) -> Sql {
+        Sql::with_flags(self.session.dialect(), file, self.mapping.names(), self.shape, [flag])
     }
 
     /// Renders an UPDATE of the outbox from the part that follows SET.

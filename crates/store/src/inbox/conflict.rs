@@ -15,7 +15,8 @@ use crate::operators::record::draft::{AuditDraft, ParkedDraft};
 use crate::operators::record::{Audit, ConflictFilter, ConflictRecord, LIST_PAYLOAD_BYTES};
 use crate::outbox::settling::count;
 use crate::sql::{CONFLICT_LOCK, CONFLICT_RESOLVE, CONFLICT_SELECT, MARKER_DELETE};
-use crate::statement::text::Text;
+use crate::statement::flag::Flag;
+use crate::statement::rendered::Sql;
 use crate::table::introspection::TableShape;
 use crate::table::mapping::MarkerMapping;
 
@@ -76,9 +77,9 @@ impl<D: Backend> Inbox<D> {
 
 async fn list(session: &mut Session<'_>, filter: &ConflictFilter) -> Result<Vec<ConflictRecord>, UnitError> {
     let filters = [
-        ("consumer", filter.consumer.is_some()),
-        ("key", filter.key.is_some()),
-        ("unresolved", filter.unresolved_only),
+        (Flag::CONSUMER, filter.consumer.is_some()),
+        (Flag::KEY, filter.key.is_some()),
+        (Flag::UNRESOLVED, filter.unresolved_only),
     ];
     let text = session.own_where(CONFLICT_SELECT, filters);
     let select = query(&text).set("bytes_max", LIST_PAYLOAD_BYTES as u64).set("limit", filter.limit);
@@ -89,8 +90,11 @@ async fn list(session: &mut Session<'_>, filter: &ConflictFilter) -> Result<Vec<
 
 /// Reads one conflict. Set `locked` before resolving it, so that two operators cannot both do so.
 async fn find(session: &mut Session<'_>, id: i64, locked: bool) -> Result<Option<ConflictRecord>, UnitError> {
-    let text =
-        if locked { session.own(CONFLICT_LOCK) } else { session.own_where(CONFLICT_SELECT, [("id", true)]) };
+    let text = if locked {
+        session.own(CONFLICT_LOCK)
+    } else {
+        session.own_where(CONFLICT_SELECT, [(Flag::ID, true)])
+    };
     let select = query(&text).set("bytes_max", WHOLE_PAYLOAD).set("id", id).set("limit", 1);
     let row = select.fetch_optional(session).await.map_err(with_migration_advice)?;
     Ok(row.as_ref().map(decode_conflict).transpose()?)
@@ -126,7 +130,7 @@ async fn delete_marker(
     mapping: &MarkerMapping,
     conflict: &ConflictRecord,
 ) -> Result<(), UnitError> {
-    let text = Text::new(session.dialect(), MARKER_DELETE, mapping.names(), &TableShape::default());
+    let text = Sql::new(session.dialect(), MARKER_DELETE, mapping.names(), &TableShape::default());
     let delete = query(&text).set("consumer", &conflict.consumer).set("key", &conflict.business_key);
     delete.execute(session).await?;
     Ok(())

@@ -16,7 +16,8 @@ use crate::operators::record::{Audit, DeadDeliveryRecord, DeadFilter, LIST_PAYLO
 use crate::outbox::settling::count;
 use crate::outbox::settling::micros;
 use crate::sql::{DEAD_DELIVERY_EDGE, DEAD_DELIVERY_LOCK, DEAD_DELIVERY_RESOLVE, DEAD_DELIVERY_SELECT, File};
-use crate::statement::text::Text;
+use crate::statement::flag::Flag;
+use crate::statement::rendered::Sql;
 
 impl<D: Backend> Inbox<D> {
     /// Returns the matching dead letters, oldest first, with payloads truncated to [`LIST_PAYLOAD_BYTES`].
@@ -41,11 +42,11 @@ impl<D: Backend> Inbox<D> {
         // examine. `None` means no bound: there is no filter, or fewer rows remain.
         let mut edge = None;
         if *criteria != Criteria::new(criteria.status) {
-            let select = query(&Text::own(dialect, DEAD_DELIVERY_EDGE)).set("after_id", after);
+            let select = query(&Sql::own(dialect, DEAD_DELIVERY_EDGE)).set("after_id", after);
             edge = store.list(select.set("depth", EXAMINED_MAX - 1), |row| row.get::<i64>("id")).await?.pop();
         }
-        let flags = [("unresolved", true), ("after_id", true), ("edge_id", edge.is_some())];
-        let text = Text::own_where(dialect, DEAD_DELIVERY_SELECT, flags.into_iter().chain(criteria.flags()));
+        let flags = [(Flag::UNRESOLVED, true), (Flag::AFTER_ID, true), (Flag::EDGE_ID, edge.is_some())];
+        let text = Sql::own_where(dialect, DEAD_DELIVERY_SELECT, flags.into_iter().chain(criteria.flags()));
         let select = criteria.bind(query(&text)).set("after_id", after).set("edge_id", edge);
         // One extra row shows whether another page follows.
         let select = select.set("bytes_max", 0).set("limit", limit.saturating_add(1)).once();
@@ -108,16 +109,19 @@ impl<D: Backend> Inbox<D> {
 }
 
 async fn list(session: &mut Session<'_>, filter: &DeadFilter) -> Result<Vec<DeadDeliveryRecord>, UnitError> {
+    // Each of these filters has a parameter with the name of its flag.
     let texts = [
-        ("consumer", &filter.consumer),
-        ("event_type", &filter.event_type),
-        ("reason_contains", &filter.reason_contains),
+        (Flag::CONSUMER, &filter.consumer),
+        (Flag::EVENT_TYPE, &filter.event_type),
+        (Flag::REASON_CONTAINS, &filter.reason_contains),
     ];
-    let words = texts.map(|(word, text)| (word, text.is_some()));
-    let others = [("older_than", filter.older_than.is_some()), ("unresolved", filter.unresolved_only)];
-    let text = session.own_where(DEAD_DELIVERY_SELECT, words.into_iter().chain(others));
+    let flags = texts.map(|(flag, text)| (flag, text.is_some()));
+    let others =
+        [(Flag::OLDER_THAN, filter.older_than.is_some()), (Flag::UNRESOLVED, filter.unresolved_only)];
+    let text = session.own_where(DEAD_DELIVERY_SELECT, flags.into_iter().chain(others));
     let select = query(&text).set("bytes_max", LIST_PAYLOAD_BYTES as u64).set("limit", filter.limit);
-    let select = texts.into_iter().fold(select, |select, (name, text)| select.set(name, Bind::lossy(text)));
+    let select =
+        texts.into_iter().fold(select, |select, (flag, text)| select.set(flag.name(), Bind::lossy(text)));
     let rows = select
         .set("older_than", filter.older_than.map(micros))
         .fetch_all(session)
@@ -128,7 +132,7 @@ async fn list(session: &mut Session<'_>, filter: &DeadFilter) -> Result<Vec<Dead
 
 /// Reads one dead letter with its full payload, by the statement `file`.
 async fn find(session: &mut Session<'_>, file: File, id: i64) -> Result<Option<Row>, UnitError> {
-    let select = query(&session.own_where(file, [("id", true)])).set("id", id).set("limit", 1);
+    let select = query(&session.own_where(file, [(Flag::ID, true)])).set("id", id).set("limit", 1);
     select.set("bytes_max", WHOLE_PAYLOAD).fetch_optional(session).await.map_err(with_migration_advice)
 }
 

@@ -16,13 +16,13 @@ use crate::operators::record::draft::reason_of;
 use crate::operators::status::{HeldDeliveries, ParkedMessage};
 use crate::outbox::settling::count;
 use crate::sql::{DEAD_DELIVERY_SAMPLE, PARKED_CONSUMERS, PARKED_HELD, PARKED_SAMPLE};
-use crate::statement::text::Text;
+use crate::statement::rendered::Sql;
 use crate::table::diagnostic::counted;
 
 impl<D: Backend> Inbox<D> {
     /// Returns up to `limit` parked messages per consumer, earliest due first.
     pub async fn parked_messages(&self, limit: u32) -> Result<Vec<ParkedMessage>, StoreError> {
-        let own = |file| Text::own(self.store().dialect(), file);
+        let own = |file| Sql::own(self.store().dialect(), file);
         let name = |row: &Row| row.get::<String>("consumer_name");
         let mut messages = Vec::new();
         for consumer in self.store().list(query(&own(PARKED_CONSUMERS)), name).await? {
@@ -52,7 +52,7 @@ impl<D: Backend> Inbox<D> {
                 age: Duration::from_micros(row.get::<Option<i64>>("age_micros")?.map_or(0, count)),
             })
         };
-        let text = Text::own(self.store().dialect(), DEAD_DELIVERY_SAMPLE);
+        let text = Sql::own(self.store().dialect(), DEAD_DELIVERY_SAMPLE);
         self.store().list(query(&text).set("reason", cutoff::REASON).set("limit", limit), message).await
     }
 }

@@ -21,7 +21,7 @@ use crate::inbox::content::stores_content;
 use crate::inbox::handlers::Plans;
 use crate::inbox::progress::ProgressTexts;
 use crate::sql::{MARKER_INSERT, MARKER_LATEST, MARKER_SELECT};
-use crate::statement::text::Text;
+use crate::statement::rendered::Sql;
 use crate::table::introspection::{Column, ColumnKind, TableShape, catalog};
 use crate::table::mapping::{Identifier, MarkerMapping};
 
@@ -46,7 +46,7 @@ type StatementCache<T> = Mutex<HashMap<Vec<String>, Arc<T>>>;
 /// The INSERT for markers with one set of comparison columns.
 #[derive(Debug)]
 struct Insert {
-    text: Text,
+    text: Sql,
     /// The value stored for a message without an id: NULL, or an empty string if the column is NOT NULL.
     no_event_id: Option<&'static str>,
     /// The parameter of each comparison column, and its fractional-second digits if it is a timestamp.
@@ -56,9 +56,9 @@ struct Insert {
 /// The SELECT for markers with one set of comparison columns.
 #[derive(Debug)]
 struct Select {
-    text: Text,
+    text: Sql,
     /// The variant that reads the latest committed rows, whatever the transaction's snapshot.
-    latest: Text,
+    latest: Sql,
     /// The comparison columns, each with its name in the config.
     columns: Vec<(String, Column)>,
     /// How to make the key columns compare byte by byte.
@@ -179,7 +179,7 @@ impl Prepared {
                 (format!("comparison.{column}"), self.column(name).and_then(|column| column.fraction))
             };
             Ok(Insert {
-                text: Text::rendered(self.dialect, &rendering, MARKER_INSERT),
+                text: Sql::rendered(self.dialect, &rendering, MARKER_INSERT),
                 no_event_id: self.shape.column("event_id").filter(|column| !column.nullable).map(|_| ""),
                 compared: columns.iter().zip(&identifiers).map(compared).collect(),
             })
@@ -193,7 +193,7 @@ impl Prepared {
             let present = self.shape.present();
             let rendering = self.dialect.rendering().names(self.mapping.names()).present(&present);
             let rendering = rendering.list("comparison", identifiers.iter().collect());
-            let text = |file| Text::rendered(self.dialect, &rendering, file);
+            let text = |file| Sql::rendered(self.dialect, &rendering, file);
             let columns = columns.iter().filter_map(|name| Some((name.clone(), self.column(name)?.clone())));
             Ok(Select {
                 text: text(MARKER_SELECT),
@@ -323,7 +323,7 @@ impl Reading {
     async fn select(
         &self,
         session: &mut Session<'_>,
-        text: &Text,
+        text: &Sql,
     ) -> Result<Vec<Option<StoredMarker>>, UnitError> {
         let mut found: HashMap<&str, Option<StoredMarker>> =
             self.keys.iter().map(|key| (key.as_str(), None)).collect();

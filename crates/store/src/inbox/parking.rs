@@ -29,7 +29,7 @@ use crate::sql::{
     DEAD_DELIVERY_FIND, PARK, PARKED_ADOPT, PARKED_DELETE, PARKED_FETCH, PARKED_GIVE_BACK, PARKED_LEASE,
     PARKED_LOCK, PARKED_LOOK, PARKED_RELEASE, PARKED_SELECT, UNPARK,
 };
-use crate::statement::text::Text;
+use crate::statement::rendered::Sql;
 use crate::table::headers;
 
 /// The LIMIT in `parked_release.sql`. If that many messages were released, more may remain.
@@ -137,7 +137,7 @@ impl<D: Backend> Parking for Inbox<D> {
     }
 
     async fn has_dead_letter(&self, consumer: &str, message: &Message) -> Result<bool, StoreError> {
-        let select = query(&Text::own(self.store().dialect(), DEAD_DELIVERY_FIND));
+        let select = query(&Sql::own(self.store().dialect(), DEAD_DELIVERY_FIND));
         let select = select.set("consumer", consumer).list("keys", [message_digest(message)]);
         let resolutions = self.store().list(select, |row| row.get::<Option<String>>("resolution")).await?;
         Ok(resolutions.contains(&None))
@@ -163,7 +163,7 @@ impl<D: Backend> Parking for Inbox<D> {
         if event_types.is_empty() {
             return Ok(());
         }
-        let update = query(&Text::own(self.store().dialect(), PARKED_ADOPT));
+        let update = query(&Sql::own(self.store().dialect(), PARKED_ADOPT));
         let update =
             update.set("consumer", consumer).set("unhandled", unhandled).list("event_types", event_types);
         let unit = self.store().transact(Purpose::General, move |session| {

@@ -12,15 +12,15 @@ use crate::driver::session::{Insertion, Query, Session, query};
 use crate::driver::unit::UnitError;
 use crate::operators::record::draft::{whole_aggregate, whole_consumer, whole_state};
 use crate::sql::{PROGRESS_INSERT, PROGRESS_SELECT, PROGRESS_UPDATE};
-use crate::statement::text::Text;
+use crate::statement::rendered::Sql;
 use crate::table::diagnostic::explain_unexpected_key;
 
 /// The statements for the table `consign_progress`.
 #[derive(Debug)]
 pub(crate) struct ProgressTexts {
-    select: Text,
-    insert: Text,
-    update: Text,
+    select: Sql,
+    insert: Sql,
+    update: Sql,
 }
 
 /// The keys of the progress rows to lock.
@@ -40,7 +40,7 @@ pub(super) struct Saving {
 
 impl ProgressTexts {
     pub(super) fn new(dialect: Dialect) -> Self {
-        let own = |file| Text::own(dialect, file);
+        let own = |file| Sql::own(dialect, file);
         Self { select: own(PROGRESS_SELECT), insert: own(PROGRESS_INSERT), update: own(PROGRESS_UPDATE) }
     }
 
@@ -61,7 +61,7 @@ impl ProgressTexts {
     /// Builds the statements that save `advances`. Fails if a value is longer than its column.
     pub(super) fn build_saves(&self, consumer: &str, advances: &[Advance<'_>]) -> Result<Saving, StoreError> {
         // `first` selects the aggregates that have no row yet, and so need an INSERT.
-        let write = |text: &Text, first: bool| {
+        let write = |text: &Sql, first: bool| {
             let rows: Vec<_> = advances.iter().filter(|advance| advance.first == first).collect();
             let keys = Wanted::new(consumer, &rows.iter().map(|row| row.aggregate).collect::<Vec<_>>())?;
             let states = rows.iter().map(|row| row.progress.state.as_deref().map(whole_state).transpose());

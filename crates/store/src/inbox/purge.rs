@@ -19,7 +19,8 @@ use crate::inbox::{Inbox, cutoff};
 use crate::operators::record::{PurgeMarkers, PurgePlan, PurgeReport};
 use crate::outbox::settling::micros;
 use crate::sql::{MARKER_PAGE, MARKER_PURGE, MARKER_PURGE_LIMIT};
-use crate::statement::text::Text;
+use crate::statement::flag::Flag;
+use crate::statement::rendered::Sql;
 use crate::table::introspection::catalog;
 use crate::table::introspection::{ColumnKind, TableShape};
 use crate::table::mapping::MarkerMapping;
@@ -28,9 +29,9 @@ use crate::table::mapping::MarkerMapping;
 const PAGE_MAX: u32 = 10_000;
 
 struct Statements {
-    first_page: Text,
-    next_page: Text,
-    purge: Text,
+    first_page: Sql,
+    next_page: Sql,
+    purge: Sql,
 }
 
 /// The consumer name and business key of a marker.
@@ -242,13 +243,14 @@ impl Statements {
         dialect: Dialect,
         mapping: &MarkerMapping,
         shape: &TableShape,
-        primary_key_flag: (&str, bool),
+        primary_key_flag: (Flag, bool),
     ) -> Self {
-        let page = |after| Text::with_words(dialect, MARKER_PAGE, mapping.names(), shape, [("after", after)]);
+        let page =
+            |after| Sql::with_flags(dialect, MARKER_PAGE, mapping.names(), shape, [(Flag::AFTER, after)]);
         Self {
             first_page: page(false),
             next_page: page(true),
-            purge: Text::with_words(dialect, MARKER_PURGE, mapping.names(), shape, [primary_key_flag]),
+            purge: Sql::with_flags(dialect, MARKER_PURGE, mapping.names(), shape, [primary_key_flag]),
         }
     }
 }

@@ -18,7 +18,7 @@ use crate::sql::{
     CONFLICT_COUNT, CONFLICT_RECORD, DEAD_DELIVERY_COUNT, DEAD_DELIVERY_RECORD, EVENT_PAYLOAD, INBOX_OPEN,
     MARKER_COUNT, PARKED_COUNT,
 };
-use crate::statement::text::Text;
+use crate::statement::rendered::Sql;
 use crate::table::introspection::TableShape;
 use crate::table::introspection::catalog;
 use crate::table::mapping::{Identifier, MarkerMapping, OutboxMapping};
@@ -107,7 +107,7 @@ async fn applied_payload(
         return Ok(None);
     };
     let Ok((ids, _)) = findings::ids::read(session.dialect(), &outbox, &shape) else { return Ok(None) };
-    let select = query(&Text::new(session.dialect(), EVENT_PAYLOAD, outbox.names(), &shape));
+    let select = query(&Sql::new(session.dialect(), EVENT_PAYLOAD, outbox.names(), &shape));
     let select = select.set("bytes_max", PAYLOAD_BYTES_MAX as u64).set("event_id", ids.bind(&event_id));
     let Some(row) = select.fetch_optional(session).await? else { return Ok(None) };
     let mut payload: Vec<u8> = row.get("payload")?;
@@ -196,8 +196,8 @@ pub(super) fn status<'a>(
     Box::pin(async move {
         let own = |name| Identifier::table(name).expect("the constant is a valid table name");
         let dialect = database.dialect();
-        let own_text = |file| Text::own(dialect, file);
-        let markers = Text::new(dialect, MARKER_COUNT, mapping.names(), &TableShape::default());
+        let own_text = |file| Sql::own(dialect, file);
+        let markers = Sql::new(dialect, MARKER_COUNT, mapping.names(), &TableShape::default());
         let mut counter = Counter::new(database);
         let mut status = InboxStatus::default();
         for (name, table, text, number) in [

@@ -16,7 +16,8 @@ use crate::inbox::marker::Prepared;
 use crate::operators::record::draft::{comparison_digest, message_digest};
 use crate::operators::trace::{TracedDelivery, TracedKey, TracedParked, TracedRecord};
 use crate::sql::{CONFLICT_FIND, DEAD_DELIVERY_FIND, File, MARKER_FIND, PARKED_FIND, PROGRESS_FIND};
-use crate::statement::text::Text;
+use crate::statement::flag::Flag;
+use crate::statement::rendered::Sql;
 use crate::table::introspection::catalog::own_columns_unless_hidden;
 
 /// Maximum number of conflicts reported for one business key.
@@ -152,7 +153,7 @@ async fn find_marker(
     consumer: &str,
     key: &str,
 ) -> Result<Option<KeyRecords>, UnitError> {
-    let select = Text::new(session.dialect(), MARKER_FIND, prepared.mapping().names(), prepared.shape());
+    let select = Sql::new(session.dialect(), MARKER_FIND, prepared.mapping().names(), prepared.shape());
     let row = query(&select).set("consumer", consumer).set("key", key).fetch_optional(session).await?;
     let text = |row: &Row, name: &str| if row.has(name) { row.get::<Option<String>>(name) } else { Ok(None) };
     let read = |row: Row| {
@@ -181,7 +182,8 @@ async fn find_records<T>(
         return Ok(found);
     }
     let Some(columns) = own_columns_unless_hidden(session, table, &["id"]).await? else { return Ok(found) };
-    let select = query(&session.own_where(file, [("id", columns.contains("id"))])).set("consumer", consumer);
+    let select =
+        query(&session.own_where(file, [(Flag::ID, columns.contains("id"))])).set("consumer", consumer);
     for row in select.list("keys", lookup_keys.iter().map(Bind::lossy)).fetch_all(session).await? {
         found.entry(row.get(0)?).or_default().push(read(&row)?);
     }

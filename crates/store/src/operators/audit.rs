@@ -10,7 +10,7 @@ use crate::driver::unit::UnitError;
 use crate::operators::record::draft::AuditDraft;
 use crate::operators::record::{Audit, AuditLine};
 use crate::sql::{AUDIT_INSERT, AUDIT_SELECT};
-use crate::statement::text::Text;
+use crate::statement::rendered::Sql;
 
 impl Database {
     /// Returns up to `limit` audit entries with an id below `before`, newest first.
@@ -24,7 +24,7 @@ impl Database {
                 by: Audit { actor: row.get("actor")?, detail: row.get("detail")? },
             })
         };
-        let select = query(&Text::own(self.dialect(), AUDIT_SELECT));
+        let select = query(&Sql::own(self.dialect(), AUDIT_SELECT));
         self.list(select.set("before", before).set("limit", limit), line).await
     }
 

@@ -5,6 +5,7 @@ use std::time::Duration;
 use crate::driver::session::Query;
 use crate::operators::destination::{self, DestinationFilter};
 use crate::operators::record::DeadEvent;
+use crate::statement::flag::{Flag, status_flags};
 
 /// Maximum number of rows that one count or one page examines.
 pub const EXAMINED_MAX: u32 = 5_000;
@@ -99,16 +100,16 @@ impl Criteria {
     }
 
     /// Returns the template flags of the conditions `@in_range` and `@matches`.
-    pub(crate) const fn flags(&self) -> [(&'static str, bool); 7] {
-        [
-            (self.status, true),
-            ("by_event_type", self.event_type.is_some()),
-            ("by_destination", self.destination.is_some()),
-            ("by_key", self.key.is_some()),
-            ("by_error", self.error.is_some()),
-            ("by_from", self.from.is_some()),
-            ("by_to", self.to.is_some()),
-        ]
+    pub(crate) fn flags(&self) -> Vec<(Flag, bool)> {
+        let filters = [
+            (Flag::BY_EVENT_TYPE, self.event_type.is_some()),
+            (Flag::BY_DESTINATION, self.destination.is_some()),
+            (Flag::BY_KEY, self.key.is_some()),
+            (Flag::BY_ERROR, self.error.is_some()),
+            (Flag::BY_FROM, self.from.is_some()),
+            (Flag::BY_TO, self.to.is_some()),
+        ];
+        [&status_flags(self.status)[..], &filters].concat()
     }
 
     /// Sets the parameters of a statement that was rendered with [`Self::flags`].

@@ -15,7 +15,7 @@ use crate::driver::failure::with_migration_advice;
 use crate::driver::session::{Row, query};
 use crate::outbox::settling::micros;
 use crate::sql::{HISTORY_ADD, HISTORY_SELECT};
-use crate::statement::text::Text;
+use crate::statement::rendered::Sql;
 
 /// The columns whose samples are added up.
 const COUNTS: [&str; 9] = [
@@ -52,7 +52,7 @@ impl Database {
     /// Adds samples to the history. Each has its age. Together, they must span less than an hour.
     pub async fn add_history(&self, samples: &[(Duration, &Numbers)]) -> Result<(), StoreError> {
         let ages = samples.iter().map(|(age, _)| micros(*age));
-        let mut add = query(&Text::own(self.dialect(), HISTORY_ADD)).cases("age", ages);
+        let mut add = query(&Sql::own(self.dialect(), HISTORY_ADD)).cases("age", ages);
         for (columns, absent) in [(&COUNTS[..], Some(0)), (&LEVELS, None)] {
             for column in columns {
                 add = add.cases(
@@ -84,6 +84,6 @@ impl Database {
                 numbers,
             })
         };
-        self.list(query(&Text::own(self.dialect(), HISTORY_SELECT)), read).await
+        self.list(query(&Sql::own(self.dialect(), HISTORY_SELECT)), read).await
     }
 }

@@ -13,7 +13,7 @@ use crate::operators::record::Audit;
 use crate::operators::record::draft::AuditDraft;
 use crate::operators::walk::age;
 use crate::sql::{PAUSE_DELETE, PAUSE_INSERT, PAUSE_SELECT};
-use crate::statement::text::Text;
+use crate::statement::rendered::Sql;
 
 /// What an operator can pause.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -68,7 +68,7 @@ impl Database {
             let age = age(row, "age_seconds")?.unwrap_or_default();
             Ok(Some(Pause { kind, name: name.into(), by, since, age }))
         };
-        let pauses = self.list(query(&Text::own(self.dialect(), PAUSE_SELECT)), read).await?;
+        let pauses = self.list(query(&Sql::own(self.dialect(), PAUSE_SELECT)), read).await?;
         Ok(pauses.into_iter().flatten().collect())
     }
 
@@ -86,7 +86,7 @@ impl Database {
         if line.subject != subject {
             return Err(StoreError::Data(format!("the {}'s name is too long to be paused", kind.word())));
         }
-        let statement = query(&Text::own(self.dialect(), if paused { PAUSE_INSERT } else { PAUSE_DELETE }))
+        let statement = query(&Sql::own(self.dialect(), if paused { PAUSE_INSERT } else { PAUSE_DELETE }))
             .set("subject", &subject)
             .set("actor", Bind::lossy(&line.actor))
             .set("note", Bind::lossy(&line.detail));

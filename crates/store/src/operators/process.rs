@@ -15,7 +15,7 @@ use crate::driver::failure::with_migration_advice;
 use crate::driver::session::{Bind, Insertion, Row, query};
 use crate::outbox::settling::micros;
 use crate::sql::{PROCESS_FORGET, PROCESS_INSERT, PROCESS_RENEW, PROCESS_SELECT};
-use crate::statement::text::Text;
+use crate::statement::rendered::Sql;
 
 /// Maximum number of subjects read, well above the number of processes that share a database.
 const SUBJECTS_MAX: u32 = 500;
@@ -32,7 +32,7 @@ impl Database {
         duration: Duration,
     ) -> Result<bool, StoreError> {
         let [renew, insert] = [PROCESS_RENEW, PROCESS_INSERT].map(|file| {
-            query(&Text::own(self.dialect(), file))
+            query(&Sql::own(self.dialect(), file))
                 .set("subject", subject)
                 .set("holder", holder)
                 .set("facts", Bind::lossy(facts))
@@ -80,7 +80,7 @@ impl Database {
 
     /// Returns every subject that is currently held, with its facts.
     pub async fn held(&self) -> Result<Vec<(String, String)>, StoreError> {
-        let select = query(&Text::own(self.dialect(), PROCESS_SELECT)).set("limit", SUBJECTS_MAX);
+        let select = query(&Sql::own(self.dialect(), PROCESS_SELECT)).set("limit", SUBJECTS_MAX);
         self.list(select, |row: &Row| Ok((row.get("subject")?, row.get("facts")?))).await
     }
 }

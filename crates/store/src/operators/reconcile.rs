@@ -19,7 +19,8 @@ use crate::sql::{
     DISCREPANCY_FORGET, DISCREPANCY_INSERT, DISCREPANCY_SELECT, RECONCILE_FORGET, RECONCILE_INSERT,
     RECONCILE_SELECT,
 };
-use crate::statement::text::Text;
+use crate::statement::flag::Flag;
+use crate::statement::rendered::Sql;
 use crate::table::diagnostic::cut;
 
 /// Maximum number of discrepancies listed per check. All are counted.
@@ -109,13 +110,13 @@ impl Database {
 
     /// Returns the latest runs of a check, newest first.
     pub async fn runs(&self, check: &str, limit: u32) -> Result<Vec<Run>, StoreError> {
-        let select = query(&Text::own(self.dialect(), RECONCILE_SELECT));
+        let select = query(&Sql::own(self.dialect(), RECONCILE_SELECT));
         self.list(select.set("check", check).set("limit", limit), run).await
     }
 
     /// Returns the latest successful run of a check.
     pub async fn last_complete_run(&self, check: &str) -> Result<Option<Run>, StoreError> {
-        let text = Text::own_where(self.dialect(), RECONCILE_SELECT, [("complete", true)]);
+        let text = Sql::own_where(self.dialect(), RECONCILE_SELECT, [(Flag::COMPLETE, true)]);
         Ok(self.list(query(&text).set("check", check).set("limit", 1), run).await?.pop())
     }
 
@@ -126,7 +127,7 @@ impl Database {
         from: u32,
         limit: u32,
     ) -> Result<Vec<DiscrepancyRecord>, StoreError> {
-        let select = query(&Text::own(self.dialect(), DISCREPANCY_SELECT)).set("check", check);
+        let select = query(&Sql::own(self.dialect(), DISCREPANCY_SELECT)).set("check", check);
         self.list(select.set("from", from).set("limit", limit), discrepancy).await
     }
 }

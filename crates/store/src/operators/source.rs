@@ -13,7 +13,8 @@ use crate::driver::failure::is_missing;
 use crate::driver::session::query;
 use crate::driver::zone_literal;
 use crate::sql::COPY_TRIGGER;
-use crate::statement::text::{Text, enabled_flags};
+use crate::statement::flag::{Flag, enabled_flags};
+use crate::statement::rendered::Sql;
 use crate::table::diagnostic::counted;
 use crate::table::headers;
 use crate::table::ids::UuidBytes;
@@ -37,9 +38,9 @@ const STOP_DELETING: &str = "make producers keep their rows (Quarkus: \
 impl<D: Backend> Outbox<D> {
     /// Checks the source `table`, and this outbox as its retry table.
     pub async fn append_only_findings(&self, table: &SourceTable) -> Result<Vec<Finding>, StoreError> {
-        let intake = self.intake(table.clone());
+        let source = self.intake(table.clone());
         let name = table.table.as_str();
-        let status = match intake.status(1).await {
+        let status = match source.status(1).await {
             Err(StoreError::Schema(text)) => {
                 let section = if table.is_append_only() { "append_only" } else { "source" };
                 let fix = format!("run `consign migrate`, or correct [outbox.{section}] or the table");
@@ -48,12 +49,12 @@ impl<D: Backend> Outbox<D> {
             status => status?,
         };
         let mut findings = self.retry_findings(table).await?;
-        findings.extend(intake.storage_findings().await?);
+        findings.extend(source.storage_findings().await?);
         for own in ["consign_intake", "consign_passed_by", "consign_receipt", "consign_copy"] {
             let own = Identifier::table(own).expect("the constant is a valid table name");
             findings.extend(self.store().storage_findings(&own).await?);
         }
-        findings.extend(marker::findings(self.store(), &intake, table).await?);
+        findings.extend(marker::findings(self.store(), &source, table).await?);
         // An operator must *adopt* a table with existing rows, and so decide whether they are published.
         if table.is_append_only() && status.adopted.is_none() && status.waiting > 0 {
             let text =
@@ -62,8 +63,8 @@ impl<D: Backend> Outbox<D> {
                 "run `consign adopt --existing-rows publish`, or `consign adopt --existing-rows delete`";
             findings.push(Finding::error("append-only-not-adopted", name, text, fix));
         }
-        // The relay passes by (skips) a row that it can neither mark or delete, nor move to the retry table.
-        if let Some(row) = intake.passed_by(None, 1).await?.pop() {
+        // The relay skips a row that it can neither mark or delete, nor move to the retry table.
+        if let Some(row) = source.passed_by(None, 1).await?.pop() {
             let rows = counted(status.passed_by, "row");
             let id = row.event_id;
             let reason = row.reason;
@@ -71,7 +72,7 @@ impl<D: Backend> Outbox<D> {
             let fix = "remove that cause; the relay tries again by itself";
             findings.push(Finding::error("append-only-passed-by", name, text, fix));
         }
-        let outdated = match intake.outdated_copies().await {
+        let outdated = match source.outdated_copies().await {
             // The findings above report a missing table.
             Err(error) if is_missing(&error) => Vec::new(),
             outdated => outdated?,
@@ -159,11 +160,11 @@ impl<D: Backend> Outbox<D> {
         let written =
             written.filter_map(|standard| Some(self.mapping().names().get(standard)?.quoted(quote)));
         let columns = written.collect::<Vec<_>>().join(", ");
-        let intake = self.intake(table.clone());
-        if let Err(StoreError::Schema(text)) = intake.check_retry_table().await {
+        let source = self.intake(table.clone());
+        if let Err(StoreError::Schema(text)) = source.check_retry_table().await {
             findings.push(Finding::error("append-only-table", retries.as_str(), text, "correct [[outbox]]"));
         }
-        if let Err(StoreError::Schema(text)) = intake.probe_writes().await {
+        if let Err(StoreError::Schema(text)) = source.probe_writes().await {
             let fix = if table.keeps_rows() {
                 format!(
                     "GRANT UPDATE ON {} to the relay's account, or correct `sent` and `failed`",
@@ -181,7 +182,7 @@ impl<D: Backend> Outbox<D> {
         );
         let delete = table.keeps_rows().then(|| ("DELETE", format!("EXPLAIN DELETE FROM {to} WHERE 1 = 0")));
         for (right, probe) in std::iter::once(insert).chain(delete) {
-            let probe = query(&Text::written(self.dialect(), probe)).once();
+            let probe = query(&Sql::written(self.dialect(), probe)).once();
             let probing = self.store().read(|session| async { Ok(probe.fetch_all(session).await?) }.boxed());
             if let Err(StoreError::Schema(text)) = probing.await {
                 let fix = format!("GRANT {right} ON {retries} to the relay's account");
@@ -272,13 +273,13 @@ impl<D: Backend> Outbox<D> {
         ] {
             names.insert(standard, actual.clone());
         }
-        let words = enabled_flags([
-            ("binary_id", is_bytes(&table.event_id)),
-            ("from_bytes", is_bytes(&table.payload)),
-            ("from_headers", table.headers.is_some()),
-            ("from_created_at", table.created_at.is_some()),
-            ("json", payload == Some(ColumnKind::Json)),
-            ("text_payload", payload == Some(ColumnKind::Text)),
+        let flags = enabled_flags([
+            (Flag::BINARY_ID, is_bytes(&table.event_id)),
+            (Flag::FROM_BYTES, is_bytes(&table.payload)),
+            (Flag::FROM_HEADERS, table.headers.is_some()),
+            (Flag::FROM_CREATED_AT, table.created_at.is_some()),
+            (Flag::JSON, payload == Some(ColumnKind::Json)),
+            (Flag::TEXT_PAYLOAD, payload == Some(ColumnKind::Text)),
         ])
         .collect();
         // Fill in the `{…}` placeholders. `{pairs}` are the arguments that build a JSON object from header
@@ -287,7 +288,7 @@ impl<D: Backend> Outbox<D> {
             dialect.rendering().render(&format!("'{header}', @text(NEW.\"{column}\")"))
         };
         let pairs: Vec<String> = table.header_columns.iter().map(pair).collect();
-        let sql = dialect.rendering().names(&names).present(&words).render(dialect.template(COPY_TRIGGER));
+        let sql = dialect.rendering().names(&names).present(&flags).render(dialect.template(COPY_TRIGGER));
         let sql = sql.replace("{pairs}", &pairs.join(", "));
         // Find a dollar quote for the function's body that the SQL does not contain. A name can have dollar
         // signs.

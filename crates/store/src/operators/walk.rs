@@ -19,7 +19,8 @@ use crate::driver::unit::UnitError;
 use crate::outbox::settling::count;
 use crate::sql::ROW_WALK;
 use crate::statement::LIST_MAX;
-use crate::statement::text::{Text, enabled_flags};
+use crate::statement::flag::{Flag, enabled_flags};
+use crate::statement::rendered::Sql;
 use crate::table::introspection::{Column, ColumnKind, Index, TableShape, catalog};
 use crate::table::mapping::{Identifier, MarkerMapping, Names};
 
@@ -310,7 +311,7 @@ impl TableWalk {
         });
         let columns = self.columns.iter().map(|column| column.form.select_expressions(dialect, &column.name));
         let columns: Vec<String> = key.chain(columns).collect();
-        let select = self.select(&columns.join(", "), range, None).bind_all(values).bind(rows).once();
+        let select = self.select(&columns.join(", "), range, false).bind_all(values).bind(rows).once();
         let found =
             self.database.read(|session| async { Ok(select.fetch_all(session).await?) }.boxed()).await?;
         let mut page = Page::default();
@@ -343,7 +344,7 @@ impl TableWalk {
         let same: Vec<String> = self.key.iter().map(|column| format!("{} = ?", column.name)).collect();
         let values = (0..self.key.len()).map(|index| self.bind(&lacking.row, index));
         let values: Vec<_> = values.collect::<Result<_, _>>()?;
-        let select = self.select(&payload, &same.join(" AND "), Some("locked")).bind_all(values).bind(1);
+        let select = self.select(&payload, &same.join(" AND "), true).bind_all(values).bind(1);
         let reason = match select.fetch_optional(session).await? {
             Some(row) if row.get(0)? => match (age(&row, 1)?, row.get(LEADING_COLUMNS)?) {
                 (Some(age), Some(payload)) if age <= lacking.age_max => return Ok(payload),
@@ -359,13 +360,13 @@ impl TableWalk {
     }
 
     /// Builds the query, and binds the values that precede those of `range`. The caller binds those, and then
-    /// the limit. `word` is an extra template flag.
-    fn select(&self, columns: &str, range: &str, word: Option<&str>) -> Query {
+    /// the limit. With `locked`, it is a locking read.
+    fn select(&self, columns: &str, range: &str, locked: bool) -> Query {
         let dialect = self.database.dialect();
-        let dated = enabled_flags([("dated", self.names.get("at").is_some())]);
-        let words: BTreeSet<String> = dated.chain(word.map(str::to_owned)).collect();
+        let dated = self.names.get("at").is_some();
+        let flags: BTreeSet<String> = enabled_flags([(Flag::DATED, dated), (Flag::LOCKED, locked)]).collect();
         let template =
-            dialect.rendering().names(&self.names).present(&words).render(dialect.template(ROW_WALK));
+            dialect.rendering().names(&self.names).present(&flags).render(dialect.template(ROW_WALK));
         let with_equality = |by: &Option<(ScannedColumn, String)>, condition: &str| {
             let by = by.as_ref().map(|(column, _)| format!("{} = ? AND ", column.name));
             // A condition may end with a comment.
@@ -382,7 +383,7 @@ impl TableWalk {
             &with_equality(&self.only, &self.condition),
             1,
         );
-        query(&Text::written(dialect, sql))
+        query(&Sql::written(dialect, sql))
             .bind_all(self.only.iter().chain(&self.key_prefix).map(|(_, text)| text))
     }
 

@@ -12,7 +12,8 @@ use crate::inbox::demand::Typing;
 use crate::outbox::Outbox;
 use crate::outbox::prepared::Prepared;
 use crate::sql;
-use crate::statement::text::Text;
+use crate::statement::flag::Flag;
+use crate::statement::rendered::Sql;
 use crate::table::append::{AppendError, Appended};
 use crate::table::diagnostic::explain_unexpected_key;
 use crate::table::introspection::{ColumnKind, TableShape};
@@ -135,7 +136,7 @@ impl Appending<'_> {
         // event from a conflict on another key.
         let Insertion::Taken { rows, error } = inserted else { return Ok(()) };
         let [event] = &events[rows] else { return Err(error.into()) };
-        let select = query(&Text::new(session.dialect(), sql::APPEND_EXISTS, names, shape)).once();
+        let select = query(&Sql::new(session.dialect(), sql::APPEND_EXISTS, names, shape)).once();
         let found = select.set("event_id", ids.bind(event.id.as_str())).fetch_optional(session).await;
         Err(match found.map_err(failed)? {
             Some(_) => AppendError::Duplicate(event.id.clone()),
@@ -147,12 +148,12 @@ impl Appending<'_> {
     fn statement(&self, dialect: Dialect, events: &[Appended]) -> Query {
         let Prepared { ids, names, shape, time_zone, .. } = self.prepared;
         let is_zoned = |column: &str| shape.columns[column].declared.ends_with("with time zone");
-        let words = [
-            ("numbered", events.iter().any(|event| self.is_numbered(event))),
-            ("zoned_available_at", is_zoned("available_at")),
-            ("zoned_created_at", is_zoned("created_at")),
+        let flags = [
+            (Flag::NUMBERED, events.iter().any(|event| self.is_numbered(event))),
+            (Flag::ZONED_AVAILABLE_AT, is_zoned("available_at")),
+            (Flag::ZONED_CREATED_AT, is_zoned("created_at")),
         ];
-        let mut insert = query(&Text::with_words(dialect, sql::APPEND, names, shape, words));
+        let mut insert = query(&Sql::with_flags(dialect, sql::APPEND, names, shape, flags));
         // All events have the same text columns in the same order, so the first event supplies the names.
         for (place, (name, _)) in events.iter().take(1).flat_map(Appended::texts).enumerate() {
             insert = insert.list(name, events.iter().map(|event| event.texts()[place].1));

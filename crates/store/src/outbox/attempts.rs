@@ -10,7 +10,8 @@ use crate::driver::unit::UnitError;
 use crate::operators::retention::{AttemptLog, Keeping, OnSent};
 use crate::outbox::settling::{Change, Order, micros};
 use crate::sql::{ATTEMPT_INSERT, ATTEMPT_MOVE, ATTEMPT_SETTLE, ATTEMPT_SWEEP};
-use crate::statement::text::Text;
+use crate::statement::flag::Flag;
+use crate::statement::rendered::Sql;
 use crate::table::diagnostic::cut;
 use crate::table::ids::{IdKind, Ids};
 use crate::table::introspection::TableShape;
@@ -49,11 +50,11 @@ pub(crate) struct AttemptTexts {
 
 #[derive(Debug)]
 struct Texts {
-    insert: Text,
-    settle: Text,
-    sweep: Text,
+    insert: Sql,
+    settle: Sql,
+    sweep: Sql,
     /// Moves inline successes into the log; `None` if the outbox has no inline columns.
-    moving: Option<Text>,
+    moving: Option<Sql>,
 }
 
 impl AttemptTexts {
@@ -69,8 +70,8 @@ impl AttemptTexts {
         let columns = own_columns(session, "consign_attempt", &["started_at"]).await?;
         let has_started_at = columns.as_ref().is_some_and(|columns| columns.contains("started_at"));
         let dialect = session.dialect();
-        let words = [("started", has_started_at), ("id_prefix", !ids.prefix().is_empty())];
-        let text = |file| Text::with_words(dialect, file, names, shape, words);
+        let flags = [(Flag::STARTED, has_started_at), (Flag::ID_PREFIX, !ids.prefix().is_empty())];
+        let text = |file| Sql::with_flags(dialect, file, names, shape, flags);
         let has_inline = has_inline_columns(shape);
         let prefers_inline = matches!(keeping.attempts, AttemptLog::Inline | AttemptLog::Failures);
         Ok(Self {
@@ -94,19 +95,19 @@ impl AttemptTexts {
     }
 
     /// Returns the SQL template flag that makes a settle record its success inline.
-    pub(super) const fn word(&self) -> (&'static str, bool) {
-        ("inline", self.inline)
+    pub(super) const fn inline_flag(&self) -> (Flag, bool) {
+        (Flag::INLINE, self.inline)
     }
 
     /// Starts a query that records an attempt, in the log or inline.
-    pub(super) fn attempt_query(&self, text: &Text) -> Query {
+    pub(super) fn attempt_query(&self, text: &Sql) -> Query {
         query(text).set("relay", Bind::lossy(&self.relay)).set("lease", self.lease)
     }
 
     /// Returns the SQL template flag that tells a replay that `log_before_replay` has moved the inline
     /// success.
-    pub(super) fn moved_word(&self) -> (&'static str, bool) {
-        ("moved", self.texts.as_ref().is_some_and(|texts| texts.moving.is_some()))
+    pub(super) fn moved_flag(&self) -> (Flag, bool) {
+        (Flag::MOVED, self.texts.as_ref().is_some_and(|texts| texts.moving.is_some()))
     }
 
     /// Moves inline successes into the log. Call it before a replay, whose next success would overwrite them.
@@ -170,7 +171,7 @@ impl AttemptTexts {
     }
 
     /// Starts a query that copies the rows of `ids` into the log.
-    fn copy_query<'i>(&self, text: &Text, ids: impl Iterator<Item = &'i str> + Clone) -> Query {
+    fn copy_query<'i>(&self, text: &Sql, ids: impl Iterator<Item = &'i str> + Clone) -> Query {
         let insert = self.attempt_query(text).list("ids", self.ids.bind_all(ids.clone()));
         match self.ids.kind() {
             IdKind::Bytes(_) => insert.list("logged_ids", ids.map(|id| cut(id, ID_BYTES_MAX))),

@@ -29,7 +29,7 @@ use crate::outbox::rejected_rows::{Change, Skipped, check_count};
 use crate::outbox::row::{StoredRow, cut};
 use crate::outbox::settle::inspect_own_rows;
 use crate::outbox::settling::{count, micros};
-use crate::statement::text::Text;
+use crate::statement::rendered::Sql;
 
 /// Number of earlier attempts from which a swept row is a suspected poison message.
 pub(crate) const SUSPECT_ATTEMPTS: i64 = 2;
@@ -190,9 +190,9 @@ impl Due {
 pub(super) async fn find(
     session: &mut Session<'_>,
     prepared: &Prepared,
-    [all, onwards]: [&Text; 2],
+    [all, onwards]: [&Sql; 2],
     bookmark: &Bookmark,
-    select: impl Fn(&Text) -> Query,
+    select: impl Fn(&Sql) -> Query,
 ) -> Result<Vec<Row>, UnitError> {
     if let Some(Place { available_at, event_id }) = &bookmark.start(Instant::now()) {
         let onwards = select(onwards).set("place", available_at).set("event_id", prepared.ids.bind(event_id));

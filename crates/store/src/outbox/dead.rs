@@ -15,7 +15,8 @@ use crate::outbox::Outbox;
 use crate::outbox::prepared::Prepared;
 use crate::outbox::settling::{count, micros};
 use crate::sql::{ATTEMPTS_UNKNOWN, DEAD_EVENT_FIND, DEAD_EVENT_SELECT};
-use crate::statement::text::Text;
+use crate::statement::flag::Flag;
+use crate::statement::rendered::Sql;
 
 impl<D: Backend> Outbox<D> {
     /// Returns the matching DEAD events, oldest first, with payloads truncated to [`LIST_PAYLOAD_BYTES`].
@@ -42,15 +43,15 @@ impl<D: Backend> Outbox<D> {
         if filter.reason_contains.is_some() && !prepared.shape.has("last_error") {
             return Ok(Vec::new());
         }
-        let words = [
-            ("by_event_type", filter.event_type.is_some()),
-            ("by_destination", filter.destination.is_some()),
-            ("by_push", push_key.is_some()),
-            ("by_reason", filter.reason_contains.is_some()),
-            ("by_age", filter.older_than.is_some()),
+        let flags = [
+            (Flag::BY_EVENT_TYPE, filter.event_type.is_some()),
+            (Flag::BY_DESTINATION, filter.destination.is_some()),
+            (Flag::BY_PUSH, push_key.is_some()),
+            (Flag::BY_REASON, filter.reason_contains.is_some()),
+            (Flag::BY_AGE, filter.older_than.is_some()),
         ];
         let select = self
-            .search_query(DEAD_EVENT_SELECT, &prepared, words)
+            .search_query(DEAD_EVENT_SELECT, &prepared, flags)
             .set("payload_bytes", LIST_PAYLOAD_BYTES as u64)
             .set("event_type", &filter.event_type)
             .set("push_key", &push_key)
@@ -72,7 +73,7 @@ impl<D: Backend> Outbox<D> {
         if !self.prepared().await?.log.exists() {
             return Ok(BTreeSet::new());
         }
-        let select = query(&Text::own(self.dialect(), ATTEMPTS_UNKNOWN)).list("ids", ids);
+        let select = query(&Sql::own(self.dialect(), ATTEMPTS_UNKNOWN)).list("ids", ids);
         Ok(self.store().list(select, |row| row.get("event_id")).await?.into_iter().collect())
     }
 

@@ -15,26 +15,27 @@ use crate::outbox::Outbox;
 use crate::sql::{
     DEAD_EVENT_REQUEUE, EVENT_DISCARD, EVENT_REPLAY, EVENT_RESOLVE, EVENT_RETRY, EVENTS_LOCK, File,
 };
-use crate::statement::text::Text;
+use crate::statement::flag::Flag;
+use crate::statement::rendered::Sql;
 
 /// An operator action.
 #[derive(Clone, Copy)]
 struct Decision {
-    /// The flag of `events_lock.sql` that selects the statuses to which the action applies.
-    eligible: &'static str,
+    /// The flag of `events_lock.sql` that selects the statuses to which the action applies; `None` for DEAD.
+    eligible: Option<Flag>,
     /// The UPDATE.
     file: File,
     /// The action's name in the audit log.
     action: &'static str,
 }
 
-const REQUEUE: Decision = Decision { eligible: "dead", file: DEAD_EVENT_REQUEUE, action: "event_requeue" };
+const REQUEUE: Decision = Decision { eligible: None, file: DEAD_EVENT_REQUEUE, action: "event_requeue" };
 const DISCARD: Decision =
-    Decision { eligible: "waiting_or_dead", file: EVENT_DISCARD, action: "event_discard" };
+    Decision { eligible: Some(Flag::WAITING_OR_DEAD), file: EVENT_DISCARD, action: "event_discard" };
 const RENEW: Decision = Decision { action: "event_new_effect", ..REQUEUE };
-const RESOLVE: Decision = Decision { eligible: "dead", file: EVENT_RESOLVE, action: "event_resolve" };
-const REPLAY: Decision = Decision { eligible: "sent", file: EVENT_REPLAY, action: "event_replay" };
-const RETRY: Decision = Decision { eligible: "waiting", file: EVENT_RETRY, action: "event_retry" };
+const RESOLVE: Decision = Decision { eligible: None, file: EVENT_RESOLVE, action: "event_resolve" };
+const REPLAY: Decision = Decision { eligible: Some(Flag::SENT), file: EVENT_REPLAY, action: "event_replay" };
+const RETRY: Decision = Decision { eligible: Some(Flag::WAITING), file: EVENT_RETRY, action: "event_retry" };
 
 impl<D: Backend> Outbox<D> {
     /// Makes NEW events due now, and returns their ids. Check them with [`Self::can_retry`] first.
@@ -85,9 +86,10 @@ impl<D: Backend> Outbox<D> {
         let names = self.mapping().names();
         let prepared = self.prepared().await?;
         let shape = &prepared.shape;
-        let lock_eligible = Text::with_words(dialect, EVENTS_LOCK, names, shape, [(decision.eligible, true)]);
-        let words = prepared.update_words().chain([prepared.log.moved_word()]);
-        let update = Text::with_words(dialect, decision.file, names, shape, words);
+        let eligible = decision.eligible.map(|flag| (flag, true));
+        let lock_eligible = Sql::with_flags(dialect, EVENTS_LOCK, names, shape, eligible);
+        let flags = prepared.table_flags().chain([prepared.log.moved_flag()]);
+        let update = Sql::with_flags(dialect, decision.file, names, shape, flags);
         let audit = audit.clone();
         let mut ids = ids.to_vec();
         // Change rows in key order to avoid deadlocks.

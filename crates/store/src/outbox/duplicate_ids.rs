@@ -12,7 +12,7 @@ use crate::driver::unit::UnitError;
 use crate::outbox::prepared::Prepared;
 use crate::outbox::rejected_rows::Change;
 use crate::outbox::settling::micros;
-use crate::statement::text::Text;
+use crate::statement::rendered::Sql;
 
 pub(crate) const POSTPONEMENT: Duration = Duration::from_secs(30);
 
@@ -24,8 +24,8 @@ const REASON: &str = "not published: another unsent row has the same event_id, b
 
 #[derive(Debug)]
 pub(crate) struct RepeatedIds {
-    pub(super) select: Text,
-    pub(super) postpone: Text,
+    pub(super) select: Sql,
+    pub(super) postpone: Sql,
 }
 
 /// Postpones all unsent rows that share one of `ids`. Returns the shared ids in every spelling found.

@@ -24,7 +24,8 @@ use super::settling::Selection;
 use crate::SourceOutbox;
 use crate::driver::database::{Backend, Database};
 use crate::sql;
-use crate::statement::text::Text;
+use crate::statement::flag::Flag;
+use crate::statement::rendered::Sql;
 use unclaimed::Unclaimed;
 
 /// How often a standby checks the leader lease while no event is due.
@@ -59,17 +60,17 @@ pub(super) struct Table {
     prepared: Arc<Prepared>,
     leader_lease: LeaderLease,
     /// Selects due ids, with a full scan (0) or from the bookmark (1).
-    ids: [Text; 2],
+    ids: [Sql; 2],
     /// Locks the listed rows, and reads them with their checksums.
-    rows: Text,
+    rows: Sql,
     /// Like `ids`, but reads whole rows.
-    read: [Text; 2],
+    read: [Sql; 2],
     /// Finds claims by other relays.
-    other_claims: Text,
+    other_claims: Sql,
     /// Claims the listed rows.
-    mark: Text,
+    mark: Sql,
     /// Marks unclaimed rows SENT, or deletes them.
-    sent: Text,
+    sent: Sql,
 }
 
 impl<D: Backend> Outbox<D> {
@@ -214,19 +215,19 @@ impl<D: Backend> ExclusiveOutbox<D> {
         let dialect = self.outbox.dialect();
         let names = &prepared.names;
         let shape = &prepared.shape;
-        let words = || prepared.update_words().chain([("unclaimed", true)]);
-        let text = |file| Text::with_words(dialect, file, names, shape, words());
+        let flags = || prepared.table_flags().chain([(Flag::UNCLAIMED, true)]);
+        let text = |file| Sql::with_flags(dialect, file, names, shape, flags());
         let table = Table {
             leader_lease,
             ids: [sql::LEADER_SELECT, sql::LEADER_RESUME].map(text),
             rows: text(sql::LEADER_LOCK),
             read: [false, true].map(|resumes| {
-                Text::with_words(
+                Sql::with_flags(
                     dialect,
                     sql::LEADER_READ,
                     names,
                     shape,
-                    words().chain([("resumes", resumes)]),
+                    flags().chain([(Flag::RESUMES, resumes)]),
                 )
             }),
             other_claims: text(sql::OWNER_RIVALS),

@@ -15,6 +15,7 @@ use crate::outbox::Outbox;
 use crate::outbox::prepared::Prepared;
 use crate::outbox::settling::count;
 use crate::sql::{EVENT_COUNT, EVENT_EDGE, EVENT_FIND, EVENT_PREFIX, File};
+use crate::statement::flag::Flag;
 use crate::table::ids::IdKind;
 use crate::table::introspection::catalog::index_on;
 
@@ -34,7 +35,7 @@ impl<D: Backend> Outbox<D> {
             return kept.count(criteria, newest_first).await;
         }
         let prepared = self.prepared().await?;
-        let select = self.filter_query(EVENT_COUNT, &prepared, criteria, &[("newest", newest_first)]);
+        let select = self.filter_query(EVENT_COUNT, &prepared, criteria, &[(Flag::NEWEST, newest_first)]);
         let read = |row: &Row| {
             let is_capped = row.get::<i64>("examined")? >= EXAMINED_MAX.into();
             Ok(Count { matched: count(row.get("matched")?), is_capped })
@@ -55,7 +56,8 @@ impl<D: Backend> Outbox<D> {
         }
         let prepared = self.prepared().await?;
         let select = |file, bounded| {
-            let flags = [("newest", newest_first), ("behind", after.is_some()), ("bounded", bounded)];
+            let flags =
+                [(Flag::NEWEST, newest_first), (Flag::BEHIND, after.is_some()), (Flag::BOUNDED, bounded)];
             self.filter_query(file, &prepared, criteria, &flags)
                 .set("due_at", after.map(|after| &after.due_at))
                 .set("id", after.map(|after| prepared.ids.bind(&after.event_id)))
@@ -103,8 +105,11 @@ impl<D: Backend> Outbox<D> {
         // Read the ranges of the id index that can hold a match, such as 42, 420 to 429 and so on for numeric
         // ids. A range can also hold other ids, so check each one.
         for (first, last) in ids.ranges(&start) {
-            let flags =
-                [("ranged", last.is_some()), ("newest", is_uuid), ("resumed", is_uuid && after.is_some())];
+            let flags = [
+                (Flag::RANGED, last.is_some()),
+                (Flag::NEWEST, is_uuid),
+                (Flag::RESUMED, is_uuid && after.is_some()),
+            ];
             let select = self
                 .search_query(EVENT_PREFIX, &prepared, flags)
                 .set("first_id", ids.bind(&first))
@@ -132,7 +137,7 @@ impl<D: Backend> Outbox<D> {
         }
         let prepared = self.prepared().await?;
         let select = self
-            .search_query(EVENT_FIND, &prepared, [("by_id", true), ("newest", true)])
+            .search_query(EVENT_FIND, &prepared, [(Flag::BY_ID, true), (Flag::NEWEST, true)])
             .list("ids", prepared.ids.bind_all(ids.iter().map(String::as_str)))
             .set("limit", EXAMINED_MAX);
         self.store().list(select, |row| event(row, &prepared)).await
@@ -144,7 +149,7 @@ impl<D: Backend> Outbox<D> {
         file: File,
         prepared: &Prepared,
         criteria: &Criteria,
-        flags: &[(&str, bool)],
+        flags: &[(Flag, bool)],
     ) -> Query {
         let flags = flags.iter().copied().chain(criteria.flags());
         // The combinations of flags would fill the cache of prepared statements.

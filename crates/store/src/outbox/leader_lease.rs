@@ -12,7 +12,7 @@ use crate::driver::session::{Session, query};
 use crate::driver::unit::UnitError;
 use crate::outbox::settling::micros;
 use crate::sql::{OWNER_CHANGE, OWNER_COPY, OWNER_INSERT, OWNER_SELECT};
-use crate::statement::text::Text;
+use crate::statement::rendered::Sql;
 use crate::table::introspection::catalog;
 use crate::table::mapping::{Identifier, OutboxMapping};
 
@@ -23,7 +23,7 @@ pub(super) struct LeaderLease {
     pub(super) outbox: String,
     /// The table's name as the config spells it.
     spelled: String,
-    select: Text,
+    select: Sql,
 }
 
 /// The lease row. `token` is `None` after a leader has resigned cleanly.

@@ -10,15 +10,16 @@ use crate::outbox::Outbox;
 use crate::outbox::prepared::Prepared;
 use crate::outbox::settling::count;
 use crate::sql::{EVENT_LIST, File};
-use crate::statement::text::Text;
+use crate::statement::flag::{Flag, status_flags};
+use crate::statement::rendered::Sql;
 
 impl<D: Backend> Outbox<D> {
     /// Returns one page of events. It uses keyset pagination, so later pages cost no more than the first.
     pub async fn list(&self, filter: EventFilter<'_>) -> Result<Vec<ListedEvent>, StoreError> {
         let prepared = self.prepared().await?;
-        let words =
-            [(filter.status, true), ("newest", filter.newest_first), ("behind", filter.behind.is_some())];
-        let mut select = self.search_query(EVENT_LIST, &prepared, words).set("status", filter.status);
+        let flags = [(Flag::NEWEST, filter.newest_first), (Flag::BEHIND, filter.behind.is_some())];
+        let flags = flags.into_iter().chain(status_flags(filter.status));
+        let mut select = self.search_query(EVENT_LIST, &prepared, flags).set("status", filter.status);
         if let Some((due_at, event_id)) = filter.behind {
             select = select.set("due_at", due_at).set("id", prepared.ids.bind(event_id));
         }
@@ -37,12 +38,12 @@ impl<D: Backend> Outbox<D> {
     }
 
     /// Renders a [searching](Query::searching) query on the outbox table.
-    pub(super) fn search_query<'w>(
+    pub(super) fn search_query(
         &self,
         file: File,
         prepared: &Prepared,
-        flags: impl IntoIterator<Item = (&'w str, bool)>,
+        flags: impl IntoIterator<Item = (Flag, bool)>,
     ) -> Query {
-        query(&Text::with_words(self.dialect(), file, &prepared.names, &prepared.shape, flags)).searching()
+        query(&Sql::with_flags(self.dialect(), file, &prepared.names, &prepared.shape, flags)).searching()
     }
 }

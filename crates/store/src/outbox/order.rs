@@ -37,6 +37,7 @@ use consign_core::ports::Claimed;
 use consign_core::relay::DeadHead;
 
 use crate::outbox::row::StoredRow;
+use crate::statement::flag::Flag;
 use crate::table::introspection::{ColumnKind, TableShape};
 
 /// Settings for ordered claims.
@@ -129,14 +130,14 @@ pub(crate) fn index_columns(shape: &TableShape) -> &'static [&'static str] {
 }
 
 /// Returns that index's flag for `extend_outbox_event.sql`; `None` if `aggregate_id` cannot be indexed.
-pub(crate) fn index_word(shape: &TableShape) -> Option<&'static str> {
+pub(crate) fn index_flag(shape: &TableShape) -> Option<Flag> {
     const CHARACTERS_MAX: u64 = 255;
     let column = shape.column("aggregate_id")?;
     let text = matches!(column.kind, ColumnKind::Text | ColumnKind::Bytes);
     let short = column.length.is_none_or(|length| length <= CHARACTERS_MAX);
     let other = matches!(column.kind, ColumnKind::Integer | ColumnKind::Decimal) || column.declared == "uuid";
-    let word = if shape.has("sequence") { "order_by_sequence" } else { "order_by_date" };
-    (other || text && short).then_some(word)
+    let flag = if shape.has("sequence") { Flag::ORDER_BY_SEQUENCE } else { Flag::ORDER_BY_DATE };
+    (other || text && short).then_some(flag)
 }
 
 /// Returns whether `aggregate_type` also fits InnoDB's key limit of 3,072 bytes, at 4 per character.

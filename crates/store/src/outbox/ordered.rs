@@ -22,7 +22,8 @@ use crate::sql::{
     ORDERED_CHAIN, ORDERED_CHAINS, ORDERED_DEFER, ORDERED_DEFER_LOCK, ORDERED_LOCK, ORDERED_PAGE,
     ORDERED_SCAN, ORDERED_SCAN_CHAINS,
 };
-use crate::statement::text::Text;
+use crate::statement::flag::Flag;
+use crate::statement::rendered::Sql;
 use crate::table::cache::Cached;
 use crate::table::introspection::TableShape;
 use crate::table::introspection::catalog::index_on;
@@ -67,27 +68,27 @@ struct Held {
 #[derive(Debug)]
 struct Texts {
     /// Reads a page of due rows.
-    page: Text,
+    page: Sql,
     /// Like `page`, but only from the relay's own partitions.
-    page_shared: Text,
+    page_shared: Sql,
     chains: ChainTexts,
     /// Locks and reads the rows to claim.
-    lock: Text,
+    lock: Sql,
     /// Locks rows, and returns only their ids.
-    defer_lock: Text,
+    defer_lock: Sql,
     /// Postpones blocked rows.
-    defer: Text,
+    defer: Sql,
 }
 
 /// The statement that reads *chains*: the earliest NEW rows of some aggregates, in order.
 #[derive(Debug)]
 enum ChainTexts {
     /// With the aggregate index and LATERAL: one statement reads all chains of similar length.
-    Together(Text),
+    Together(Sql),
     /// With the aggregate index but no LATERAL: one statement reads a few chains, one subquery each.
-    Each(Text),
+    Each(Sql),
     /// Without the aggregate index: one statement scans all unfinished rows.
-    Scanned(Text),
+    Scanned(Sql),
 }
 
 impl<D: Backend> Outbox<D> {
@@ -195,9 +196,12 @@ impl Texts {
             names.insert("idx_aggregate", index);
         }
         let render = |file, shared| {
-            let words =
-                [("block", settings.dead == DeadHead::Block), ("shared", shared), ("repeats", repeats)];
-            Text::with_words(dialect, file, &names, shape, prepared.update_words().chain(words))
+            let flags = [
+                (Flag::BLOCK, settings.dead == DeadHead::Block),
+                (Flag::SHARED, shared),
+                (Flag::REPEATS, repeats),
+            ];
+            Sql::with_flags(dialect, file, &names, shape, prepared.table_flags().chain(flags))
         };
         let text = |file| render(file, false);
         Ok(Self {

@@ -18,7 +18,8 @@ use crate::driver::session::{Query, Row, query};
 use crate::operators::criteria::Criteria;
 use crate::outbox::Outbox;
 use crate::sql::{EVENT_RETRY, POSTPONED_FIND, POSTPONED_PAGE};
-use crate::statement::text::Text;
+use crate::statement::flag::Flag;
+use crate::statement::rendered::Sql;
 
 const PAGE_ROWS: u32 = 1_000;
 /// Bounds the memory of one call of [`Outbox::wake`].
@@ -96,7 +97,7 @@ impl<D: Backend> Outbox<D> {
         let (errors, wakes): (Vec<String>, Vec<i64>) = reasons
             .filter_map(|(reason, wakes)| Some((prepared.last_error(&reason)?, i64::from(wakes))))
             .unzip();
-        let flags = [("waking", true), ("followers", ordered), ("other_pauses", is_except)];
+        let flags = [(Flag::WAKING, true), (Flag::FOLLOWERS, ordered), (Flag::OTHER_PAUSES, is_except)];
         let bind =
             |select: Query| select.cases("errors", &errors).cases("wakes", &wakes).set("pause", PAUSE_PREFIX);
         let all = Criteria::new("NEW");
@@ -113,7 +114,7 @@ impl<D: Backend> Outbox<D> {
         }
         let names = &prepared.names;
         let shape = &prepared.shape;
-        let update = Text::with_words(self.dialect(), EVENT_RETRY, names, shape, prepared.update_words());
+        let update = Sql::with_flags(self.dialect(), EVENT_RETRY, names, shape, prepared.table_flags());
         for page in rows.chunks(PAGE_ROWS as usize) {
             let mut ids: Vec<&str> = page.iter().map(|(_, id)| id.as_str()).collect();
             // Change rows in key order to avoid deadlocks.
@@ -132,12 +133,12 @@ impl<D: Backend> Outbox<D> {
     async fn scan(
         &self,
         criteria: &Criteria,
-        flags: &[(&'static str, bool)],
+        flags: &[(Flag, bool)],
         bind: impl FnOnce(Query) -> Query,
         scan: &mut Scan,
     ) -> Result<Vec<(Option<i64>, String)>, StoreError> {
         let prepared = self.prepared().await?;
-        let flags = [&criteria.flags(), flags, &[("behind", scan.after.is_some())]].concat();
+        let flags = [&criteria.flags(), flags, &[(Flag::BEHIND, scan.after.is_some())]].concat();
         let select = self.search_query(POSTPONED_PAGE, &prepared, flags).set("limit", PAGE_ROWS);
         let mut select = bind(criteria.bind(select));
         if let Some((due_at, id)) = &scan.after {

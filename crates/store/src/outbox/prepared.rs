@@ -1,8 +1,8 @@
 //! Reads the definition of an outbox table, and renders its statements once.
 //!
 //! Outbox tables differ in their names, optional columns and indexes. The SQL files are therefore templates,
-//! with lines that flags (called *words*) turn on or off. [`Prepared`] holds the result for one table: each
-//! [`Text`] field is the rendered file of about the same name in `sql/`.
+//! with lines that flags turn on or off. [`Prepared`] holds the result for one table: each
+//! [`Sql`] field is the rendered file of about the same name in `sql/`.
 
 use consign_core::finding::Finding;
 use consign_core::ports::StoreError;
@@ -18,7 +18,8 @@ use crate::outbox::leader_lease::LeaderLease;
 use crate::outbox::read_back::ReadBack;
 use crate::outbox::rejected_rows::RejectedRows;
 use crate::sql;
-use crate::statement::text::Text;
+use crate::statement::flag::Flag;
+use crate::statement::rendered::Sql;
 use crate::table::ids::Ids;
 use crate::table::introspection::catalog::{self, index_on};
 use crate::table::introspection::{Column, ColumnKind, TableShape};
@@ -41,30 +42,30 @@ pub(crate) struct Prepared {
     pub(crate) packet_bytes_max: Option<usize>,
     /// Payloads above this size are not read.
     pub(crate) payload_bytes_max: u64,
-    pub(crate) idle_poll: Text,
-    pub(crate) claim_select: Text,
+    pub(crate) idle_poll: Sql,
+    pub(crate) claim_select: Sql,
     /// Like `claim_select`, but starts at a bookmark.
-    pub(crate) claim_resume: Text,
+    pub(crate) claim_resume: Sql,
     /// Whether the two claim queries return small rows in full.
     pub(crate) claims_whole: bool,
     /// Whether claims read `resent_micros`, and label their events with it.
     pub(crate) labels_publications: bool,
-    pub(crate) claim_mark: Text,
-    pub(crate) claim_read: Text,
-    pub(crate) settle_sent: Text,
-    pub(crate) settle_retry: Text,
-    pub(crate) settle_release: Text,
-    pub(crate) settle_dead: Text,
-    pub(crate) settle_inspect: Text,
+    pub(crate) claim_mark: Sql,
+    pub(crate) claim_read: Sql,
+    pub(crate) settle_sent: Sql,
+    pub(crate) settle_retry: Sql,
+    pub(crate) settle_release: Sql,
+    pub(crate) settle_dead: Sql,
+    pub(crate) settle_inspect: Sql,
     /// Like `settle_inspect`, without locks, for rows that the transaction has just written.
-    pub(crate) inspect_own_rows: Text,
-    pub(crate) sweep_select: Text,
-    pub(crate) sweep_return: Text,
-    pub(crate) sweep_dead: Text,
+    pub(crate) inspect_own_rows: Sql,
+    pub(crate) sweep_select: Sql,
+    pub(crate) sweep_return: Sql,
+    pub(crate) sweep_dead: Sql,
     /// Whether a sent row is deleted.
     pub(crate) deletes_sent: bool,
     /// The template flags that depend on the table, such as the timestamps that an UPDATE must preserve.
-    pub(super) own_words: Vec<(&'static str, bool)>,
+    pub(super) table_flags: Vec<(Flag, bool)>,
     /// `None` if a unique key prevents duplicate ids.
     pub(crate) repeated_ids: Option<RepeatedIds>,
     /// The statements that write the attempt log.
@@ -160,17 +161,17 @@ impl Prepared {
         };
         let is_view = catalog::is_view(session, mapping.table()).await?;
         let labels_publications = options.labels_publications && shape.records_replays();
-        let mut own_words = vec![
-            log.word(),
-            ("room", shape.others.contains_key(PADDING_COLUMN)),
-            ("whole", whole),
-            ("labelled", labels_publications),
-            ("view", is_view),
+        let mut table_flags = vec![
+            log.inline_flag(),
+            (Flag::ROOM, shape.others.contains_key(PADDING_COLUMN)),
+            (Flag::WHOLE, whole),
+            (Flag::LABELLED, labels_publications),
+            (Flag::VIEW, is_view),
             catalog::primary_key_flag(session, mapping.table(), &shape, &["event_id"]).await?,
-            ("enum_status", status_column::declared(&shape.columns["status"]).is_some()),
+            (Flag::ENUM_STATUS, status_column::declared(&shape.columns["status"]).is_some()),
         ];
-        own_words.extend(preserved_timestamps(session, mapping, &shape, is_view).await?);
-        let text = |file| Text::with_words(dialect, file, names, &shape, own_words.iter().copied());
+        table_flags.extend(preserved_timestamps(session, mapping, &shape, is_view).await?);
+        let text = |file| Sql::with_flags(dialect, file, names, &shape, table_flags.iter().copied());
         let optional = OptionalColumns::of(&shape);
         Ok(Self {
             packet_bytes_max: session.packet_bytes_max().await?,
@@ -188,12 +189,12 @@ impl Prepared {
             settle_release: text(sql::SETTLE_RELEASE),
             settle_dead: text(sql::SETTLE_DEAD),
             settle_inspect: text(sql::SETTLE_INSPECT),
-            inspect_own_rows: Text::with_words(
+            inspect_own_rows: Sql::with_flags(
                 dialect,
                 sql::SETTLE_INSPECT,
                 names,
                 &shape,
-                own_words.iter().copied().chain([("own_rows", true)]),
+                table_flags.iter().copied().chain([(Flag::OWN_ROWS, true)]),
             ),
             sweep_select: text(sql::SWEEP_SELECT),
             sweep_return: text(sql::SWEEP_RETURN),
@@ -203,7 +204,7 @@ impl Prepared {
                 select: text(sql::DUPLICATE_SELECT),
                 postpone: text(sql::DUPLICATE_POSTPONE),
             }),
-            own_words,
+            table_flags,
             log,
             rejected_rows: RejectedRows::default(),
             claim_read_back: ReadBack::default(),
@@ -219,8 +220,8 @@ impl Prepared {
     }
 
     /// Returns the table's template flags, for rendering further statements that update it.
-    pub(crate) fn update_words(&self) -> impl Iterator<Item = (&'static str, bool)> {
-        self.own_words.iter().copied()
+    pub(crate) fn table_flags(&self) -> impl Iterator<Item = (Flag, bool)> {
+        self.table_flags.iter().copied()
     }
 
     /// Fits `text` to the column `last_error`; `None` if the text is empty or the column is missing.
@@ -236,7 +237,7 @@ async fn preserved_timestamps(
     mapping: &OutboxMapping,
     shape: &TableShape,
     is_view: bool,
-) -> Result<[(&'static str, bool); 4], UnitError> {
+) -> Result<[(Flag, bool); 4], UnitError> {
     let on_update = catalog::automatic_columns(session, mapping.table()).await?.on_update;
     // MariaDB shows the defaults of a view's columns, but not their ON UPDATE clauses, which usually come with this default.
     let changes = |column: &Column| {
@@ -245,12 +246,12 @@ async fn preserved_timestamps(
             || is_view && column.default.as_ref().is_some_and(is_now)
     };
     let dates = [
-        ("keep_created_at", "created_at"),
-        ("keep_available_at", "available_at"),
-        ("keep_locked_until", "locked_until"),
-        ("keep_sent_at", "sent_at"),
+        (Flag::KEEP_CREATED_AT, "created_at"),
+        (Flag::KEEP_AVAILABLE_AT, "available_at"),
+        (Flag::KEEP_LOCKED_UNTIL, "locked_until"),
+        (Flag::KEEP_SENT_AT, "sent_at"),
     ];
-    Ok(dates.map(|(word, date)| (word, shape.column(date).is_some_and(changes))))
+    Ok(dates.map(|(flag, date)| (flag, shape.column(date).is_some_and(changes))))
 }
 
 /// Returns whether the server can read due rows from `idx_pending` in order, without a sort.

@@ -12,6 +12,7 @@ use crate::outbox::Outbox;
 use crate::outbox::prepared::Prepared;
 use crate::outbox::settling::count;
 use crate::sql::PUSH_COUNT;
+use crate::statement::flag::status_flags;
 use crate::table::append::{AppendError, Appended};
 use crate::table::pushed_payload;
 
@@ -29,7 +30,7 @@ impl<D: Backend> Outbox<D> {
     /// Counts the rows with this standard status. Unlike [`Outbox::status`], it reads each of them.
     pub async fn count_pushes(&self, status: &'static str) -> Result<PushCounts, StoreError> {
         let prepared = self.reset_if_stale(self.prepared().await)?;
-        let select = self.search_query(PUSH_COUNT, &prepared, [(status, true)]);
+        let select = self.search_query(PUSH_COUNT, &prepared, status_flags(status));
         let rows = self.store().list(select, |row| Ok((row.get::<String>("push_key")?, row.get("total")?)));
         let mut counts = PushCounts::default();
         for (key, total) in self.reset_if_stale(rows.await)? {

@@ -14,13 +14,14 @@ use crate::outbox::Outbox;
 use crate::outbox::prepared::Prepared;
 use crate::outbox::settling::{count, micros};
 use crate::sql::{MOMENT, REPLAY_PAGE};
-use crate::statement::text::Text;
+use crate::statement::flag::Flag;
+use crate::statement::rendered::Sql;
 use crate::table::introspection::ColumnKind;
 
 impl<D: Backend> Outbox<D> {
     /// Returns the database's current time minus `ago`, as text.
     pub async fn moment(&self, ago: Duration) -> Result<String, StoreError> {
-        let select = query(&Text::own(self.dialect(), MOMENT)).set("ago", micros(ago));
+        let select = query(&Sql::own(self.dialect(), MOMENT)).set("ago", micros(ago));
         self.store().read(|session| async { Ok(select.fetch_one(session).await?.get(0)?) }.boxed()).await
     }
 
@@ -37,14 +38,14 @@ impl<D: Backend> Outbox<D> {
         }
         let prepared = self.prepared().await?;
         let shape = &prepared.shape;
-        let words = [
-            ("by_event_type", filter.event_type.is_some()),
-            ("by_destination", filter.destination.is_some()),
-            ("by_aggregate", filter.aggregate.is_some()),
-            ("by_from", filter.from.is_some()),
-            ("by_until", filter.until.is_some()),
-            ("by_id", !filter.ids.is_empty()),
-            ("after", after.is_some()),
+        let flags = [
+            (Flag::BY_EVENT_TYPE, filter.event_type.is_some()),
+            (Flag::BY_DESTINATION, filter.destination.is_some()),
+            (Flag::BY_AGGREGATE, filter.aggregate.is_some()),
+            (Flag::BY_FROM, filter.from.is_some()),
+            (Flag::BY_UNTIL, filter.until.is_some()),
+            (Flag::BY_ID, !filter.ids.is_empty()),
+            (Flag::AFTER, after.is_some()),
         ];
         let limit = if filter.ids.is_empty() { rows.max(1) } else { u32::MAX };
         // Bind a numeric aggregate id as a number, so that ids above 2^53 are not rounded.
@@ -54,7 +55,7 @@ impl<D: Backend> Outbox<D> {
             other => other.as_deref().into(),
         };
         let select = self
-            .search_query(REPLAY_PAGE, &prepared, words)
+            .search_query(REPLAY_PAGE, &prepared, flags)
             .set("event_type", &filter.event_type)
             .set("aggregate", aggregate)
             .set("from", &filter.from)

@@ -15,7 +15,8 @@ use crate::driver::unit::UnitError;
 use crate::operators::retention::{PurgeStep, Retention, SentPosition};
 use crate::outbox::Outbox;
 use crate::sql::{ATTEMPT_PAGE, ATTEMPT_PURGE, SENT_PAGE, SENT_PURGE};
-use crate::statement::text::Text;
+use crate::statement::flag::Flag;
+use crate::statement::rendered::Sql;
 
 impl<D: Backend> Retention for Outbox<D> {
     async fn before(&self, age: Duration) -> Result<String, StoreError> {
@@ -47,7 +48,7 @@ impl<D: Backend> Retention for Outbox<D> {
         let names = &prepared.names;
         let shape = &prepared.shape;
         let delete =
-            query(&Text::with_words(self.dialect(), SENT_PURGE, names, shape, prepared.update_words()))
+            query(&Sql::with_flags(self.dialect(), SENT_PURGE, names, shape, prepared.table_flags()))
                 .list("ids", prepared.ids.bind_all(ids.iter().map(String::as_str)))
                 .set("before", before);
         let unit = self.store().transact(Purpose::General, move |session| {
@@ -98,9 +99,9 @@ impl<D: Backend> Outbox<D> {
         rows: u32,
     ) -> Result<(PurgeStep, Vec<String>), StoreError> {
         let prepared = self.prepared().await?;
-        let words = [("after", after.is_some())];
+        let flags = [(Flag::AFTER, after.is_some())];
         let select =
-            query(&Text::with_words(self.dialect(), SENT_PAGE, &prepared.names, &prepared.shape, words))
+            query(&Sql::with_flags(self.dialect(), SENT_PAGE, &prepared.names, &prepared.shape, flags))
                 .set("before", before)
                 .set("due_at", after.map(|position| &position.due_at))
                 .set("id", after.map(|position| prepared.ids.bind(&position.event_id)))

@@ -12,7 +12,8 @@ use crate::outbox::Outbox;
 use crate::outbox::prepared::Prepared;
 use crate::outbox::settling::count;
 use crate::sql::{ATTEMPT_ERRORS, OUTBOX_SAMPLE};
-use crate::statement::text::Text;
+use crate::statement::flag::Flag;
+use crate::statement::rendered::Sql;
 
 /// Without the column `last_error`, the errors of this many events are read from the attempt log.
 const LOGGED_ERRORS_MAX: usize = 1_024;
@@ -28,7 +29,7 @@ impl<D: Backend> Outbox<D> {
         let claimed = events.iter().flatten().filter(|event| event.claimed).count();
         let truncated = claimed.max(events.len() - claimed) >= limit as usize;
         if truncated {
-            for part in ["later", "recent"] {
+            for part in [Flag::LATER, Flag::RECENT] {
                 events.extend(self.sample(&prepared, Some(part), limit).await?);
             }
         }
@@ -47,11 +48,11 @@ impl<D: Backend> Outbox<D> {
     async fn sample(
         &self,
         prepared: &Prepared,
-        part: Option<&str>,
+        part: Option<Flag>,
         limit: u32,
     ) -> Result<Vec<Option<WaitingEvent>>, StoreError> {
-        let words = part.map(|part| (part, true));
-        let text = Text::with_words(self.dialect(), OUTBOX_SAMPLE, &prepared.names, &prepared.shape, words);
+        let flags = part.map(|part| (part, true));
+        let text = Sql::with_flags(self.dialect(), OUTBOX_SAMPLE, &prepared.names, &prepared.shape, flags);
         let select = query(&text).set("limit", limit);
         self.reset_if_stale(self.store().list(select, |row| event(row, prepared)).await)
     }
@@ -62,7 +63,7 @@ impl<D: Backend> Outbox<D> {
         let was_rescheduled =
             |event: &&WaitingEvent| !matches!(event.due, Due::Since(overdue) if overdue >= event.age);
         let ids = events.iter().filter(was_rescheduled).take(LOGGED_ERRORS_MAX).map(|event| &event.event_id);
-        let select = query(&Text::own(self.dialect(), ATTEMPT_ERRORS)).list("ids", ids);
+        let select = query(&Sql::own(self.dialect(), ATTEMPT_ERRORS)).list("ids", ids);
         let errors = self.store().list(select, |row| Ok((row.get("event_id")?, row.get("detail")?))).await?;
         let mut errors: HashMap<String, Option<String>> = errors.into_iter().collect();
         for event in events {

@@ -26,7 +26,7 @@ use crate::outbox::exclusive::unclaimed::Unclaimed;
 use crate::outbox::prepared::Prepared;
 use crate::outbox::rejected_rows::{NO_ROW, caused_by_rows, check_count, is_rejection};
 use crate::outbox::settling::{Change, Groups, Order, Selection, groups};
-use crate::statement::text::Text;
+use crate::statement::rendered::Sql;
 
 /// Settles a batch. If the database rejects a single settlement with a provider's response, retries with less
 /// of the response. The relay engine splits a rejected batch down to such a settlement.
@@ -266,7 +266,7 @@ pub(super) async fn inspect_own_rows(
 async fn select_rows(
     session: &mut Session<'_>,
     prepared: &Prepared,
-    select: &Text,
+    select: &Sql,
     ids: BTreeSet<&str>,
 ) -> Result<HashMap<String, LockedRow>, UnitError> {
     let mut locked = HashMap::with_capacity(ids.len());

@@ -9,7 +9,7 @@
 //!   and `fragments`.
 //! - The leader: `claim` runs the steps of a claim, `page` and `blockers` its queries, `row` decodes, and `writes`
 //!   writes. `copies` follows the retry table, and `copy_facts` looks up the rows of copies.
-//! - Operators: `intake` has the table's state, `kept` serves their queries, `survey` serves `consign init`, and
+//! - Operators: `state` has the table's state, `kept` serves their queries, `survey` serves `consign init`, and
 //!   `latest` serves `consign preview`.
 //!   `sample` reads the rows that `init` and `doctor` compare with the settings.
 
@@ -20,7 +20,6 @@ mod copies;
 mod copy_facts;
 mod expression;
 mod fragments;
-mod intake;
 pub(super) mod kept;
 mod key;
 pub(crate) mod latest;
@@ -28,6 +27,7 @@ mod layout;
 mod page;
 mod row;
 pub(crate) mod sample;
+mod state;
 mod survey;
 mod table;
 pub(crate) mod trace;
@@ -58,7 +58,7 @@ use crate::driver::unit::UnitError;
 use crate::table::introspection::catalog;
 use crate::table::mapping::Identifier;
 pub use expression::SqlExpression;
-pub use intake::{ExistingRows, Intake, IntakeStatus, PassedBy, StrandedRows};
+pub use state::{ExistingRows, Intake, IntakeStatus, PassedBy, StrandedRows};
 pub use survey::{SourceSurvey, ValueCounts};
 pub use table::{ColumnValue, InvalidSource, SourceTable, TypeSource, WhenSent};
 use writes::Leased;
@@ -74,7 +74,7 @@ pub struct SourceOutbox<D = Database> {
     retries: ExclusiveOutbox<D>,
     /// Claims from the retry table in ordered mode.
     ordered: Option<OrderedOutbox<D>>,
-    intake: Intake,
+    source: Intake,
     shared: Arc<Shared>,
 }
 
@@ -114,7 +114,7 @@ impl<D: Backend> Outbox<D> {
             Order::PerAggregate { dead } => Some(self.ordered(OrderSettings { partitions: 0, dead })),
         };
         let outbox = self.with_kept_rows(&table);
-        let intake = Intake { is_ordered: ordered.is_some(), ..outbox.intake(table) };
+        let source = Intake { is_ordered: ordered.is_some(), ..outbox.intake(table) };
         let leadership = Arc::new(Leadership::new(outbox.without_backend_type(), relay, lease, held_max));
         let shared = Arc::new(Shared {
             leader: SourceLeader::new(order, held_max).into(),
@@ -122,7 +122,7 @@ impl<D: Backend> Outbox<D> {
             adoption_warning: Once::new(),
             marking_failure: Mutex::default(),
         });
-        SourceOutbox { retries: outbox.led_by(Arc::clone(&leadership)), leadership, ordered, intake, shared }
+        SourceOutbox { retries: outbox.led_by(Arc::clone(&leadership)), leadership, ordered, source, shared }
     }
 
     /// Like [`Self::source`], without order.
@@ -161,12 +161,12 @@ impl<D: Backend> SourceOutbox<D> {
 
     /// Returns the operators' view of the source table.
     pub const fn intake(&self) -> &Intake {
-        &self.intake
+        &self.source
     }
 
     /// Returns the names of the source table and its columns.
     pub fn table(&self) -> &SourceTable {
-        &self.intake.table
+        &self.source.table
     }
 
     /// Returns the lease's token while this relay publishes the table, and how many rows it has tried to delete.
@@ -174,7 +174,7 @@ impl<D: Backend> SourceOutbox<D> {
         let token = self.leadership.token();
         (
             token.filter(|_| token == self.shared.leader().lease_token()),
-            self.intake.deletes.load(Ordering::SeqCst),
+            self.source.deletes.load(Ordering::SeqCst),
         )
     }
 
@@ -190,20 +190,20 @@ impl<D: Backend> SourceOutbox<D> {
 
     /// Checks both tables, and adopts the source table unless its existing rows need a decision.
     pub async fn check(&self) -> Result<(), StoreError> {
-        let layout = self.intake.layout().await?;
+        let layout = self.source.layout().await?;
         self.retries.check().await?;
-        self.intake.check_retry_table().await?;
+        self.source.check_retry_table().await?;
         if self.table().keeps_rows() {
             // Otherwise every row would be published again and again, because it cannot be marked.
-            self.intake.probe_writes().await?;
+            self.source.probe_writes().await?;
         }
-        self.intake.adopt_if_safe(&layout).await.map(drop)
+        self.source.adopt_if_safe(&layout).await.map(drop)
     }
 
     /// Returns events of one table if this relay is the leader. The tables take turns while both have events.
     pub async fn claim(&self, request: ClaimRequest) -> Result<Claimed, StoreError> {
         // After any error, the table's columns may have changed.
-        match self.claim_source(&request).await.inspect_err(|_| self.intake.layout.clear())? {
+        match self.claim_source(&request).await.inspect_err(|_| self.source.layout.clear())? {
             Some(claimed) => Ok(claimed),
             None => self.claim_retries(request).await,
         }
@@ -272,10 +272,10 @@ impl<D: Backend> SourceOutbox<D> {
     /// Returns `None` unless this relay is the leader.
     async fn leased(&self) -> Result<Option<Leased>, StoreError> {
         let Some(token) = self.leadership.token() else { return Ok(None) };
-        let layout = self.intake.layout().await?;
+        let layout = self.source.layout().await?;
         let lease = self.leadership.lease().await?;
         Ok(Some(Leased {
-            intake: self.intake.clone(),
+            source: self.source.clone(),
             shared: Arc::clone(&self.shared),
             layout,
             lease,

@@ -21,7 +21,8 @@ use crate::sql::{
     ATTEMPT_COUNT, ATTEMPTS_FENCED, EVENTS_STANDING, OUTBOX_EXPIRED, OUTBOX_PENDING, OUTBOX_STATUS,
     OUTBOX_WAITING,
 };
-use crate::statement::text::Text;
+use crate::statement::flag::{Flag, status_flags};
+use crate::statement::rendered::Sql;
 use crate::table::introspection::TableShape;
 use crate::table::mapping::OutboxMapping;
 
@@ -42,7 +43,7 @@ impl<D: Backend> Outbox<D> {
             return kept.oldest_pending().await;
         }
         let prepared = self.reset_if_stale(self.prepared().await)?;
-        let text = Text::new(self.dialect(), OUTBOX_PENDING, &prepared.names, &prepared.shape);
+        let text = Sql::new(self.dialect(), OUTBOX_PENDING, &prepared.names, &prepared.shape);
         let reading = self.store().read(move |session| oldest(session, text).boxed());
         self.reset_if_stale(reading.await)
     }
@@ -51,7 +52,7 @@ impl<D: Backend> Outbox<D> {
     pub async fn unsent(&self) -> Result<UnsentRows, StoreError> {
         let prepared = self.reset_if_stale(self.prepared().await)?;
         let [new, sending, dead] = ["NEW", "SENDING", "DEAD"]
-            .map(|status| self.search_query(OUTBOX_STATUS, &prepared, [(status, true)]));
+            .map(|status| self.search_query(OUTBOX_STATUS, &prepared, status_flags(status)));
         let reading = self.store().read(move |session| {
             async move {
                 Ok(UnsentRows {
@@ -70,9 +71,9 @@ impl<D: Backend> Outbox<D> {
         let prepared = self.prepared().await?;
         let dialect = self.dialect();
         let names = self.mapping().names();
-        let rows = |status| self.search_query(OUTBOX_STATUS, &prepared, [(status, true)]);
-        let pending = Text::new(dialect, OUTBOX_PENDING, names, &prepared.shape);
-        let expired = Text::new(dialect, OUTBOX_EXPIRED, names, &prepared.shape);
+        let rows = |status| self.search_query(OUTBOX_STATUS, &prepared, status_flags(status));
+        let pending = Sql::new(dialect, OUTBOX_PENDING, names, &prepared.shape);
+        let expired = Sql::new(dialect, OUTBOX_EXPIRED, names, &prepared.shape);
         let mut counter = Counter::new(self.store());
         let mut status = OutboxStatus {
             new: counter.rows("new", rows("NEW")).await?,
@@ -90,13 +91,13 @@ impl<D: Backend> Outbox<D> {
             status.fenced = if several && !prepared.ids.are_plain() {
                 self.count_fenced(&prepared, &mut counter).await?
             } else {
-                let words = [("several", several)];
-                let fenced = Text::with_words(dialect, ATTEMPT_COUNT, names, &prepared.shape, words);
+                let flags = [(Flag::SEVERAL, several)];
+                let fenced = Sql::with_flags(dialect, ATTEMPT_COUNT, names, &prepared.shape, flags);
                 counter.number("fenced", &fenced).await?
             };
         }
         status.stuck =
-            self.stuck(&mut counter, &Text::new(dialect, OUTBOX_WAITING, names, &prepared.shape)).await?;
+            self.stuck(&mut counter, &Sql::new(dialect, OUTBOX_WAITING, names, &prepared.shape)).await?;
         status.gave_up = counter.gave_up;
         if let Some(kept) = &self.kept {
             kept.add_counts(&mut status).await?;
@@ -105,7 +106,7 @@ impl<D: Backend> Outbox<D> {
     }
 
     /// Returns the routes on which all events are failing. `waiting` counts the waiting events by type.
-    async fn stuck(&self, counter: &mut Counter<'_>, waiting: &Text) -> Result<Vec<Stuck>, StoreError> {
+    async fn stuck(&self, counter: &mut Counter<'_>, waiting: &Sql) -> Result<Vec<Stuck>, StoreError> {
         // Without notes to write, this only reads the failures that the relays have shared.
         let known = match self.share_trouble(&[]).await {
             Ok(known) => known,
@@ -131,7 +132,7 @@ impl<D: Backend> Outbox<D> {
         prepared: &Prepared,
         counter: &mut Counter<'_>,
     ) -> Result<Option<u64>, StoreError> {
-        let existing_events = Text::new(self.dialect(), EVENTS_STANDING, &prepared.names, &prepared.shape);
+        let existing_events = Sql::new(self.dialect(), EVENTS_STANDING, &prepared.names, &prepared.shape);
         let ids = prepared.ids.clone();
         let number = counter.run("fenced", move |session| {
             async move {
@@ -157,7 +158,7 @@ async fn run_count(session: &mut Session<'_>, select: Query) -> Result<u64, Unit
 }
 
 /// Returns the age of the oldest pending event among the first SENDING and NEW rows.
-async fn oldest(session: &mut Session<'_>, text: Text) -> Result<Option<Duration>, UnitError> {
+async fn oldest(session: &mut Session<'_>, text: Sql) -> Result<Option<Duration>, UnitError> {
     let mut oldest = None;
     for row in query(&text).set("limit", PENDING_MAX).fetch_all(session).await? {
         if row.get("pending")? {
@@ -170,7 +171,7 @@ async fn oldest(session: &mut Session<'_>, text: Text) -> Result<Option<Duration
 /// Runs `outbox_waiting.sql`, and returns each event type with its number of waiting events.
 pub(crate) async fn waiting_types(
     session: &mut Session<'_>,
-    text: Text,
+    text: Sql,
 ) -> Result<Vec<(String, u64)>, UnitError> {
     let rows = query(&text).fetch_all(session).await?;
     let typed = |row: &Row| Ok((row.get("event_type")?, count(row.get("waiting")?)));
@@ -197,11 +198,7 @@ impl<'a> Counter<'a> {
         Self { database, gave_up: Vec::new() }
     }
 
-    pub(crate) async fn number(
-        &mut self,
-        name: &'static str,
-        text: &Text,
-    ) -> Result<Option<u64>, StoreError> {
+    pub(crate) async fn number(&mut self, name: &'static str, text: &Sql) -> Result<Option<u64>, StoreError> {
         self.rows(name, query(text)).await
     }
 
@@ -209,11 +206,11 @@ impl<'a> Counter<'a> {
         self.run(name, move |session| run_count(session, select).boxed()).await
     }
 
-    async fn oldest(&mut self, name: &'static str, text: Text) -> Result<Option<Duration>, StoreError> {
+    async fn oldest(&mut self, name: &'static str, text: Sql) -> Result<Option<Duration>, StoreError> {
         Ok(self.run(name, move |session| oldest(session, text).boxed()).await?.flatten())
     }
 
-    async fn types(&mut self, text: &Text) -> Result<Option<Vec<(String, u64)>>, StoreError> {
+    async fn types(&mut self, text: &Sql) -> Result<Option<Vec<(String, u64)>>, StoreError> {
         let text = text.clone();
         self.run("waiting", move |session| waiting_types(session, text).boxed()).await
     }

@@ -19,7 +19,7 @@ use crate::driver::unit::UnitError;
 use crate::outbox::prepared::Prepared;
 use crate::outbox::rejected_rows::{Change, Skipped, check_count};
 use crate::outbox::settling::{Expired, micros};
-use crate::statement::text::Text;
+use crate::statement::rendered::Sql;
 
 /// The error that is stored in a swept row.
 const LEASE_EXPIRED: &str = "the lease expired before the result of the attempt was recorded";
@@ -84,7 +84,7 @@ async fn sweep_in(
 /// The update that a sweep applies to a list of rows.
 struct SweepUpdate<'a> {
     prepared: &'a Prepared,
-    text: &'a Text,
+    text: &'a Sql,
     /// The time until the row is due again; `None` if it becomes DEAD.
     delay: Option<Duration>,
     error: &'a str,

@@ -24,7 +24,8 @@ use crate::outbox::status::{waiting_for, waiting_types};
 use crate::sql::{
     OUTBOX_WAITING, SYSTEMIC_FAILED, SYSTEMIC_PROBE, SYSTEMIC_PURGE, SYSTEMIC_SELECT, SYSTEMIC_SUCCEEDED,
 };
-use crate::statement::text::Text;
+use crate::statement::flag::Flag;
+use crate::statement::rendered::Sql;
 use crate::table::diagnostic::cut;
 use crate::table::introspection::{TableShape, catalog};
 use crate::table::mapping::{Identifier, OutboxMapping};
@@ -136,8 +137,8 @@ async fn all_waiting(
 ) -> Result<Option<Vec<(String, u64)>>, UnitError> {
     /// The LIMIT in `outbox_waiting.sql`.
     const LIMIT: u64 = 10_000;
-    let words = [("sending", true)];
-    let text = Text::with_words(session.dialect(), OUTBOX_WAITING, mapping.names(), shape, words);
+    let flags = [(Flag::SENDING, true)];
+    let text = Sql::with_flags(session.dialect(), OUTBOX_WAITING, mapping.names(), shape, flags);
     match waiting_types(session, text).await {
         Ok(types) => Ok((types.iter().map(|(_, waiting)| waiting).sum::<u64>() < LIMIT).then_some(types)),
         Err(error) if matches!(error.meaning(), StoreError::Contended(_)) => Ok(None),

@@ -16,6 +16,7 @@ use crate::outbox::claim::decode_row;
 use crate::outbox::prepared::Prepared;
 use crate::outbox::row::StoredRow;
 use crate::sql::{ATTEMPT_FIND, ATTEMPT_INLINE, EVENT_SEARCH, EVENT_TRACE};
+use crate::statement::flag::{Flag, status_flags};
 use crate::table::introspection::catalog::own_columns_unless_hidden;
 use crate::table::mapping::STATUSES;
 
@@ -90,8 +91,9 @@ impl<D: Backend> Outbox<D> {
                 let mut found = Found::default();
                 // With an index, one query covers all statuses.
                 for &status in if indexed { &STATUSES[..1] } else { &STATUSES[..] } {
-                    let words = [("by_key", by_key), ("indexed", indexed), (status, true)];
-                    let select = outbox.search_query(EVENT_SEARCH, &prepared, words).set("value", &value);
+                    let flags = [(Flag::BY_KEY, by_key), (Flag::INDEXED, indexed)];
+                    let flags = flags.into_iter().chain(status_flags(status));
+                    let select = outbox.search_query(EVENT_SEARCH, &prepared, flags).set("value", &value);
                     let select = select.set("depth", depth).set("limit", limit.saturating_add(1));
                     found.add(&select.fetch_all(session).await?, &prepared, depth)?;
                 }
@@ -131,7 +133,7 @@ async fn attempts(
     let Some(columns) = own_columns_unless_hidden(session, "consign_attempt", &["started_at"]).await? else {
         return Ok(None);
     };
-    let text = session.own_where(ATTEMPT_FIND, [("started_at", columns.contains("started_at"))]);
+    let text = session.own_where(ATTEMPT_FIND, [(Flag::STARTED_AT, columns.contains("started_at"))]);
     let rows = query(&text).searching().set("id", event_id).set("limit", limit).fetch_all(session).await?;
     let attempts = rows.iter().map(|row| {
         Ok(TracedAttempt {

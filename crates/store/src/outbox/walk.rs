@@ -20,7 +20,8 @@ use crate::outbox::prepared::Prepared;
 use crate::outbox::row::StoredRow;
 use crate::outbox::settling::count;
 use crate::sql::{EVENT_REVISIT, EVENT_WALK};
-use crate::statement::text::Text;
+use crate::statement::flag::Flag;
+use crate::statement::rendered::Sql;
 use crate::table::append::AppendError;
 use crate::table::headers;
 
@@ -59,8 +60,8 @@ impl<D: Backend> Outbox<D> {
     ) -> Result<Page<T>, StoreError> {
         let prepared = self.prepared().await?;
         let behind = behind.first().map(|id| String::from_utf8_lossy(id));
-        let words = [("behind", behind.is_some())];
-        let text = Text::with_words(self.dialect(), EVENT_WALK, &prepared.names, &prepared.shape, words);
+        let flags = [(Flag::BEHIND, behind.is_some())];
+        let text = Sql::with_flags(self.dialect(), EVENT_WALK, &prepared.names, &prepared.shape, flags);
         let select =
             query(&text).set("id", behind.as_deref().map(|id| prepared.ids.bind(id))).set("limit", rows);
         let reading = self.store().read(move |session| {
@@ -92,7 +93,7 @@ impl<D: Backend> Outbox<D> {
             return kept.revisit_rows(event_ids).await;
         }
         let prepared = self.prepared().await?;
-        let select = query(&Text::new(self.dialect(), EVENT_REVISIT, &prepared.names, &prepared.shape));
+        let select = query(&Sql::new(self.dialect(), EVENT_REVISIT, &prepared.names, &prepared.shape));
         let select = select.list("ids", prepared.ids.bind_all(event_ids.iter().copied()));
         self.store().list(select, |row| decode_outbox_row(row, &prepared)).await
     }

@@ -14,7 +14,7 @@ use crate::driver::dialect_named;
 use crate::outbox::attempts::INLINE_COLUMNS;
 use crate::outbox::prepared::PADDING_COLUMN;
 use crate::sql::{self, File};
-use crate::statement::text::enabled_flags;
+use crate::statement::flag::{Flag, enabled_flags};
 use crate::table::mapping::{Identifier, Names, OUTBOX_OPTIONAL, OUTBOX_REQUIRED};
 
 /// The version of the tables that this release creates. Version 0 is a database without them.
@@ -110,7 +110,8 @@ impl Script {
     fn create(&self, table: &'static str, file: File) -> String {
         // As in a config from `consign init`, the payload column must not rewrite payloads.
         let text_payload = self.dialect.rewritten_json == Some("json");
-        let flags = enabled_flags([("ordered", self.ordered), ("text_payload", text_payload)]).collect();
+        let flags =
+            enabled_flags([(Flag::ORDERED, self.ordered), (Flag::TEXT_PAYLOAD, text_payload)]).collect();
         render(self.dialect, file, &self.names(table, table), &flags)
     }
 

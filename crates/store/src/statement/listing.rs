@@ -10,6 +10,7 @@ use futures_util::FutureExt;
 use serde::Serialize;
 
 use crate::driver::dialect::Dialect;
+use crate::statement::flag::enabled_flags;
 use crate::statement::{Draft, Part, Rendering};
 use crate::table::introspection::catalog;
 use crate::table::mapping::{MarkerMapping, OutboxMapping, own_names};
@@ -81,7 +82,7 @@ impl<D: Backend> Outbox<D> {
             for (&table, found) in tables.iter().filter(|(table, _)| words.contains(table)) {
                 let (names, shape) = found.as_ref()?;
                 if table == OutboxMapping::TABLE {
-                    present.extend(super::text::enabled_flags(prepared.as_ref()?.update_words()));
+                    present.extend(enabled_flags(prepared.as_ref()?.table_flags()));
                 }
                 if [OutboxMapping::TABLE, MarkerMapping::TABLE].contains(&table) {
                     present.extend(shape.present());

@@ -4,6 +4,7 @@
 //! The table may store that id as text, as a number, or as a 16-byte UUID. Statements bind ids in the
 //! column's own type, so that they can use its index.
 
+use crate::statement::flag::Flag;
 use crate::table::introspection::{Column, ColumnKind};
 
 mod column;
@@ -73,12 +74,12 @@ impl IdKind {
     }
 
     /// Returns the SQL template flag for this id type; `None` for text.
-    pub(crate) const fn word(self) -> Option<&'static str> {
+    pub(crate) const fn flag(self) -> Option<Flag> {
         match self {
             Self::Text => None,
-            Self::Uuid => Some("id_uuid"),
-            Self::Bytes(_) => Some("id_bytes"),
-            Self::Number { .. } => Some("id_number"),
+            Self::Uuid => Some(Flag::ID_UUID),
+            Self::Bytes(_) => Some(Flag::ID_BYTES),
+            Self::Number { .. } => Some(Flag::ID_NUMBER),
         }
     }
 }

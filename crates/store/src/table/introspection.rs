@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::statement::flag::{Flag, enabled_flags};
 use crate::table::ids::{IdKind, UuidBytes};
 
 pub(crate) mod catalog;
@@ -99,10 +100,10 @@ impl TableShape {
     /// for a JSON payload.
     pub fn present(&self) -> BTreeSet<String> {
         let kind = self.column("event_id").and_then(|id| IdKind::of(id, UuidBytes::default()));
-        let word = kind.and_then(IdKind::word).map(str::to_owned);
-        let delay = self.saves_delays().then(|| "delay".to_owned());
-        let json = self.column("payload").filter(|it| it.kind == ColumnKind::Json).map(|_| "json".to_owned());
-        self.columns.keys().cloned().chain(word).chain(delay).chain(json).collect()
+        let id_type = kind.and_then(IdKind::flag).map(|flag| (flag, true));
+        let is_json = self.column("payload").is_some_and(|it| it.kind == ColumnKind::Json);
+        let flags = [(Flag::DELAY, self.saves_delays()), (Flag::JSON, is_json)].into_iter().chain(id_type);
+        self.columns.keys().cloned().chain(enabled_flags(flags)).collect()
     }
 
     /// Returns whether an event's age can exclude the delay that its producer requested. That needs

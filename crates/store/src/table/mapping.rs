@@ -8,6 +8,7 @@ use std::ops::Index;
 
 use consign_core::value::ValueType;
 
+use crate::statement::flag::Flag;
 use crate::table::ids::IdSettings;
 
 mod statuses;
@@ -228,14 +229,14 @@ pub struct ComparisonColumn {
 
 impl ComparisonColumn {
     /// Returns the template flag for this type in `add_comparison_column.sql`.
-    pub(crate) const fn word(&self) -> &'static str {
+    pub(crate) const fn type_flag(&self) -> Flag {
         match self.kind {
-            ValueType::Integer => "integer",
-            ValueType::Decimal => "decimal",
-            ValueType::String => "string",
-            ValueType::Boolean => "boolean",
-            ValueType::Json => "json",
-            ValueType::Timestamp => "timestamp",
+            ValueType::Integer => Flag::INTEGER,
+            ValueType::Decimal => Flag::DECIMAL,
+            ValueType::String => Flag::STRING,
+            ValueType::Boolean => Flag::BOOLEAN,
+            ValueType::Json => Flag::JSON,
+            ValueType::Timestamp => Flag::TIMESTAMP,
         }
     }
 }

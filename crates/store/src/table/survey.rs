@@ -10,7 +10,8 @@ use crate::driver::unit::UnitError;
 use crate::findings::unclaimable::STATUS_VALUES_MAX;
 use crate::findings::{ids, missing_columns_fix, status_column};
 use crate::sql::{INTROSPECT_NAMES, UNTAKEN_WORD};
-use crate::statement::text::Text;
+use crate::statement::flag::Flag;
+use crate::statement::rendered::Sql;
 use crate::table::ids::UuidBytes;
 use crate::table::introspection::{Column, TableShape, catalog};
 use crate::table::mapping::{Identifier, OUTBOX_REQUIRED, OutboxMapping};
@@ -18,7 +19,7 @@ use crate::table::mapping::{Identifier, OUTBOX_REQUIRED, OutboxMapping};
 impl Database {
     /// Returns the names of all tables and views as a config spells them. [`Identifier::table`] may reject some.
     pub async fn table_names(&self) -> Result<Vec<String>, StoreError> {
-        let listing = self.list(query(&Text::own(self.dialect(), INTROSPECT_NAMES)), |row| {
+        let listing = self.list(query(&Sql::own(self.dialect(), INTROSPECT_NAMES)), |row| {
             let schema: Option<String> = row.get("other_schema")?;
             Ok(Identifier::joined(schema.as_deref(), &row.get::<String>("name")?).to_string())
         });
@@ -74,8 +75,8 @@ async fn status_values(session: &mut Session<'_>, mapping: &OutboxMapping) -> Re
     // Each query returns the next distinct value after the last one, so that none reads the whole table.
     let mut values: Vec<String> = Vec::new();
     for _ in 0..STATUS_VALUES_MAX {
-        let flags = [("after", !values.is_empty()), ("unmapped", true)];
-        let text = Text::with_words(session.dialect(), UNTAKEN_WORD, mapping.names(), &shape, flags);
+        let flags = [(Flag::AFTER, !values.is_empty()), (Flag::UNMAPPED, true)];
+        let text = Sql::with_flags(session.dialect(), UNTAKEN_WORD, mapping.names(), &shape, flags);
         let select = query(&text).set("after", values.last().map(String::as_str));
         let Some(row) = select.once().fetch_optional(session).await? else { break };
         values.push(String::from_utf8_lossy(&row.get::<Vec<u8>>("word")?).into_owned());

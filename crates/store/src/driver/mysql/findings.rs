@@ -17,7 +17,7 @@ use crate::findings::Checks;
 use crate::findings::{ANOTHER_COLUMN, subject};
 use crate::inbox::check::CheckedStatement;
 use crate::sql::CLAIM_SELECT;
-use crate::statement::text::Text;
+use crate::statement::rendered::Sql;
 use crate::table::introspection::{Column, ColumnKind, Index, TableShape, Unit};
 use crate::table::mapping::{Identifier, MarkerMapping, OutboxMapping};
 
@@ -268,7 +268,7 @@ async fn claim_plan(
     shape: &TableShape,
     indexed: bool,
 ) -> Result<Finding, UnitError> {
-    let claim = Text::new(DIALECT, CLAIM_SELECT, mapping.names(), shape);
+    let claim = Sql::new(DIALECT, CLAIM_SELECT, mapping.names(), shape);
     let explain = AssertSqlSafe(format!("EXPLAIN FORMAT=TRADITIONAL {}", claim.sql().replace(":limit", "?")));
     let row = query(explain).bind(CLAIMED_ROWS).persistent(false).fetch_one(connection).await?;
     let cell = |name: &str| row.try_get_unchecked::<Option<String>, _>(name).map(Option::unwrap_or_default);

@@ -17,7 +17,8 @@ use crate::sql::{
     CHECK_GRANTS, CHECK_MARKERS, CHECK_OUTBOX, CHECK_SERVER, CHECK_STATUS, CHECK_TABLE, File,
     SESSION_DEFAULTS, SESSION_FACTS,
 };
-use crate::statement::text::Text;
+use crate::statement::flag::Flag;
+use crate::statement::rendered::Sql;
 use crate::table::introspection::{Column, Index, TableShape};
 use crate::table::mapping::{Identifier, MarkerMapping, Names, OutboxMapping};
 
@@ -72,7 +73,7 @@ pub struct SessionDefaults {
 impl Database {
     /// Returns the settings that a new config should have.
     pub async fn session_defaults(&self) -> Result<SessionDefaults, StoreError> {
-        let select = query(&Text::own(DIALECT, SESSION_DEFAULTS)).once();
+        let select = query(&Sql::own(DIALECT, SESSION_DEFAULTS)).once();
         let database = crate::Database::from(self.clone());
         let row =
             database.read(|session| async move { Ok(select.fetch_one(session).await?) }.boxed()).await?;
@@ -181,7 +182,7 @@ impl Checks for Link<'_> {
 
     fn grants<'a>(&'a mut self, tables: &'a [Identifier]) -> Pending<'a, Vec<Finding>> {
         let names = Json::Array(tables.iter().map(|table| Json::Text(table.quoted(DIALECT.quote))).collect());
-        let checks = query(&Text::own(DIALECT, CHECK_GRANTS)).set("tables", names.canonical());
+        let checks = query(&Sql::own(DIALECT, CHECK_GRANTS)).set("tables", names.canonical());
         async move { run(&mut self.session(), checks).await }.boxed()
     }
 
@@ -211,9 +212,9 @@ impl Checks for Link<'_> {
 /// and `:names` is a JSON object from standard column names to actual ones.
 fn check_query(file: File, table: &Identifier, names: &Names) -> Query {
     let flags = [
-        ("outbox", names.get(OutboxMapping::TABLE).is_some()),
-        ("append_only", names.get(APPEND_ONLY_TABLE).or(names.get(MARKED_TABLE)).is_some()),
-        ("marked", names.get(MARKED_TABLE).is_some()),
+        (Flag::OUTBOX, names.get(OutboxMapping::TABLE).is_some()),
+        (Flag::APPEND_ONLY, names.get(APPEND_ONLY_TABLE).or(names.get(MARKED_TABLE)).is_some()),
+        (Flag::MARKED, names.get(MARKED_TABLE).is_some()),
     ];
     // Validated names need no escapes in JSON.
     let columns = names.iter().filter(|(standard, _)| {
@@ -221,7 +222,7 @@ fn check_query(file: File, table: &Identifier, names: &Names) -> Query {
     });
     let columns: Vec<String> =
         columns.map(|(standard, actual)| format!(r#""{standard}": "{actual}""#)).collect();
-    query(&Text::with_words(DIALECT, file, names, &TableShape::default(), flags))
+    query(&Sql::with_flags(DIALECT, file, names, &TableShape::default(), flags))
         .set("table", table.quoted(DIALECT.quote))
         .set("subject", table.as_str())
         .set("names", format!("{{{}}}", columns.join(", ")))

@@ -11,7 +11,7 @@ use crate::driver::Statements;
 use crate::driver::session::query;
 use crate::driver::unit::Pending;
 use crate::inbox::handlers::{Handlers, Plans};
-use crate::statement::text::Text;
+use crate::statement::rendered::Sql;
 
 impl Handlers for Link<'_> {
     fn placeholders<'a>(&'a mut self, sql: &'a str) -> Pending<'a, usize> {
@@ -33,7 +33,7 @@ impl Handlers for Link<'_> {
     }
 
     fn handle<'a>(&'a mut self, _: &'a Plans, sql: &'a str, values: &'a [Value]) -> Pending<'a, u64> {
-        let statement = query(&Text::written(super::DIALECT, sql)).bind_all(values);
+        let statement = query(&Sql::written(super::DIALECT, sql)).bind_all(values);
         async { Ok(statement.execute(&mut self.session()).await?) }.boxed()
     }
 }

@@ -11,7 +11,7 @@ use crate::driver::unit::{Pending, UnitError};
 use crate::sql::{
     EXPLAIN_CLAIM, INTROSPECT_COLUMNS, INTROSPECT_INDEXES, INTROSPECT_SPELLING, INTROSPECT_TABLE,
 };
-use crate::statement::text::Text;
+use crate::statement::rendered::Sql;
 use crate::table::introspection::catalog::{Catalog, TableKind, introspect_table};
 use crate::table::introspection::{Column, ColumnKind, Index, IndexPart, TableShape, Unit};
 use crate::table::mapping::{Identifier, OutboxMapping};
@@ -31,7 +31,7 @@ impl Link<'_> {
         mapping: &OutboxMapping,
     ) -> Result<Option<String>, UnitError> {
         self.script(PREFER_ORDER).await?;
-        let explain = Text::new(DIALECT, EXPLAIN_CLAIM, mapping.names(), &TableShape::default());
+        let explain = Sql::new(DIALECT, EXPLAIN_CLAIM, mapping.names(), &TableShape::default());
         let plan = query(&explain).once().fetch_all(&mut self.session()).await?;
         let plan = plan.iter().map(|row| row.get(0)).collect::<Result<Vec<String>, _>>()?;
         let slow = plan.iter().find(|step| step.ends_with("Sort") || step.contains("Seq Scan on"));

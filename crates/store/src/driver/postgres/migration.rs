@@ -19,7 +19,7 @@ use crate::driver::unit::{Pending, UnitError};
 use crate::schema::steps::{Features, Migrations};
 use crate::schema::{PayloadColumn, Rebuilds, Schema, Step};
 use crate::sql::{INTROSPECT_INVALID_INDEXES, INTROSPECT_SCHEMA, INTROSPECT_STORAGE, MIGRATE_LOCK};
-use crate::statement::text::Text;
+use crate::statement::rendered::Sql;
 use crate::table::introspection::catalog::introspect_table;
 use crate::table::mapping::{Identifier, OutboxMapping};
 
@@ -45,7 +45,7 @@ impl Migrations for Link<'_> {
     fn lock_schema(&mut self) -> Pending<'_, ()> {
         async move {
             for _ in 0..LOCK_TRIES {
-                let lock = raw_sql(AssertSqlSafe(Text::own(DIALECT, MIGRATE_LOCK).sql()));
+                let lock = raw_sql(AssertSqlSafe(Sql::own(DIALECT, MIGRATE_LOCK).sql()));
                 if lock.fetch_one(&mut *self.connection).await?.try_get(0)? {
                     return Ok(());
                 }
@@ -71,7 +71,7 @@ impl Migrations for Link<'_> {
         async move {
             let mut steps = Vec::new();
             if let Some(schema) = self.sessions.options.first_schema().filter(|_| !scripts.is_empty()) {
-                let exists = query(&Text::own(DIALECT, INTROSPECT_SCHEMA)).set("schema", schema);
+                let exists = query(&Sql::own(DIALECT, INTROSPECT_SCHEMA)).set("schema", schema);
                 if exists.fetch_optional(&mut self.session()).await?.is_none() {
                     steps.push(online_step(format!("CREATE SCHEMA {}", quoted(schema))));
                 }

@@ -14,7 +14,7 @@ use crate::driver::unit::UnitError;
 use crate::findings::Checks;
 use crate::findings::{ANOTHER_COLUMN, SKEW_MICROS_MAX, subject};
 use crate::sql::CLAIM_SELECT;
-use crate::statement::text::Text;
+use crate::statement::rendered::Sql;
 use crate::table::introspection::{Column, ColumnKind, Index, TableShape};
 use crate::table::mapping::{Identifier, MarkerMapping, OutboxMapping};
 
@@ -206,7 +206,7 @@ async fn claim_plan(
     mapping: &OutboxMapping,
     shape: &TableShape,
 ) -> Result<Finding, UnitError> {
-    let claim = Text::new(DIALECT, CLAIM_SELECT, mapping.names(), shape);
+    let claim = Sql::new(DIALECT, CLAIM_SELECT, mapping.names(), shape);
     let explain = AssertSqlSafe(format!("EXPLAIN QUERY PLAN {}", claim.sql().replace(":limit", "?")));
     let rows = query(explain).bind(100_u32).persistent(false).fetch_all(connection).await?;
     let steps = rows.iter().map(|row| row.try_get::<String, _>("detail")).collect::<Result<Vec<_>, _>>()?;

@@ -25,7 +25,7 @@ use futures_util::FutureExt;
 use crate::driver::database::{Database, Purpose};
 use crate::driver::session::query;
 use crate::sql::{FOREIGN_DELETE_ADD, FOREIGN_DELETE_SELECT, INTROSPECT_DELETES};
-use crate::statement::text::Text;
+use crate::statement::rendered::Sql;
 use crate::table::introspection::catalog;
 use crate::table::mapping::Identifier;
 use crate::{Backend, Outbox, SourceOutbox, SourceTable};
@@ -101,7 +101,7 @@ impl DeleteWatch {
         let (Some(term), sent) = outbox.delete_progress() else { return Ok(0) };
         let rows = if term_before == Some(term) { self.compare(term, count, sent) } else { 0 };
         if rows > 0 {
-            let add = query(&Text::own(database.dialect(), FOREIGN_DELETE_ADD));
+            let add = query(&Sql::own(database.dialect(), FOREIGN_DELETE_ADD));
             let add = add.set("name", table.as_str()).set("rows", i64::try_from(rows).unwrap_or(i64::MAX));
             let adding = database
                 .transact(Purpose::General, |session| async { Ok(add.execute(session).await?) }.boxed());
@@ -155,7 +155,7 @@ impl<D: Backend> Outbox<D> {
             return Ok(0);
         }
         let select =
-            query(&Text::own(self.dialect(), FOREIGN_DELETE_SELECT)).set("name", table.table.as_str());
+            query(&Sql::own(self.dialect(), FOREIGN_DELETE_SELECT)).set("name", table.table.as_str());
         let rows = self.store().list(select, |row| row.get::<i64>("deleted_rows")).await?;
         Ok(rows.first().map_or(0, |rows| rows.unsigned_abs()))
     }

@@ -9,10 +9,10 @@ use crate::table::diagnostic::counted;
 use crate::{Intake, SourceTable, StrandedRows};
 
 /// Reports values that the table would reject, a missing index on pending rows, and rows in a state that no
-/// relay publishes. `intake` runs the queries on the source table.
+/// relay publishes. `source` runs the queries on the source table.
 pub(super) async fn findings(
     database: &Database,
-    intake: &Intake,
+    source: &Intake,
     table: &SourceTable,
 ) -> Result<Vec<Finding>, StoreError> {
     if table.is_append_only() {
@@ -20,7 +20,7 @@ pub(super) async fn findings(
     }
     let name = table.table.as_str();
     let mut findings = rejected_values(database, table).await?;
-    if let Some(statement) = intake.missing_index().await? {
+    if let Some(statement) = source.missing_index().await? {
         let text = "the pending rows have no index, so each poll reads the whole table, and the relay polls less often";
         findings.push(Finding::warning("source-index-missing", name, text, statement));
     }
@@ -30,13 +30,13 @@ pub(super) async fn findings(
             "neither pending nor sent, because the application writes new events with a value that `pending` lacks, or \
              because an earlier poller was stopped while it was sending them",
             "make them pending again, or list their values in `pending` or `ignored` of [outbox.source]",
-            intake.unknown_rows().await,
+            source.unknown_rows().await,
         ),
         (
             "source-rows-failed",
             "marked as failed by another program",
             "make them pending again, or list their values in `ignored` of [outbox.source]",
-            intake.failed_rows().await,
+            source.failed_rows().await,
         ),
     ] {
         match found {

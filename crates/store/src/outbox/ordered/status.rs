@@ -11,7 +11,7 @@ use crate::driver::unit::UnitError;
 use crate::outbox::order::{BLOCKED_MAX, BlockedAggregate, OrderStatus, RelayShare};
 use crate::outbox::settling::count;
 use crate::sql::{BLOCKED_SELECT, PARTITION_STATUS};
-use crate::statement::text::Text;
+use crate::statement::rendered::Sql;
 
 impl<D: Backend> OrderedOutbox<D> {
     /// Returns the number of partitions per relay, and the aggregates that a DEAD event blocks.
@@ -20,7 +20,7 @@ impl<D: Backend> OrderedOutbox<D> {
         let partitions = self.settings().partitions;
         let table = self.outbox.mapping().table().as_str().to_owned();
         let typed = shape.has("aggregate_type");
-        let blocked = Text::new(self.outbox.dialect(), BLOCKED_SELECT, self.outbox.mapping().names(), &shape);
+        let blocked = Sql::new(self.outbox.dialect(), BLOCKED_SELECT, self.outbox.mapping().names(), &shape);
         let reading = self.outbox.store().read(move |session| {
             async move {
                 let mut status = OrderStatus::default();

@@ -9,6 +9,7 @@ use super::writes::Leased;
 use crate::driver::database::Purpose;
 use crate::driver::session::Row;
 use crate::sql;
+use crate::statement::flag::Flag;
 
 impl Leased {
     /// Runs the search. With `blocks_behind_dead`, dead letters count as unfinished.
@@ -18,15 +19,15 @@ impl Leased {
         blocks_behind_dead: bool,
     ) -> Result<Blockers, StoreError> {
         let layout = &self.layout;
-        let store = self.intake.outbox.store();
-        let retries = self.intake.outbox.prepared().await?;
+        let store = self.source.outbox.store();
+        let retries = self.source.outbox.prepared().await?;
         let mut blockers = Blockers::default();
         let unfinished = |listed| {
             on_retry_table(
                 layout,
                 &retries,
                 sql::COPY_BLOCKERS,
-                &[("block", blocks_behind_dead), ("listed", listed)],
+                &[(Flag::BLOCK, blocks_behind_dead), (Flag::LISTED, listed)],
             )
         };
         // Usually the retry table has no unfinished event at all, and the aggregates need not be sent.
@@ -34,7 +35,7 @@ impl Leased {
         let probing = store.transact(Purpose::Poll, |session| {
             async { Ok(any.fetch_optional(session).await?.is_some()) }.boxed()
         });
-        if self.intake.outbox.reset_if_stale(probing.await)? {
+        if self.source.outbox.reset_if_stale(probing.await)? {
             search.aggregate_ids.sort_unstable();
             search.aggregate_ids.dedup();
             let decode = |row: &Row| {
@@ -47,10 +48,10 @@ impl Leased {
         }
         if let Some(last) = &search.up_to {
             let flags = [
-                ("bounded", last.sequence.is_some() || !layout.reads_sequence),
-                ("excluding", !search.excluded_ids.is_empty()),
+                (Flag::BOUNDED, last.sequence.is_some() || !layout.reads_sequence),
+                (Flag::EXCLUDING, !search.excluded_ids.is_empty()),
             ];
-            let select = layout.bind_cursor(layout.query(sql::INTAKE_BLOCKERS, &flags), last);
+            let select = layout.bind_cursor(layout.query(sql::SOURCE_BLOCKERS, &flags), last);
             let select = layout
                 .bind_aggregates(layout.bind_excluded(select, &search.excluded_ids), &search.aggregates);
             let purpose = self.read_purpose(search.excluded_ids.len().max(search.aggregates.len()));

@@ -29,7 +29,7 @@ impl<D: Backend> SourceOutbox<D> {
         let Some(_turn) = self.leadership.turn().await else { return Ok(Some(Claimed::default())) };
         self.leadership.acquire().await?;
         let Some(leased) = self.leased().await? else { return Ok(Some(Claimed::default())) };
-        let table = leased.layout.traits(self.intake.labels_publications());
+        let table = leased.layout.traits(self.source.labels_publications());
         let mut step = self.shared.leader().begin_claim(self.now(), request, leased.token, table);
         loop {
             let answer = match step {
@@ -48,7 +48,7 @@ impl<D: Backend> SourceOutbox<D> {
                 }
                 Step::Skip(rows) => {
                     // A changed column may be the cause, so the table is inspected again.
-                    self.intake.layout.clear();
+                    self.source.layout.clear();
                     leased.skip(&rows).await.map(|()| Answer::Done)?
                 }
                 Step::Transfer(rows, how) => {
@@ -84,8 +84,8 @@ impl<D: Backend> SourceOutbox<D> {
             }
         };
         // From here on, an error would leave the claimed events to the sweep.
-        let found = self.intake.copy_facts(&claimed.claims).await.inspect_err(|error| {
-            self.intake.layout.clear();
+        let found = self.source.copy_facts(&claimed.claims).await.inspect_err(|error| {
+            self.source.layout.clear();
             tracing::warn!(%error, "cannot look up the source rows of retried events; retrying");
         });
         let Review { decided, withdrawn, detached, mut claimed } =
@@ -94,7 +94,7 @@ impl<D: Backend> SourceOutbox<D> {
         if !decided.is_empty() && self.retries.settle_selection(&selection).await.is_err() {
             // The engine repeats a settle until it succeeds.
             claimed.malformed.extend(decided);
-        } else if let Err(error) = self.intake.drop_copies(&withdrawn, &detached).await {
+        } else if let Err(error) = self.source.drop_copies(&withdrawn, &detached).await {
             tracing::warn!(%error, "cannot drop the copies of rows that are no longer pending; retrying");
         }
         Ok(claimed)
@@ -104,7 +104,7 @@ impl<D: Backend> SourceOutbox<D> {
 impl Leased {
     /// Returns `None` if an operator has yet to adopt the table.
     async fn load_state(&self) -> Result<Option<StoredState>, StoreError> {
-        let state = self.intake.adopt_if_safe(&self.layout).await?;
+        let state = self.source.adopt_if_safe(&self.layout).await?;
         if state.adopted.is_none() {
             self.shared.adoption_warning.call_once(|| {
                 tracing::warn!(
@@ -124,14 +124,14 @@ impl Leased {
 
     /// Returns false if the lease is lost.
     pub(super) async fn record(&self, progress: Progress) -> Result<bool, StoreError> {
-        let update = self.bind_leader(self.layout.query(sql::INTAKE_CHANGE, &[]));
+        let update = self.bind_leader(self.layout.query(sql::SOURCE_CHANGE, &[]));
         let update = update.set("open_terms", progress.open_terms).set("met", progress.rows);
-        Ok(self.intake.execute(update).await? == 1)
+        Ok(self.source.execute(update).await? == 1)
     }
 
     async fn find_horizon(&self) -> Result<Option<String>, StoreError> {
-        let select = self.layout.query(sql::INTAKE_HORIZON, &[]);
-        Ok(self.intake.list(select, |row| row.get::<Option<String>>("horizon")).await?.pop().flatten())
+        let select = self.layout.query(sql::SOURCE_HORIZON, &[]);
+        Ok(self.source.list(select, |row| row.get::<Option<String>>("horizon")).await?.pop().flatten())
     }
 
     /// Returns the purpose of a query whose lists have up to `listed` items. PostgreSQL finds a value in a list by
@@ -147,9 +147,9 @@ impl Leased {
     }
 
     async fn read_page(&self, read: Arc<Read>) -> Result<Page, StoreError> {
-        let store = self.intake.outbox.store();
+        let store = self.source.outbox.store();
         if read.is_idle {
-            let poll = self.layout.query(sql::INTAKE_POLL, &[]);
+            let poll = self.layout.query(sql::SOURCE_POLL, &[]);
             let polling = store.transact(Purpose::Poll, move |session| {
                 async move {
                     let began = Instant::now();
@@ -187,7 +187,7 @@ impl Leased {
 
     /// Forgets the skipped rows that are long overdue, and returns whether others remain.
     async fn forget_vanished_rows(&self) -> Result<bool, StoreError> {
-        self.intake.execute(self.layout.query(sql::PASSED_DELETE, &[])).await?;
-        Ok(self.intake.state(&self.layout).await?.passed_by > 0)
+        self.source.execute(self.layout.query(sql::SKIPPED_DELETE, &[])).await?;
+        Ok(self.source.state(&self.layout).await?.passed_by > 0)
     }
 }

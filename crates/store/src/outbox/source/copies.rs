@@ -19,9 +19,9 @@ use futures_util::FutureExt;
 use uuid::Uuid;
 
 use super::expression::UNEVALUATED;
-use super::intake::Intake;
 use super::layout::{Layout, ROWS_MAX};
 use super::row::Found;
+use super::state::Intake;
 use super::writes::{LOCKED, Leased, UPDATE_IGNORED, Writer};
 use crate::driver::database::Purpose;
 use crate::driver::session::{Bind, Query, Row, Session, query};
@@ -32,12 +32,14 @@ use crate::outbox::prepared::Prepared;
 use crate::outbox::rejected_rows::{bisect, check_count, is_rejection};
 use crate::outbox::settling::micros;
 use crate::sql::{self, File};
-use crate::statement::text::Text;
+use crate::statement::flag::Flag;
+use crate::statement::rendered::Sql;
 use crate::table::append::AppendError;
 use crate::table::diagnostic::fitted;
 
 /// The flags of a read that needs only the ids and checksums of rows, whether they have a copy or not.
-pub(super) const CHECKSUMS_ONLY: [(&str, bool); 3] = [("any_state", true), ("measured", true), UNEVALUATED];
+pub(super) const CHECKSUMS_ONLY: [(Flag, bool); 3] =
+    [(Flag::ANY_STATE, true), (Flag::MEASURED, true), UNEVALUATED];
 
 /// The state in which an event arrives in the retry table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -72,15 +74,15 @@ struct Change {
     error: Option<String>,
 }
 
-/// Renders a statement for the retry table, with the template flags `words`.
+/// Renders a statement for the retry table, with these template flags.
 pub(super) fn on_retry_table(
     layout: &Layout,
     retries: &Prepared,
     file: File,
-    words: &[(&'static str, bool)],
+    flags: &[(Flag, bool)],
 ) -> Query {
-    let words = retries.update_words().chain(words.iter().copied());
-    query(&Text::with_words(layout.dialect, file, &retries.names, &retries.shape, words))
+    let flags = retries.table_flags().chain(flags.iter().copied());
+    query(&Sql::with_flags(layout.dialect, file, &retries.names, &retries.shape, flags))
         .set("outbox", &layout.name)
 }
 
@@ -98,7 +100,7 @@ pub(super) fn row_keys(layout: &Layout, rows: &[RowKey]) -> Vec<Option<String>> 
 /// them as copies.
 pub(super) async fn insert(
     session: &mut Session<'_>,
-    intake: &Intake,
+    source: &Intake,
     layout: &Layout,
     retries: &Prepared,
     found: Vec<Found>,
@@ -112,7 +114,7 @@ pub(super) async fn insert(
     let mut events = Vec::new();
     for row in found {
         let mut event = row.event.map_err(StoreError::Data)?;
-        if intake.labels_publications() {
+        if source.labels_publications() {
             event.set_publication(hex(publication));
         }
         let Event { id, aggregate, event_type, payload, headers, route_key, business_key, .. } = event;
@@ -120,7 +122,7 @@ pub(super) async fn insert(
         events.push(NewEvent { id: Some(id), aggregate, payload, headers, route_key, business_key, ..empty });
         keys.push(row.key);
     }
-    let statement = |file, words: &[_]| on_retry_table(layout, retries, file, words);
+    let statement = |file, flags: &[_]| on_retry_table(layout, retries, file, flags);
 
     // If the application has made a failed row pending again, the new copy replaces its dead letter. In
     // ordered mode, it also takes over the sequence number, to stay ahead of the later events of its
@@ -133,14 +135,14 @@ pub(super) async fn insert(
             .fetch_all(session)
             .await?;
     }
-    statement(sql::COPY_REMOVE, &[("failed", true)])
+    statement(sql::COPY_REMOVE, &[(Flag::FAILED, true)])
         .list("ids", ids(retries, &replaced))
         .execute(session)
         .await?;
     // A row may have been skipped because a finished event without an entry has its id.
     let skipped: Vec<RowKey> =
         keys.iter().filter(|key| key.tries > 0 && layout.table.keeps_rows()).cloned().collect();
-    statement(sql::COPY_REMOVE, &[("finished", true)])
+    statement(sql::COPY_REMOVE, &[(Flag::FINISHED, true)])
         .list("ids", ids(retries, &skipped))
         .execute(session)
         .await?;
@@ -155,16 +157,16 @@ pub(super) async fn insert(
 
     // Give the new rows their original age and due time, and the state that `arrival` asks for.
     let token = if let Arrival::Claimed(token) = arrival { Some(hex(token)) } else { None };
-    let words = [
-        ("claimed", token.is_some()),
-        ("inherited", arrival == Arrival::Inherited),
-        ("replayed", arrival == Arrival::Replayed),
+    let flags = [
+        (Flag::CLAIMED, token.is_some()),
+        (Flag::INHERITED, arrival == Arrival::Inherited),
+        (Flag::REPLAYED, arrival == Arrival::Replayed),
     ];
-    (statement(sql::INTAKE_MOVED, &words).list("ids", ids(retries, &keys)))
+    (statement(sql::SOURCE_MOVED, &flags).list("ids", ids(retries, &keys)))
         .list("ages", ages)
         .list("overdues", overdues)
         .set("token", token)
-        .set("lease", micros(intake.outbox.shared.keeping.lease))
+        .set("lease", micros(source.outbox.shared.keeping.lease))
         .execute(session)
         .await?;
     if layout.table.keeps_rows() {
@@ -186,8 +188,8 @@ impl Leased {
         let mut checked_up_to = self.shared.following_copies.lock().await;
         let contents = self.shared.leader().settled_contents();
         let is_done = self.follow_copies(None, &contents).await?;
-        if !self.layout.has_flag("resettable") {
-            *checked_up_to = self.intake.uncover_changed_rows(&self.layout, &checked_up_to).await?;
+        if !self.layout.has_flag(Flag::RESETTABLE) {
+            *checked_up_to = self.source.uncover_changed_rows(&self.layout, &checked_up_to).await?;
         }
         Ok(is_done)
     }
@@ -205,12 +207,13 @@ impl Leased {
         contents: &SettledContents,
     ) -> Result<bool, StoreError> {
         let layout = &self.layout;
-        let retries = self.intake.outbox.prepared().await?;
+        let retries = self.source.outbox.prepared().await?;
         let listed = event_ids.unwrap_or_default().iter().filter_map(|id| layout.key.row_key(id));
         let limit = event_ids.map_or(ROWS_MAX, <[_]>::len);
-        let select = on_retry_table(layout, &retries, sql::COPY_CHANGED, &[("listed", event_ids.is_some())]);
+        let select =
+            on_retry_table(layout, &retries, sql::COPY_CHANGED, &[(Flag::LISTED, event_ids.is_some())]);
         let select = select.list("row_keys", listed).set("limit", limit as u64);
-        let mut changed = self.intake.list(select, |row| self.decode_change(&retries, row)).await?;
+        let mut changed = self.source.list(select, |row| self.decode_change(&retries, row)).await?;
         for (change, key) in &mut changed {
             let content = contents.get(&EventId::stored(&*key.id));
             // Only a confirmed content may mark its row as sent.
@@ -238,7 +241,7 @@ impl Leased {
                 }
                 Err(error) if is_rejection(&error) => error.to_string(),
                 Err(StoreError::Contended(_)) => LOCKED.to_owned(),
-                Err(error) => return self.intake.layout.reset_if_stale(Err(error)),
+                Err(error) => return self.source.layout.reset_if_stale(Err(error)),
             };
             let reason =
                 format!("the row cannot be given the state of its copy in the retry table: {reason}");
@@ -280,7 +283,7 @@ impl Leased {
             changes.entry(change).or_default().push(key);
         }
         let this = self.clone();
-        let outbox = &self.intake.outbox;
+        let outbox = &self.source.outbox;
         let retries = outbox.prepared().await?;
         let following = outbox.store().transact(Purpose::Settle, move |session| {
             async move {
@@ -320,8 +323,9 @@ impl Leased {
         if rows.is_empty() {
             return Ok(());
         }
-        let words = [("sent", change.state == State::Sent), ("failed", change.state == State::Failed)];
-        let update = layout.list_query(sql::INTAKE_MARK, &rows, &words).set("attempts", change.new_attempts);
+        let flags =
+            [(Flag::SENT, change.state == State::Sent), (Flag::FAILED, change.state == State::Failed)];
+        let update = layout.list_query(sql::SOURCE_MARK, &rows, &flags).set("attempts", change.new_attempts);
         let updated = update.set("error", Bind::lossy(&change.error)).execute(session).await?;
         // A trigger may have changed a column that an expression reads, such as `updated_at`, and that is no edit. If the
         // UPDATE has matched every row, it has locked them all, so nothing else can have changed them.
@@ -354,16 +358,16 @@ impl Leased {
             .execute(session)
             .await?;
         if change.state == State::Sent {
-            let delete = on_retry_table(layout, retries, sql::COPY_REMOVE, &[("sent", true)]);
+            let delete = on_retry_table(layout, retries, sql::COPY_REMOVE, &[(Flag::SENT, true)]);
             let deleted = delete.list("ids", ids(retries, rows)).execute(session).await?;
             check_count("deleting the sent copies", deleted, rows.len())?;
         }
         // A row that is still pending would now be published again. `resettable` means that the table has a
         // marker for failed rows. The read finds only pending rows, and `measured` leaves their payloads out.
         let must_end_pending =
-            change.state == State::Sent || change.state == State::Failed && layout.has_flag("resettable");
+            change.state == State::Sent || change.state == State::Failed && layout.has_flag(Flag::RESETTABLE);
         if must_end_pending
-            && !layout.fetch_where(session, rows, &[("measured", true), UNEVALUATED]).await?.is_empty()
+            && !layout.fetch_where(session, rows, &[(Flag::MEASURED, true), UNEVALUATED]).await?.is_empty()
         {
             return Err(StoreError::Mismatch(UPDATE_IGNORED.into()).into());
         }

@@ -11,13 +11,14 @@ use consign_core::ports::StoreError;
 use futures_util::FutureExt;
 
 use super::copies::{CHECKSUMS_ONLY, on_retry_table, row_keys};
-use super::intake::Intake;
 use super::layout::{Layout, ROWS_MAX};
+use super::state::Intake;
 use crate::driver::failure::is_missing;
 use crate::driver::session::{Row, query};
 use crate::outbox::settling::count;
 use crate::sql;
-use crate::statement::text::Text;
+use crate::statement::flag::Flag;
+use crate::statement::rendered::Sql;
 
 impl Intake {
     /// Returns the facts about those of the claims that are copies.
@@ -69,7 +70,7 @@ impl Intake {
             edits.extend(rows.map(|row| (row.key.id, (row.key.checksum, row.event))));
         }
         // The states come last, so that a row which is deleted meanwhile counts as gone.
-        let select = layout.list_query(sql::INTAKE_ROW_STATES, &entries, &[]);
+        let select = layout.list_query(sql::SOURCE_ROW_STATES, &entries, &[]);
         let decode = |row: &Row| Ok((layout.key.read_id(row)?, decode_state(row)?));
         let states: HashMap<String, RowState> = self.list(select, decode).await?.into_iter().collect();
         let state = |entry: &RowKey| states.get(&*entry.id).copied().unwrap_or(RowState::Gone);
@@ -91,7 +92,7 @@ impl Intake {
         if ids.is_empty() {
             return Ok(HashSet::new());
         }
-        let select = query(&Text::own(self.outbox.dialect(), sql::IN_DOUBT_AMONG));
+        let select = query(&Sql::own(self.outbox.dialect(), sql::IN_DOUBT_AMONG));
         let select = select.set("outbox", self.outbox.mapping().table().as_str()).list("ids", ids);
         match self.outbox.store().list(select, |row| row.get("event_id")).await {
             // Only a config with an HTTP destination has the table.
@@ -109,7 +110,7 @@ impl Intake {
         if let Some(event_id) = withdrawn.first() {
             let layout = self.layout().await?;
             let retries = self.outbox.prepared().await?;
-            let delete = on_retry_table(&layout, &retries, sql::COPY_REMOVE, &[("waiting", true)]);
+            let delete = on_retry_table(&layout, &retries, sql::COPY_REMOVE, &[(Flag::WAITING, true)]);
             self.execute(delete.list("ids", retries.ids.bind_all(withdrawn.iter().map(EventId::as_str))))
                 .await?;
             tracing::info!(
@@ -138,7 +139,7 @@ impl Intake {
             return Ok(Vec::new());
         }
         let entries = self.copy_entries(&layout, None).await?;
-        let edited = self.edited_rows(&layout, entries, &[("pending", true)]).await?;
+        let edited = self.edited_rows(&layout, entries, &[(Flag::PENDING, true)]).await?;
         Ok(edited.into_iter().map(|row| row.id.to_string()).collect())
     }
 
@@ -153,7 +154,7 @@ impl Intake {
         let mut entries = self.copy_entries(layout, Some(after)).await?;
         let last = entries.get(ROWS_MAX - 1).and_then(|entry| layout.key.row_key(&entry.id));
         if !entries.is_empty() {
-            let pending = self.read_checksums(layout, entries.clone(), &[("pending", true)]).await?;
+            let pending = self.read_checksums(layout, entries.clone(), &[(Flag::PENDING, true)]).await?;
             let pending: HashSet<_> = pending.iter().map(|row| (&row.id, row.checksum)).collect();
             entries.retain(|entry| !pending.contains(&(&entry.id, entry.checksum)));
         }
@@ -172,7 +173,7 @@ impl Intake {
         failed_after: Option<&str>,
     ) -> Result<Vec<RowKey>, StoreError> {
         let retries = self.outbox.prepared().await?;
-        let select = layout.query(sql::COPY_ENTRIES, &[("failed", failed_after.is_some())]);
+        let select = layout.query(sql::COPY_ENTRIES, &[(Flag::FAILED, failed_after.is_some())]);
         let decode = |row: &Row| {
             Ok(RowKey { checksum: row.get("checksum")?, ..RowKey::of(retries.ids.read(row, "event_id")?) })
         };
@@ -184,7 +185,7 @@ impl Intake {
         &self,
         layout: &Arc<Layout>,
         entries: Vec<RowKey>,
-        flags: &[(&'static str, bool)],
+        flags: &[(Flag, bool)],
     ) -> Result<Vec<RowKey>, StoreError> {
         let copied: HashMap<_, _> =
             entries.iter().map(|entry| (Arc::clone(&entry.id), entry.checksum)).collect();
@@ -193,12 +194,12 @@ impl Intake {
         Ok(rows)
     }
 
-    /// Reads the current checksums of rows, with further flags of `intake_read.sql`.
+    /// Reads the current checksums of rows, with further flags of `source_read.sql`.
     async fn read_checksums(
         &self,
         layout: &Arc<Layout>,
         rows: Vec<RowKey>,
-        flags: &[(&'static str, bool)],
+        flags: &[(Flag, bool)],
     ) -> Result<Vec<RowKey>, StoreError> {
         let layout = Arc::clone(layout);
         let flags = [flags, &CHECKSUMS_ONLY].concat();
@@ -210,7 +211,7 @@ impl Intake {
     }
 }
 
-/// Decodes a row of `intake_row_states.sql`.
+/// Decodes a row of `source_row_states.sql`.
 fn decode_state(row: &Row) -> Result<RowState, sqlx::Error> {
     Ok(match row.get::<i64>("row_state")? {
         0 => RowState::Due,

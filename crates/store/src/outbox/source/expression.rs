@@ -16,14 +16,15 @@ use crate::driver::session::{Session, query};
 use crate::driver::unit::UnitError;
 use crate::outbox::rejected_rows::bisect;
 use crate::sql;
-use crate::statement::text::Text;
+use crate::statement::flag::Flag;
+use crate::statement::rendered::Sql;
 use crate::table::introspection::{Column, TableShape};
 use crate::table::mapping::{Identifier, Names};
 
 const BYTES_MAX: usize = 8192;
 
 /// The template flag that replaces every expression with NULL, for a read that needs only ids and checksums.
-pub(super) const UNEVALUATED: (&str, bool) = ("unevaluated", true);
+pub(super) const UNEVALUATED: (Flag, bool) = (Flag::UNEVALUATED, true);
 
 /// An expression in the database's own SQL, such as `json_build_object('pattern', type, 'data', payload)`. A
 /// subquery refers to the row by the table's name.
@@ -121,14 +122,14 @@ pub(super) async fn prepare(
     if let Some(hash) = hash_expressions(table) {
         names.define("expressions_hash", hash.to_string());
         names.insert("source_table_alias", Identifier::joined(None, table.table.local()));
-        names.define("intake", "\"source_table_alias\"".into());
+        names.define("source", "\"source_table_alias\"".into());
     }
     let mut payload_needs_cast = false;
     for (number, (setting, expression)) in table.all_expressions().enumerate() {
         // The line break ends a trailing comment.
         names.add_verbatim(format!("({}\n)", expression.as_str()));
         names.define("expression", format!("@verbatim({number})"));
-        let check = Text::new(session.dialect(), sql::INTAKE_EXPRESSION, names, &TableShape::default());
+        let check = Sql::new(session.dialect(), sql::SOURCE_EXPRESSION, names, &TableShape::default());
         let row = query(&check).once().fetch_one(session).await.map_err(|error| {
             let error = UnitError::from(error);
             let Some(cause) = failure_of_expression(&error.meaning()).map(str::to_owned) else {
@@ -162,12 +163,12 @@ impl Layout {
         &self,
         session: &mut Session<'_>,
         rows: &[RowKey],
-        words: &[(&str, bool)],
+        flags: &[(Flag, bool)],
     ) -> Result<Vec<Found>, UnitError> {
         let mut found = Vec::new();
         let mut groups = VecDeque::from([rows.to_vec()]);
         while let Some(group) = groups.pop_front() {
-            let error = match self.select(session, &group, words).await {
+            let error = match self.select(session, &group, flags).await {
                 Ok(rows) => {
                     found.extend(rows);
                     continue;
@@ -184,7 +185,7 @@ impl Layout {
                         "an SQL expression fails on this row: {cause}: correct the row, or {}",
                         settings.join(" or ")
                     );
-                    let rows = self.select(session, &group, &[words, &[UNEVALUATED]].concat()).await?;
+                    let rows = self.select(session, &group, &[flags, &[UNEVALUATED]].concat()).await?;
                     found.extend(rows.into_iter().map(|row| Found { event: Err(reason.clone()), ..row }));
                 }
             }

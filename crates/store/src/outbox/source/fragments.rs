@@ -1,10 +1,10 @@
-//! Writes the SQL fragments that depend on the settings of a source table. `intake_macros.sql` lists them.
+//! Writes the SQL fragments that depend on the settings of a source table. `source_macros.sql` lists them.
 //!
 //! A fragment is template text. Its column names and literals were validated, and all other values are bound.
 //!
 //! A source table is the application's own outbox, so its columns and its markers for pending, sent and
 //! failed rows come from the config. For example, a row may be pending while its column `status` is `'new'`,
-//! and `@is_pending` then tests that. In the text, `@intake` is the table's alias, `@name` calls a macro, and
+//! and `@is_pending` then tests that. In the text, `@source` is the table's alias, `@name` calls a macro, and
 //! `:name` is a parameter. A *pass* is the leader's scan of the pending rows, page by page.
 
 use super::columns::{Columns, is_binary_uuid};
@@ -12,6 +12,7 @@ use super::expression::SqlExpression;
 use super::key::ID_PARTS;
 use super::row::{Field, Origin};
 use super::table::{ColumnValue, ID_COLUMNS_MAX, SourceTable, TypeSource};
+use crate::statement::flag::Flag;
 use crate::table::introspection::ColumnKind;
 use crate::table::mapping::Identifier;
 
@@ -29,7 +30,7 @@ pub(super) struct Fragments<'a> {
 }
 
 fn qualified(name: &Identifier) -> String {
-    format!("@intake.\"{name}\"")
+    format!("@source.\"{name}\"")
 }
 
 fn unqualified(name: &Identifier) -> String {
@@ -66,9 +67,10 @@ impl Fragments<'_> {
         let table = self.table;
         let time =
             |name: &Option<Identifier>| name.as_ref().map_or("@timestamp(NULL)".into(), |it| self.time(it));
-        let fields = fields.iter().map(|(_, origin)| format!("@intake_text({}),", self.value(origin)));
-        let inputs =
-            inputs.iter().map(|name| format!("-- ? !sql_checksum: @bytes({}) AS input,", qualified(name)));
+        let fields = fields.iter().map(|(_, origin)| format!("@source_text({}),", self.value(origin)));
+        let inputs = inputs.iter().map(|name| {
+            format!("-- ? !{}: @bytes({}) AS input,", Flag::SQL_CHECKSUM.name(), qualified(name))
+        });
         let column = |standard| table.column(standard).map_or("NULL".into(), qualified);
         let kind_columns = ["event_type", "route_key"]
             .map(|standard| format!("@left(@text({}), 255) AS {standard}", column(standard)));
@@ -186,7 +188,7 @@ impl Fragments<'_> {
     fn shown(&self, standard: &str) -> String {
         match Origin::of(self.table, standard) {
             Some(Origin::Column(name)) => self.text(&name),
-            Some(Origin::Expression { sql, .. }) => format!("@unless_passed_by({})", self.computed(&sql)),
+            Some(Origin::Expression { sql, .. }) => format!("@unless_skipped({})", self.computed(&sql)),
             None => "NULL".into(),
         }
     }
@@ -352,7 +354,7 @@ impl Fragments<'_> {
         let text = |standard| format!("@text({})", self.shown(standard));
         let number = |standard| format!("@integer({})", self.shown(standard));
         let is_computed = table.expression("payload").is_some();
-        let payload = if is_computed { "@unless_passed_by(@payload)" } else { "@payload" };
+        let payload = if is_computed { "@unless_skipped(@payload)" } else { "@payload" };
         let event_type = match &table.type_source {
             TypeSource::Column => text("event_type"),
             TypeSource::Constant(name) => format!("@text('{name}')"),
@@ -365,7 +367,7 @@ impl Fragments<'_> {
         };
         let stored = table.header_columns.iter().map(|(header, name)| self.entry(header, name));
         let computed = (table.header_expressions.iter())
-            .map(|(header, sql)| format!("'{header}', @unless_passed_by({})", self.computed(sql)));
+            .map(|(header, sql)| format!("'{header}', @unless_skipped({})", self.computed(sql)));
         let entries: Vec<String> = stored.chain(computed).collect();
         let headers = if Origin::of(table, "headers").is_none() && !entries.is_empty() {
             object(entries)

@@ -19,9 +19,9 @@ use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 
 use super::copies::{self, Arrival};
-use super::intake::Intake;
 use super::layout::Layout;
 use super::row::Origin;
+use super::state::Intake;
 use super::table::SourceTable;
 use crate::driver::database::{Backend, Purpose};
 use crate::operators::audit;
@@ -36,6 +36,7 @@ use crate::outbox::Outbox;
 use crate::outbox::prepared::{OptionalColumns, Prepared};
 use crate::outbox::settling::count;
 use crate::sql;
+use crate::statement::flag::Flag;
 use crate::table::introspection::{Column, ColumnKind, TableShape};
 use crate::table::mapping::{OutboxMapping, Statuses};
 
@@ -47,7 +48,7 @@ type Answer<'a, T> = BoxFuture<'a, Result<T, StoreError>>;
 #[derive(Debug)]
 pub(crate) struct KeptRows {
     /// The source table, and its retry table.
-    intake: Intake,
+    source: Intake,
     view: Outbox,
 }
 
@@ -57,7 +58,7 @@ impl<D: Backend> Outbox<D> {
     #[must_use]
     pub fn with_kept_rows(mut self, table: &SourceTable) -> Self {
         if table.keeps_rows() {
-            let intake = self.intake(table.clone());
+            let source = self.intake(table.clone());
             let mut mapping = OutboxMapping::new(table.table.clone());
             // A search looks for indexes on these.
             for standard in ["aggregate_id", "business_key"] {
@@ -71,9 +72,9 @@ impl<D: Backend> Outbox<D> {
                 mapping,
                 relay,
                 self.shared.keeping,
-                Some(intake.clone()),
+                Some(source.clone()),
             );
-            self.kept = Some(Arc::new(KeptRows { intake, view }));
+            self.kept = Some(Arc::new(KeptRows { source, view }));
         }
         self
     }
@@ -109,7 +110,7 @@ impl Intake {
         let audit = audit.clone();
         let replaying = self.outbox.store().transact(Purpose::General, move |session| {
             async move {
-                let mut found = layout.select(session, &keys, &[("sent", true)]).await?;
+                let mut found = layout.select(session, &keys, &[(Flag::SENT, true)]).await?;
                 found.retain(|row| row.event.is_ok());
                 // Replay the events in the requested order, each once, and make them due now.
                 found.sort_by_key(|row| keys.iter().position(|key| key.id == row.key.id));
@@ -134,7 +135,7 @@ impl Intake {
         if self.table.created_at.is_none() && self.table.available_at.is_none() {
             return Ok(None);
         }
-        let select = self.layout().await?.query(sql::INTAKE_OLDEST, &[]).set("limit", PENDING_MAX);
+        let select = self.layout().await?.query(sql::SOURCE_OLDEST, &[]).set("limit", PENDING_MAX);
         let ages = self.list(select, |row| row.get::<Option<i64>>("age_micros")).await?;
         Ok(ages.into_iter().flatten().max().map(|micros| Duration::from_micros(count(micros))))
     }
@@ -174,13 +175,13 @@ fn unless_slow<T>(
 
 impl KeptRows {
     const fn retries(&self) -> &Outbox {
-        &self.intake.outbox
+        &self.source.outbox
     }
 
     /// Counts the sent or the pending rows of the source table.
     pub(crate) async fn count_rows(&self, sent: bool) -> Result<u64, StoreError> {
-        let layout = self.intake.layout().await?;
-        self.intake.count(&layout, &[("sent", sent)], i64::MAX.unsigned_abs()).await
+        let layout = self.source.layout().await?;
+        self.source.count(&layout, &[(Flag::SENT, sent)], i64::MAX.unsigned_abs()).await
     }
 
     /// Adds the source table's rows to the retry table's `status`. A total is unknown if either part timed
@@ -191,14 +192,14 @@ impl KeptRows {
             *total = unless_slow(rows, name, &mut status.gave_up)?.zip(*total).map(|(rows, own)| rows + own);
         }
         let oldest =
-            unless_slow(self.intake.oldest_pending().await, "oldest_pending_seconds", &mut status.gave_up)?;
+            unless_slow(self.source.oldest_pending().await, "oldest_pending_seconds", &mut status.gave_up)?;
         status.oldest_pending = status.oldest_pending.max(oldest.flatten());
         Ok(())
     }
 
     pub(crate) fn oldest_pending(&self) -> Answer<'_, Option<Duration>> {
         Box::pin(async {
-            Ok(self.retries().oldest_pending().await?.max(self.intake.oldest_pending().await?))
+            Ok(self.retries().oldest_pending().await?.max(self.source.oldest_pending().await?))
         })
     }
 
@@ -208,7 +209,7 @@ impl KeptRows {
                 return Ok(Some(traced));
             }
             // The row may have been copied between the two queries.
-            match self.intake.explain_unreadable_row(id.as_str(), self.view.trace(id).await).await? {
+            match self.source.explain_unreadable_row(id.as_str(), self.view.trace(id).await).await? {
                 None => self.retries().trace(id).await,
                 traced => Ok(traced),
             }
@@ -219,7 +220,7 @@ impl KeptRows {
         Box::pin(async move {
             let mut found = self.retries().search(sought, depth, limit).await?;
             let column = if matches!(sought, Sought::Key(_)) { "business_key" } else { "aggregate_id" };
-            if Origin::of(&self.intake.table, column).is_some() {
+            if Origin::of(&self.source.table, column).is_some() {
                 let kept = self.view.search(sought, depth, limit).await?;
                 found.events.extend(kept.events);
                 found.more |= kept.more || found.events.len() > limit as usize;
@@ -352,7 +353,7 @@ impl KeptRows {
             }
             // Without timestamps, a start time cannot be applied, the end time is ignored, and every event is
             // reported with the greatest possible age.
-            let table = &self.intake.table;
+            let table = &self.source.table;
             let is_dated =
                 table.created_at.is_some() || table.sent_values().iter().any(|(_, it)| it.is_now());
             if !is_dated && filter.from.is_some() {
@@ -378,7 +379,7 @@ impl KeptRows {
     pub(crate) fn replay<'a>(&'a self, ids: &'a [EventId], audit: &'a Audit) -> Answer<'a, Vec<EventId>> {
         Box::pin(async move {
             let mut replayed = self.retries().replay(ids, audit).await?;
-            replayed.extend(self.intake.replay(ids, audit).await?);
+            replayed.extend(self.source.replay(ids, audit).await?);
             Ok(replayed)
         })
     }

@@ -9,16 +9,17 @@ use consign_core::internal::source::RowKey;
 use consign_core::ports::StoreError;
 
 use super::expression::SqlExpression;
-use super::intake::Intake;
 use super::layout::Layout;
 use super::page::UNMEASURED_ROWS_MAX;
+use super::state::Intake;
 use super::table::{SourceTable, TypeSource, WhenSent};
 use crate::driver::session::{Row, query};
 use crate::operators::walk::OutboxRow;
 use crate::outbox::Outbox;
 use crate::outbox::prepared::Prepared;
 use crate::sql;
-use crate::statement::text::Text;
+use crate::statement::flag::Flag;
+use crate::statement::rendered::Sql;
 
 /// The number of rows that are searched for types and route keys.
 const SEARCHED_ROWS_MAX: u32 = 100_000;
@@ -89,9 +90,9 @@ impl Reader {
             },
         };
         let Some(table) = table else { return Ok(None) };
-        let intake = outbox.intake(table);
-        let layout = intake.read_layout(false).await?;
-        Ok(Some(Self::Source(intake, Arc::new(layout))))
+        let source = outbox.intake(table);
+        let layout = source.read_layout(false).await?;
+        Ok(Some(Self::Source(source, Arc::new(layout))))
     }
 
     async fn search(&self) -> Result<LatestEvents, StoreError> {
@@ -132,17 +133,17 @@ impl Reader {
     }
 
     async fn list(&self, is_unsorted: bool) -> Result<Vec<Listed>, StoreError> {
-        let words = [("unsorted", is_unsorted)];
+        let flags = [(Flag::UNSORTED, is_unsorted)];
         let decode =
             |id, row: &Row| Ok(Listed { id, kinds: [row.get("event_type")?, row.get("route_key")?] });
         match self {
-            Self::Source(intake, layout) => {
-                let select = layout.query(sql::INTAKE_LATEST, &words).set("limit", SEARCHED_ROWS_MAX);
-                intake.list(select, |row| decode(layout.key.read_id(row)?, row)).await
+            Self::Source(source, layout) => {
+                let select = layout.query(sql::SOURCE_LATEST, &flags).set("limit", SEARCHED_ROWS_MAX);
+                source.list(select, |row| decode(layout.key.read_id(row)?, row)).await
             }
             Self::Outbox(outbox, table) => {
                 let text =
-                    Text::with_words(outbox.dialect(), sql::EVENT_LATEST, &table.names, &table.shape, words);
+                    Sql::with_flags(outbox.dialect(), sql::EVENT_LATEST, &table.names, &table.shape, flags);
                 let select = query(&text).set("limit", SEARCHED_ROWS_MAX);
                 outbox.store().list(select, |row| decode(table.ids.read(row, "event_id")?, row)).await
             }
@@ -153,8 +154,8 @@ impl Reader {
     async fn read(&self, ids: &[&str]) -> Result<Vec<LatestRow>, StoreError> {
         let mut rows: Vec<LatestRow> = match self {
             _ if ids.is_empty() => Vec::new(),
-            Self::Source(intake, layout) => {
-                let found = intake.read_rows(layout, ids.iter().copied().map(RowKey::of).collect()).await?;
+            Self::Source(source, layout) => {
+                let found = source.read_rows(layout, ids.iter().copied().map(RowKey::of).collect()).await?;
                 found
                     .into_iter()
                     .map(|row| LatestRow { id: row.key.id.to_string(), event: row.event })

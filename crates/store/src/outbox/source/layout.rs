@@ -1,6 +1,6 @@
 //! A source table as the database defines it, and the statements for it.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use consign_core::internal::source::{Cursor, OrderKey, RowKey, Sequence, Table};
@@ -16,8 +16,9 @@ use crate::driver::dialect::Dialect;
 use crate::driver::session::{Query, Session, query};
 use crate::driver::unit::UnitError;
 use crate::sql::{self, File};
-use crate::statement::padded;
-use crate::statement::text::{Text, enabled_flags};
+use crate::statement::flag::{Flag, enabled_flags};
+use crate::statement::rendered::Sql;
+use crate::statement::{Rendering, padded};
 use crate::table::ids::IdKind;
 use crate::table::introspection::{ColumnKind, Index, catalog};
 use crate::table::mapping::{Identifier, Names};
@@ -48,7 +49,7 @@ pub(super) struct Layout {
     /// False if the table's key has further columns, as that of a partitioned table has.
     pub(super) has_unique_id: bool,
     pub(super) reading: Reading,
-    /// Whether `intake_read.sql` returns the columns `sequence_text` and `copy_failed`.
+    /// Whether `source_read.sql` returns the columns `sequence_text` and `copy_failed`.
     pub(super) reads_sequence: bool,
     pub(super) reads_copy_failed: bool,
     /// The fields that are read as text, in the order of the result.
@@ -56,8 +57,10 @@ pub(super) struct Layout {
     /// The columns from which the SQL expressions compute.
     pub(super) inputs: Vec<Identifier>,
     pub(super) names: Names,
-    flags: BTreeSet<String>,
-    texts: Mutex<HashMap<(&'static str, Vec<String>), Text>>,
+    /// The flags that are set in every statement on this table.
+    flags: Vec<Flag>,
+    /// The statements that were rendered so far, by file and further flags.
+    statements: Mutex<HashMap<(&'static str, Vec<String>), Sql>>,
 }
 
 impl Layout {
@@ -84,7 +87,7 @@ impl Layout {
 
         let id = &columns[&table.event_id];
         let mut names = Names::from([("append_only_table", table.table.clone())]);
-        let mut flags = flags(dialect, &table, &columns, &key, reading);
+        let mut flags = table_flags(dialect, &table, &columns, &key, reading);
         for (standard, actual) in [
             ("id_character_set", id.character_set.as_ref()),
             ("id_collation", id.collation.as_ref()),
@@ -94,8 +97,10 @@ impl Layout {
             // An index whose name cannot be quoted is not forced.
             if let Some(Ok(actual)) = actual.map(|actual| Identifier::table(&format!("`{actual}`"))) {
                 names.insert(standard, actual);
-                flags.insert(standard.into());
             }
+        }
+        for (flag, standard) in [(Flag::KEY_INDEX, "key_index"), (Flag::PENDING_INDEX, "pending_index")] {
+            flags.extend(names.get(standard).map(|_| flag));
         }
         let on_update = if table.keeps_rows() {
             catalog::automatic_columns(session, &table.table).await?.on_update
@@ -112,7 +117,7 @@ impl Layout {
         // A validated name contains no quote.
         names.define("source_name", format!("'{name}'"));
         let has_unique_id = has_unique_id(dialect, &table, &columns, &indexes);
-        if !has_unique_id && !flags.contains("sql_checksum") {
+        if !has_unique_id && !flags.contains(&Flag::SQL_CHECKSUM) {
             // Only the checksum keeps a write away from an unsent row with the same id.
             let problem = format!(
                 "can have several rows with the same {}: name all columns of its primary key in columns.event_id",
@@ -120,10 +125,9 @@ impl Layout {
             );
             return Err(unfit(&table, problem).into());
         }
-        let texts = Mutex::default();
         Ok(Self {
-            reads_sequence: flags.contains("sequence"),
-            reads_copy_failed: flags.contains("copies"),
+            reads_sequence: flags.contains(&Flag::SEQUENCE),
+            reads_copy_failed: flags.contains(&Flag::COPIES),
             dialect,
             name,
             table,
@@ -135,12 +139,12 @@ impl Layout {
             inputs,
             names,
             flags,
-            texts,
+            statements: Mutex::default(),
         })
     }
 
-    pub(super) fn has_flag(&self, flag: &str) -> bool {
-        self.flags.contains(flag)
+    pub(super) fn has_flag(&self, flag: Flag) -> bool {
+        self.flags.contains(&flag)
     }
 
     /// Returns the facts on which the leader's decisions depend.
@@ -160,32 +164,36 @@ impl Layout {
     }
 
     /// Renders a statement with these template flags.
-    pub(super) fn text(&self, file: File, words: &[(&str, bool)]) -> Text {
-        let mut texts = self.texts.lock().unwrap_or_else(PoisonError::into_inner);
-        let text = texts.entry((file.0, enabled_flags(words.iter().copied()).collect())).or_insert_with_key(
-            |(_, words)| {
-                let present = self.flags.iter().chain(words).cloned().collect();
-                let rendering = self.dialect.rendering().names(&self.names).present(&present);
-                let stored = self.fields.iter().filter_map(|(_, origin)| origin.column());
-                let checked = stored.chain(&self.inputs).collect();
-                Text::rendered(self.dialect, &rendering.list("column", checked), file)
-            },
-        );
-        text.clone()
+    fn render(&self, file: File, flags: &[(Flag, bool)]) -> Sql {
+        let mut statements = self.statements.lock().unwrap_or_else(PoisonError::into_inner);
+        let entry = statements.entry((file.0, enabled_flags(flags.iter().copied()).collect()));
+        let sql = entry.or_insert_with_key(|(_, flags)| {
+            self.with_rendering(flags, |rendering| Sql::rendered(self.dialect, rendering, file))
+        });
+        sql.clone()
+    }
+
+    /// Calls `render` with the table's names, fragments and flags, and with the further flags that are named.
+    pub(super) fn with_rendering<T>(&self, flags: &[String], render: impl FnOnce(&Rendering<'_>) -> T) -> T {
+        let present =
+            self.flags.iter().map(|flag| flag.name().to_owned()).chain(flags.iter().cloned()).collect();
+        let stored = self.fields.iter().filter_map(|(_, origin)| origin.column());
+        let checked = stored.chain(&self.inputs).collect();
+        render(&self.dialect.rendering().names(&self.names).present(&present).list("column", checked))
     }
 
     /// Begins a statement with these template flags.
-    pub(super) fn query(&self, file: File, words: &[(&str, bool)]) -> Query {
-        query(&self.text(file, words))
+    pub(super) fn query(&self, file: File, flags: &[(Flag, bool)]) -> Query {
+        query(&self.render(file, flags))
             .set("outbox", &self.name)
             .set("bytes_max", self.bytes_max())
             .set("cut", self.bytes_max() + 1)
     }
 
-    /// Returns the flag of `intake_read.sql` that takes payloads without measuring them. SQLite measures cheaply,
+    /// Returns the flag of `source_read.sql` that takes payloads without measuring them. SQLite measures cheaply,
     /// and its checksum depends on how a payload is read.
-    pub(super) fn unmeasured_flag(&self) -> (&'static str, bool) {
-        ("unmeasured", !self.dialect.locks_all && !self.has_flag("computed"))
+    pub(super) fn unmeasured_flag(&self) -> (Flag, bool) {
+        (Flag::UNMEASURED, !self.dialect.locks_all && !self.has_flag(Flag::COMPUTED))
     }
 
     /// Returns how many bytes of each payload a read with that flag takes; `None` if the flag is never set.
@@ -212,8 +220,8 @@ impl Layout {
     }
 
     /// Begins a statement on at least one row, and at most [`ROWS_MAX`] or [`Self::sent_rows_max`].
-    pub(super) fn list_query(&self, file: File, rows: &[RowKey], words: &[(&str, bool)]) -> Query {
-        let statement = self.query(file, &[&[("listed", true)], words].concat());
+    pub(super) fn list_query(&self, file: File, rows: &[RowKey], flags: &[(Flag, bool)]) -> Query {
+        let statement = self.query(file, &[&[(Flag::LISTED, true)], flags].concat());
         let statement = statement.cases("checksums", self.pad_list(rows).map(|row| row.checksum));
         if !self.key.is_composite() {
             return statement.cases("ids", self.pad_list(rows).map(|row| self.key.bind(&row.id)));
@@ -236,7 +244,7 @@ impl Layout {
 
     /// Sets the parameters of `@is_after`.
     pub(super) fn bind_cursor(&self, statement: Query, cursor: &Cursor) -> Query {
-        let sequence = self.table.sequence.as_ref().filter(|_| self.has_flag("sequence"));
+        let sequence = self.table.sequence.as_ref().filter(|_| self.has_flag(Flag::SEQUENCE));
         let sequence = sequence.map(|name| bind_text(cursor.sequence.clone(), self.columns[name].kind));
         let values = sequence.into_iter().chain(self.key.bind_parts(&cursor.id));
         CURSOR_PARTS
@@ -247,9 +255,9 @@ impl Layout {
 
     /// Begins the DELETE of some rows. MySQL gets them as JSON.
     pub(super) fn delete(&self, rows: &[RowKey], fenced: bool) -> Query {
-        let checked = self.has_flag("sql_checksum") && rows.iter().any(|row| row.checksum != 0);
-        let words = [("checked", checked), ("fenced", fenced)];
-        let delete = self.list_query(sql::INTAKE_DELETE, rows, &words);
+        let checked = self.has_flag(Flag::SQL_CHECKSUM) && rows.iter().any(|row| row.checksum != 0);
+        let flags = [(Flag::CHECKED, checked), (Flag::FENCED, fenced)];
+        let delete = self.list_query(sql::SOURCE_DELETE, rows, &flags);
         if self.dialect.arrays {
             return delete;
         }
@@ -269,14 +277,14 @@ impl Layout {
         self.fetch_where(session, rows, &[]).await
     }
 
-    /// Like [`Self::fetch`], with the flags of `intake_read.sql`.
+    /// Like [`Self::fetch`], with the flags of `source_read.sql`.
     pub(super) async fn fetch_where(
         &self,
         session: &mut Session<'_>,
         rows: &[RowKey],
-        words: &[(&str, bool)],
+        flags: &[(Flag, bool)],
     ) -> Result<Vec<Found>, UnitError> {
-        let found = self.select(session, rows, words).await?.into_iter();
+        let found = self.select(session, rows, flags).await?.into_iter();
         let mut found: HashMap<_, _> =
             found.map(|row| ((row.key.id.clone(), row.key.checksum), row)).collect();
         let unchanged =
@@ -289,12 +297,12 @@ impl Layout {
         &self,
         session: &mut Session<'_>,
         rows: &[RowKey],
-        words: &[(&str, bool)],
+        flags: &[(Flag, bool)],
     ) -> Result<Vec<Found>, UnitError> {
         let mut found = Vec::new();
         for rows in rows.chunks(ROWS_MAX) {
             let take = &mut |row| self.decode_row(&row).map(|row| found.push(row));
-            self.list_query(sql::INTAKE_READ, rows, words).each(session, take).await?;
+            self.list_query(sql::SOURCE_READ, rows, flags).each(session, take).await?;
         }
         Ok(found)
     }
@@ -306,42 +314,46 @@ impl Layout {
         session: &mut Session<'_>,
         rows: &[RowKey],
     ) -> Result<Vec<RowKey>, UnitError> {
-        if self.has_flag("sql_checksum") {
+        if self.has_flag(Flag::SQL_CHECKSUM) {
             return Ok(rows.to_vec());
         }
-        let found = self.fetch_where(session, rows, &[("any_state", true), UNEVALUATED]).await?;
+        let found = self.fetch_where(session, rows, &[(Flag::ANY_STATE, true), UNEVALUATED]).await?;
         Ok(found.into_iter().map(|row| row.key).collect())
     }
 }
 
 /// Returns the template flags that depend only on the settings and on the types of columns.
-fn flags(
+fn table_flags(
     dialect: Dialect,
     table: &SourceTable,
     columns: &Columns,
     key: &KeyFormat,
     reading: Reading,
-) -> BTreeSet<String> {
+) -> Vec<Flag> {
     let has_sequence = sort_columns(table).len() > table.id_columns().count();
     let has_copies = table.keeps_rows() && reading.is_migrated;
     let flags = [
-        ("json", table.column("payload").is_some_and(|name| columns[name].kind == ColumnKind::Json)),
-        ("expressions", table.has_expressions()),
-        ("computed", table.expression("payload").is_some()),
-        ("created_at", table.created_at.is_some()),
-        ("available_at", table.available_at.is_some()),
-        ("sequence", has_sequence),
-        ("composite", key.is_composite()),
-        ("marked", !table.is_append_only()),
-        ("kept", table.keeps_rows()),
-        ("copies", has_copies),
-        ("resettable", has_copies && !table.failed.is_empty()),
-        ("ordered", reading.is_ordered),
-        ("paged", dialect.sorts_payloads && (has_sequence || key.is_composite() || !table.is_append_only())),
-        ("receipts", dialect.receipts && !table.keeps_rows()),
-        ("sql_checksum", !dialect.locks_all),
+        (Flag::JSON, table.column("payload").is_some_and(|name| columns[name].kind == ColumnKind::Json)),
+        (Flag::EXPRESSIONS, table.has_expressions()),
+        (Flag::COMPUTED, table.expression("payload").is_some()),
+        (Flag::CREATED_AT, table.created_at.is_some()),
+        (Flag::AVAILABLE_AT, table.available_at.is_some()),
+        (Flag::SEQUENCE, has_sequence),
+        (Flag::COMPOSITE, key.is_composite()),
+        (Flag::MARKED, !table.is_append_only()),
+        (Flag::KEPT, table.keeps_rows()),
+        (Flag::COPIES, has_copies),
+        (Flag::RESETTABLE, has_copies && !table.failed.is_empty()),
+        (Flag::ORDERED, reading.is_ordered),
+        (
+            Flag::PAGED,
+            dialect.sorts_payloads && (has_sequence || key.is_composite() || !table.is_append_only()),
+        ),
+        (Flag::RECEIPTS, dialect.receipts && !table.keeps_rows()),
+        (Flag::SQL_CHECKSUM, !dialect.locks_all),
     ];
-    enabled_flags(flags).chain(key.ids.kind().word().map(str::to_owned)).collect()
+    let set = flags.into_iter().filter_map(|(flag, is_set)| is_set.then_some(flag));
+    set.chain(key.ids.kind().flag()).collect()
 }
 
 fn lower(name: &Identifier) -> String {

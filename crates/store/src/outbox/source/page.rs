@@ -20,6 +20,7 @@ use super::table::TypeSource;
 use crate::driver::session::{Query, Session};
 use crate::driver::unit::UnitError;
 use crate::sql;
+use crate::statement::flag::Flag;
 
 /// The number of rows that are read at once where the size of their events is unknown.
 pub(super) const UNMEASURED_ROWS_MAX: usize = 32;
@@ -111,7 +112,7 @@ async fn select(
     layout: &Layout,
     read: &Read,
     cut: Option<usize>,
-    flags: &[(&str, bool)],
+    flags: &[(Flag, bool)],
 ) -> Result<Option<Rows>, UnitError> {
     let mut rows = Rows::default();
     let mut has_cut_payload = false;
@@ -134,20 +135,20 @@ async fn select(
     Ok((!has_cut_payload).then_some(rows))
 }
 
-fn query(layout: &Layout, read: &Read, cut: Option<usize>, more_flags: &[(&str, bool)]) -> Query {
+fn query(layout: &Layout, read: &Read, cut: Option<usize>, more_flags: &[(Flag, bool)]) -> Query {
     let table = &layout.table;
     // No condition may contain an SQL expression, or parse a payload.
     let has_type_column = table.type_source == TypeSource::Column && table.column("event_type").is_some();
     let flags = [
-        ("onward", read.after.is_some()),
-        ("horizon", read.horizon.is_some()),
-        ("excluding", !read.excluded_ids.is_empty()),
-        ("excluding_types", has_type_column && !read.excluded_types.is_empty()),
-        ("excluding_aggregates", !read.excluded_aggregates.is_empty()),
-        ("passing", read.has_skipped_rows),
-        ("unmeasured", cut.is_some()),
+        (Flag::ONWARD, read.after.is_some()),
+        (Flag::HORIZON, read.horizon.is_some()),
+        (Flag::EXCLUDING, !read.excluded_ids.is_empty()),
+        (Flag::EXCLUDING_TYPES, has_type_column && !read.excluded_types.is_empty()),
+        (Flag::EXCLUDING_AGGREGATES, !read.excluded_aggregates.is_empty()),
+        (Flag::SKIPPING, read.has_skipped_rows),
+        (Flag::UNMEASURED, cut.is_some()),
     ];
-    let select = layout.query(sql::INTAKE_READ, &[&flags, more_flags].concat()).set("limit", read.limit);
+    let select = layout.query(sql::SOURCE_READ, &[&flags, more_flags].concat()).set("limit", read.limit);
     let select =
         layout.bind_aggregates(layout.bind_excluded(select, &read.excluded_ids), &read.excluded_aggregates);
     let mut select =

@@ -16,7 +16,7 @@ use crate::outbox::row::StoredRow;
 use crate::outbox::settling::count;
 use crate::table::mapping::Identifier;
 
-/// The length at which `@intake_text` cuts a value.
+/// The length at which `@source_text` cuts a value.
 const TEXT_CUT: usize = 65_536;
 
 /// The part of an event that a column is read into.
@@ -105,7 +105,7 @@ pub(super) fn text_fields(table: &SourceTable) -> Vec<(Field, Origin)> {
 }
 
 impl Layout {
-    /// Decodes a row of `intake_read.sql`.
+    /// Decodes a row of `source_read.sql`.
     pub(super) fn decode_row(&self, row: &Row) -> Result<Found, sqlx::Error> {
         let optional =
             |column, is_read: bool| if is_read { row.get::<Option<i64>>(column) } else { Ok(None) };
@@ -243,7 +243,7 @@ fn string_field(payload: &[u8], path: &str) -> Result<String, String> {
     }
 }
 
-/// Stands in for `@intake_checksum` in a database without a hash function. Tables store the result.
+/// Stands in for `@source_checksum` in a database without a hash function. Tables store the result.
 pub(super) fn checksum<'v>(values: impl Iterator<Item = Option<&'v [u8]>>, payload_bytes: u64) -> i64 {
     let mut digest = Sha256::new_with_prefix(payload_bytes.to_be_bytes());
     for value in values {

@@ -10,7 +10,8 @@ use crate::driver::database::Database;
 use crate::driver::session::{Row, query};
 use crate::outbox::Outbox;
 use crate::sql;
-use crate::statement::text::Text;
+use crate::statement::flag::Flag;
+use crate::statement::rendered::Sql;
 use crate::table::introspection::{Column, ColumnKind, TableShape};
 use crate::table::mapping::{Identifier, Names, OutboxMapping};
 
@@ -50,8 +51,8 @@ pub(crate) async fn read(
     searches_all: bool,
 ) -> Result<Vec<Sampled>, StoreError> {
     // The retry table is a placeholder that is never read.
-    let intake = Outbox::new(database.clone(), OutboxMapping::default(), "").intake(table.clone());
-    let layout = intake.read_layout(false).await?;
+    let source = Outbox::new(database.clone(), OutboxMapping::default(), "").intake(table.clone());
+    let layout = source.read_layout(false).await?;
     let columns = database.table_columns(table.table.clone()).await?.into_iter().filter_map(|(column, _)| {
         let name = Identifier::column(&column.name).ok()?;
         Some(Sampled { name, column, pending: Vec::new(), sent: Vec::new() })
@@ -61,30 +62,34 @@ pub(crate) async fn read(
         .filter(|it| !it.is_among(&table.accepted) && layout.names.get(it.name.as_str()).is_none())
         .collect();
     let names = fragments(&layout, &columns);
-    let select = |rows: &str| {
-        let text = Text::with_words(
+    // Without a flag, the statement reads the first rows that it finds.
+    let select = |rows: Option<Flag>| {
+        let text = Sql::with_flags(
             layout.dialect,
-            sql::INTAKE_SAMPLE,
+            sql::SOURCE_SAMPLE,
             &names,
             &TableShape::default(),
-            [(rows, true)],
+            rows.map(|flag| (flag, true)),
         );
         database.list(query(&text).set("limit", ROWS_MAX).once(), |row| decode(&layout, &columns, row))
     };
 
-    let mut rows = select("pending").await?;
+    let mut rows = select(Some(Flag::PENDING)).await?;
     // The newest rows show what the application writes now. Outside a backlog, the pending ones were just read.
     let has_backlog = rows.len() == ROWS_MAX as usize;
-    if layout.has_flag("key_index") || layout.columns[&table.event_id].numbered {
+    if layout.has_flag(Flag::KEY_INDEX) || layout.columns[&table.event_id].numbered {
         rows.extend(
-            select("newest").await?.into_iter().filter(|row| row.is_sent || row.is_pending && has_backlog),
+            select(Some(Flag::NEWEST))
+                .await?
+                .into_iter()
+                .filter(|row| row.is_sent || row.is_pending && has_backlog),
         );
     }
     if table.keeps_rows() && !rows.iter().any(|row| row.is_sent) {
-        rows.extend(select("first").await?.into_iter().filter(|row| row.is_sent));
+        rows.extend(select(None).await?.into_iter().filter(|row| row.is_sent));
     }
     if searches_all && table.sent_time().is_some() {
-        match select("impossible").await {
+        match select(Some(Flag::IMPOSSIBLE)).await {
             // The table is too large, so the sample has to do.
             Err(StoreError::Contended(_)) => {}
             found => rows.extend(found?),
@@ -109,12 +114,12 @@ impl Sampled {
     }
 }
 
-/// Defines the macros of `intake_sample.sql`. Each column is read as text, and as its distance from now.
+/// Defines the macros of `source_sample.sql`. Each column is read as text, and as its distance from now.
 fn fragments(layout: &Layout, columns: &[Sampled]) -> Names {
     let table = &layout.table;
     let mut list = String::new();
     for (place, sampled @ Sampled { name, column, .. }) in columns.iter().enumerate() {
-        let value = format!("@intake.\"{name}\"");
+        let value = format!("@source.\"{name}\"");
         let is_opaque = column.kind == ColumnKind::Bytes
             || column.kind == ColumnKind::Json && !sampled.is_among(table.column("payload"));
         let text = if is_opaque {
@@ -131,13 +136,13 @@ fn fragments(layout: &Layout, columns: &[Sampled]) -> Names {
         let _ = writeln!(list, "{text} AS text{place}, @integer({ahead}) AS ahead{place},");
     }
     let impossible = table.sent_time().map(|name| match layout.columns[name].kind {
-        ColumnKind::Integer => format!("@intake.\"{name}\" <= 0"),
-        _ => format!("@stored_time(@intake.\"{name}\") NOT BETWEEN '1974-01-01' AND '2999-01-01'"),
+        ColumnKind::Integer => format!("@source.\"{name}\" <= 0"),
+        _ => format!("@stored_time(@source.\"{name}\") NOT BETWEEN '1974-01-01' AND '2999-01-01'"),
     });
     let mut names = layout.names.clone();
     names.define("sampled_columns", list);
     names.define("has_impossible_time", impossible.unwrap_or_default());
-    names.define("first_id_column", format!("@intake.\"{}\"", table.event_id));
+    names.define("first_id_column", format!("@source.\"{}\"", table.event_id));
     names
 }
 

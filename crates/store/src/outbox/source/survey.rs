@@ -5,15 +5,16 @@ use consign_core::event::Event;
 use consign_core::ports::StoreError;
 use futures_util::FutureExt;
 
-use super::intake::{Intake, StrandedRows};
 use super::layout::Layout;
+use super::state::{Intake, StrandedRows};
 use super::table::SourceTable;
 use crate::driver::database::Database;
 use crate::driver::session::query;
 use crate::findings::{ids, status_column};
 use crate::outbox::Outbox;
 use crate::sql;
-use crate::statement::text::{Text, enabled_flags};
+use crate::statement::flag::{Flag, enabled_flags};
+use crate::statement::rendered::Sql;
 use crate::table::ids::UuidBytes;
 use crate::table::introspection::{Column, ColumnKind, TableShape, catalog};
 use crate::table::mapping::{Identifier, Names, OutboxMapping};
@@ -55,18 +56,18 @@ impl Database {
     pub async fn survey_source(&self, table: &SourceTable) -> Result<SourceSurvey, StoreError> {
         // An `Intake` runs the queries on a source table. Its retry table is a placeholder that is never
         // read.
-        let intake = Outbox::new(self.clone(), OutboxMapping::default(), "").intake(table.clone());
-        let layout = intake.read_layout(false).await?;
+        let source = Outbox::new(self.clone(), OutboxMapping::default(), "").intake(table.clone());
+        let layout = source.read_layout(false).await?;
         let no_limit = i64::MAX.unsigned_abs();
-        let first = layout.query(sql::INTAKE_READ, &[]).set("limit", 1);
+        let first = layout.query(sql::SOURCE_READ, &[]).set("limit", 1);
         let first =
-            in_time(intake.list(first, |row| layout.decode_row(row)).await)?.and_then(|mut rows| rows.pop());
+            in_time(source.list(first, |row| layout.decode_row(row)).await)?.and_then(|mut rows| rows.pop());
         let mut survey = SourceSurvey {
-            sent: in_time(intake.count(&layout, &[("sent", true)], no_limit).await)?,
-            pending: in_time(intake.count(&layout, &[], no_limit).await)?,
-            failed: in_time(intake.stranded(&layout, "failed").await)?,
-            unknown: in_time(intake.stranded(&layout, "other").await)?,
-            missing_index: intake.missing_index_of(&layout).await?,
+            sent: in_time(source.count(&layout, &[(Flag::SENT, true)], no_limit).await)?,
+            pending: in_time(source.count(&layout, &[], no_limit).await)?,
+            failed: in_time(source.stranded(&layout, Flag::FAILED).await)?,
+            unknown: in_time(source.stranded(&layout, Flag::OTHER).await)?,
+            missing_index: source.missing_index_of(&layout).await?,
             ..SourceSurvey::default()
         };
         let reading = self.read(move |session| {
@@ -108,11 +109,11 @@ impl Database {
             let name = name(column)?;
             let is_bit = column.kind == ColumnKind::Other && column.declared.starts_with("bit");
             let value =
-                if is_bit { format!("@integer(intake.\"{name}\")") } else { format!("intake.\"{name}\"") };
+                if is_bit { format!("@integer(@source.\"{name}\")") } else { format!("@source.\"{name}\"") };
             values.push(format!("@exact(@left(@text({value}), 300))"));
         }
         for column in presence {
-            values.push(format!("CASE WHEN intake.\"{}\" IS NOT NULL THEN 'set' END", name(column)?));
+            values.push(format!("CASE WHEN @source.\"{}\" IS NOT NULL THEN 'set' END", name(column)?));
         }
         let aliases: Vec<String> = (0..values.len()).map(|place| format!("value{place}")).collect();
         let aliased: Vec<String> =
@@ -120,7 +121,7 @@ impl Database {
         let mut names = Names::from([("append_only_table", table.clone())]);
         names.define("value_aliases", aliases.join(", "));
         names.define("value_columns", aliased.join(", "));
-        let text = Text::new(self.dialect(), sql::INTAKE_VALUES, &names, &TableShape::default());
+        let text = Sql::new(self.dialect(), sql::SOURCE_VALUES, &names, &TableShape::default());
         let select = query(&text).set("depth", depth).set("limit", COMBINATIONS_MAX).once();
         self.list(select, |row| {
             let bytes = (0..values.len()).map(|place| row.get::<Option<Vec<u8>>>(place));
@@ -175,13 +176,13 @@ impl Intake {
     }
 
     async fn missing_index_of(&self, layout: &Layout) -> Result<Option<String>, StoreError> {
-        if !self.table.keeps_rows() || layout.has_flag("pending_index") {
+        if !self.table.keeps_rows() || layout.has_flag(Flag::PENDING_INDEX) {
             return Ok(None);
         }
         // Only the planner knows whether a partial index applies. A database that reads in pages has none.
         let mut plan = String::new();
-        if !layout.has_flag("paged") {
-            let explain = layout.query(sql::INTAKE_PLAN, &[]).once();
+        if !layout.has_flag(Flag::PAGED) {
+            let explain = layout.query(sql::SOURCE_PLAN, &[]).once();
             plan = self.list(explain, |row| row.get::<String>(row.len() - 1)).await?.join("\n");
         }
         // These are the words of PostgreSQL's and SQLite's query plans.
@@ -195,7 +196,7 @@ impl Intake {
             .map_err(|it| StoreError::Schema(it.to_string()));
         names.insert("new_index", index?);
         // PostgreSQL's plan for a partitioned table has an Append node.
-        let flags = enabled_flags([("partitioned", plan.contains("Append"))]).collect();
+        let flags = enabled_flags([(Flag::PARTITIONED, plan.contains("Append"))]).collect();
         let statement =
             layout.dialect.rendering().names(&names).present(&flags).render("@create_pending_index");
         Ok(Some(statement.lines().map(str::trim).collect::<Vec<_>>().join(" ")))

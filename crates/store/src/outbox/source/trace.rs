@@ -6,15 +6,15 @@ use consign_core::event::Event;
 use consign_core::internal::source::RowKey;
 use consign_core::ports::StoreError;
 
-use super::intake::Intake;
+use super::state::Intake;
 use crate::operators::trace::TracedEvent;
 
 /// Returns whether a table whose sent rows are deleted has this row, although it is not pending.
-pub async fn has_ignored_row(intake: &Intake, id: &str) -> Result<bool, StoreError> {
-    Ok(!intake.table.is_append_only()
-        && intake.read_event(id).await?.is_some()
-        && !intake.is_waiting(id).await?
-        && !intake.has_receipt(&*intake.layout().await?, id).await?)
+pub async fn has_ignored_row(source: &Intake, id: &str) -> Result<bool, StoreError> {
+    Ok(!source.table.is_append_only()
+        && source.read_event(id).await?.is_some()
+        && !source.is_waiting(id).await?
+        && !source.has_receipt(&*source.layout().await?, id).await?)
 }
 
 impl Intake {

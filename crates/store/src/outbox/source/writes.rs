@@ -15,8 +15,8 @@ use futures_util::FutureExt;
 use super::Shared;
 use super::copies::{self, Arrival};
 use super::expression::UNEVALUATED;
-use super::intake::Intake;
 use super::layout::{Layout, ROWS_MAX};
+use super::state::Intake;
 use crate::driver::database::Purpose;
 use crate::driver::session::{Bind, Query, Session};
 use crate::driver::unit::UnitError;
@@ -25,6 +25,7 @@ use crate::outbox::prepared::Prepared;
 use crate::outbox::rejected_rows::{bisect, blame_rows, check_count, is_rejection};
 use crate::outbox::settling::micros;
 use crate::sql;
+use crate::statement::flag::Flag;
 use crate::table::diagnostic::cut;
 
 /// Maximum size of the events that one transaction moves, unless it moves only one.
@@ -42,7 +43,7 @@ pub(super) const LOCKED: &str = "another transaction has locked the row";
 /// A source table under one leader lease.
 #[derive(Clone)]
 pub(super) struct Leased {
-    pub(super) intake: Intake,
+    pub(super) source: Intake,
     pub(super) shared: Arc<Shared>,
     pub(super) layout: Arc<Layout>,
     pub(super) lease: LeaderLease,
@@ -97,17 +98,17 @@ impl Writer {
         F: Future<Output = Result<T, StoreError>>,
     {
         let mut result = write(self.leased.clone()).await;
-        let intake = self.leased.intake.clone();
+        let source = self.leased.source.clone();
         if matches!(result, Err(StoreError::Schema(_))) && !self.is_table_fit {
             // The table's columns may have changed.
-            intake.layout.clear();
-            self.leased.layout = intake.layout().await?;
+            source.layout.clear();
+            self.leased.layout = source.layout().await?;
             result = write(self.leased.clone()).await;
         }
         let Err(error) = result else { return result };
         let without_rows = async {
             if !self.is_table_fit {
-                intake.probe_writes().await?;
+                source.probe_writes().await?;
                 self.is_table_fit = true;
             }
             Ok(())
@@ -129,7 +130,7 @@ impl Leased {
             (Action::Transfer(how), _) => return self.remove(&write.rows, Removal::Transfer(how)).await,
             (Action::Finish | Action::Receipt, None) => self.remove(&write.rows, Removal::Sent).await?,
             (Action::Finish | Action::Receipt, Some(receipt)) => {
-                let is_written = self.intake.execute(receipt).await? == 1;
+                let is_written = self.source.execute(receipt).await? == 1;
                 failpoint::pass("receipt.after_commit");
                 if is_written { Written::Except(Vec::new()) } else { Written::LeaseLost }
             }
@@ -157,13 +158,13 @@ impl Leased {
             let result = writer.write(|leased| leased.remove_group(group.clone(), how)).await;
             if result != Ok(true) {
                 // The table's columns may have changed.
-                self.intake.layout.clear();
+                self.source.layout.clear();
                 if !self.is_leader().await? {
                     return Ok(Written::LeaseLost);
                 }
             }
             match result {
-                Ok(all) if how == Removal::Sent && (!all || self.intake.sent_read_back.is_due()) => {
+                Ok(all) if how == Removal::Sent && (!all || self.source.sent_read_back.is_due()) => {
                     skipped.extend(writer.leased.read_back(group, &mut edited).await?);
                 }
                 Ok(false) if keeps_order => {
@@ -180,8 +181,8 @@ impl Leased {
                 }
                 // Looking for locks needs a privilege that the account may lack, and the caller then simply tries again.
                 Err(error @ StoreError::Contended(_)) => {
-                    let select = self.layout.list_query(sql::INTAKE_IDS, &group, &[("unlocked", true)]);
-                    let Ok(free) = self.intake.list(select, |row| self.layout.key.read_id(row)).await else {
+                    let select = self.layout.list_query(sql::SOURCE_IDS, &group, &[(Flag::UNLOCKED, true)]);
+                    let Ok(free) = self.source.list(select, |row| self.layout.key.read_id(row)).await else {
                         return Err(error);
                     };
                     if free.len() == group.len() {
@@ -196,7 +197,7 @@ impl Leased {
         }
         if !skipped.is_empty() {
             // The operator may widen a column of the retry table before the next try.
-            self.intake.outbox.look_again();
+            self.source.outbox.look_again();
         }
         if how == Removal::Sent {
             let first = skipped.first().filter(|_| skipped.len() == rows.len());
@@ -217,12 +218,12 @@ impl Leased {
 
     /// Returns whether every row was removed.
     async fn remove_group(self, rows: Vec<RowKey>, how: Removal) -> Result<bool, StoreError> {
-        self.intake.deletes.fetch_add(rows.len() as u64, Ordering::SeqCst);
+        self.source.deletes.fetch_add(rows.len() as u64, Ordering::SeqCst);
         let this = self.clone();
-        let outbox = &self.intake.outbox;
+        let outbox = &self.source.outbox;
         let arrival = match how {
             Removal::Sent => {
-                let purpose = self.intake.write_purpose();
+                let purpose = self.source.write_purpose();
                 let finishing = outbox.store().transact(purpose, move |session| {
                     async move { this.finish_in(session, &rows).await }.boxed()
                 });
@@ -246,7 +247,7 @@ impl Leased {
             return Ok(false);
         }
         let write = if self.layout.table.keeps_rows() {
-            self.layout.list_query(sql::INTAKE_MARK, &unchanged, &[("sent", true), ("fenced", true)])
+            self.layout.list_query(sql::SOURCE_MARK, &unchanged, &[(Flag::SENT, true), (Flag::FENCED, true)])
         } else {
             self.layout.delete(&unchanged, true)
         };
@@ -262,15 +263,16 @@ impl Leased {
     ) -> Result<Vec<(RowKey, String)>, StoreError> {
         let layout = Arc::clone(&self.layout);
         let listed = rows.clone();
-        let reading = self.intake.outbox.store().read(|session| {
-            async move { layout.select(session, &listed, &[("measured", true), UNEVALUATED]).await }.boxed()
+        let reading = self.source.outbox.store().read(|session| {
+            async move { layout.select(session, &listed, &[(Flag::MEASURED, true), UNEVALUATED]).await }
+                .boxed()
         });
         let pending: HashSet<_> =
             reading.await?.into_iter().map(|row| (row.key.id, row.key.checksum)).collect();
         let (remaining, gone): (Vec<_>, Vec<_>) =
             rows.into_iter().partition(|row| pending.contains(&(Arc::clone(&row.id), row.checksum)));
         if !remaining.is_empty() {
-            self.intake.sent_read_back.record_fault();
+            self.source.sent_read_back.record_fault();
         }
         edited.extend(pending.into_iter().map(|(id, _)| id));
         self.forget(&gone).await?;
@@ -295,7 +297,7 @@ impl Leased {
         if keys.is_empty() || arrival == Arrival::New && keys.len() < rows.len() {
             return Ok(false);
         }
-        copies::insert(session, &self.intake, &self.layout, retries, found, arrival).await?;
+        copies::insert(session, &self.source, &self.layout, retries, found, arrival).await?;
         let removed = if self.layout.table.keeps_rows() {
             keys.len() as u64
         } else {
@@ -309,7 +311,7 @@ impl Leased {
 
     pub(super) async fn is_leader(&self) -> Result<bool, StoreError> {
         let this = self.clone();
-        self.intake.outbox.store().read(|session| async move { this.owns_in(session).await }.boxed()).await
+        self.source.outbox.store().read(|session| async move { this.owns_in(session).await }.boxed()).await
     }
 
     pub(super) async fn owns_in(&self, session: &mut Session<'_>) -> Result<bool, UnitError> {
@@ -330,21 +332,23 @@ impl Leased {
         let rows: BTreeMap<_, _> =
             rows.iter().filter_map(|row| Some((self.layout.key.row_key(&row.0.id)?, row))).collect();
         let delay = |row: &RowKey| micros(Duration::from_secs(1 << (row.tries + 1).clamp(1, DOUBLINGS_MAX)));
-        let insert = (self.layout.query(sql::PASSED_INSERT, &[]).list("row_keys", rows.keys()))
+        let insert = (self.layout.query(sql::SKIPPED_INSERT, &[]).list("row_keys", rows.keys()))
             .list("event_ids", rows.values().map(|(row, _)| cut(&row.id, 255)))
             .list("reasons", rows.values().map(|(_, reason)| Bind::lossy(cut(reason, 1024))))
             .list("tries", rows.values().map(|(row, _)| row.tries + 1))
             .list("delays", rows.values().map(|(row, _)| delay(row)));
         self.shared.leader().expect_skipped_rows();
-        self.intake.execute(insert).await.map(drop)
+        self.source.execute(insert).await.map(drop)
     }
 
     pub(super) async fn forget(&self, rows: &[RowKey]) -> Result<(), StoreError> {
         let keys: Vec<_> =
             rows.iter().filter(|row| row.tries > 0).map(|row| self.layout.key.row_key(&row.id)).collect();
         if !keys.is_empty() {
-            self.intake
-                .execute(self.layout.query(sql::PASSED_DELETE, &[("listed", true)]).list("row_keys", keys))
+            self.source
+                .execute(
+                    self.layout.query(sql::SKIPPED_DELETE, &[(Flag::LISTED, true)]).list("row_keys", keys),
+                )
                 .await?;
         }
         Ok(())
@@ -368,7 +372,7 @@ impl Leased {
         let mut after = 0_i64;
         for _ in 0..limit {
             let select = self.layout.query(sql::RECEIPT_SELECT, &[]).set("after", after);
-            let found = self.intake.list(select, |row| Ok((row.get("id")?, row.get::<String>("sent_rows")?)));
+            let found = self.source.list(select, |row| Ok((row.get("id")?, row.get::<String>("sent_rows")?)));
             let Some((id, lines)) = found.await?.pop() else { return Ok(true) };
             let key = |line: &str| {
                 let (id, checksum) = line.rsplit_once('\t')?;
@@ -379,7 +383,7 @@ impl Leased {
                 break;
             }
             failpoint::pass("receipt.after_delete");
-            self.intake.execute(self.layout.query(sql::RECEIPT_DELETE, &[]).set("id", id)).await?;
+            self.source.execute(self.layout.query(sql::RECEIPT_DELETE, &[]).set("id", id)).await?;
             after = id;
         }
         Ok(false)

@@ -10,6 +10,7 @@ use crate::driver::session::{Row, Session, query};
 use crate::driver::unit::{Pending, UnitError};
 use crate::schema::PENDING_INDEX;
 use crate::sql::{File, INTROSPECT_AUTOMATIC, INTROSPECT_TABLE};
+use crate::statement::flag::Flag;
 use crate::table::introspection::{Column, Index, TableShape};
 use crate::table::mapping::{Identifier, Names, OutboxMapping, own_names};
 
@@ -118,7 +119,7 @@ pub(crate) async fn own_columns(
         let mut present = shape.present();
         let payload = shape.others.get("payload");
         if payload.is_some_and(|column| column.length.is_none_or(|bytes| bytes >= u32::MAX.into())) {
-            present.insert("longblob".into());
+            present.insert(Flag::LONGBLOB.name().into());
         }
         present
     }))
@@ -209,11 +210,11 @@ pub(crate) async fn primary_key_flag(
     table: &Identifier,
     shape: &TableShape,
     columns: &[&str],
-) -> Result<(&'static str, bool), UnitError> {
+) -> Result<(Flag, bool), UnitError> {
     let actual = |column: &&str| shape.column(column).map(|column| column.name.to_ascii_lowercase());
     let wanted: Option<Vec<String>> = columns.iter().map(actual).collect();
     let primary = session.indexes(table).await?.into_iter().find(|index| index.name == "PRIMARY");
-    Ok(("keyed", primary.is_some_and(|index| Some(index.columns()) == wanted)))
+    Ok((Flag::KEYED, primary.is_some_and(|index| Some(index.columns()) == wanted)))
 }
 
 /// Runs an introspection query, which gets the table as `:schema` and `:name`, and quoted as `:table`.

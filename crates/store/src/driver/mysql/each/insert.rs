@@ -7,7 +7,7 @@ use crate::driver::mysql::DIALECT;
 use crate::driver::mysql::each::Run;
 use crate::driver::session::query;
 use crate::statement::packet::{self, weight_of};
-use crate::statement::text::Text;
+use crate::statement::rendered::Sql;
 
 #[derive(Debug)]
 pub(super) struct InsertPlan {
@@ -30,7 +30,7 @@ impl InsertPlan {
         packet::pieces(&places, |rest| packet::rows(rest, weigh))
             .map(|members| {
                 let rows = vec![self.row.as_str(); members.len()].join(", ");
-                let text = Text::written(DIALECT, format!("{} {rows}", self.head));
+                let text = Sql::written(DIALECT, format!("{} {rows}", self.head));
                 let statement = query(&text).bind_all(members.iter().flat_map(|&at| values[at]));
                 Run { members: members.to_vec(), statement }
             })

@@ -15,7 +15,7 @@ use crate::driver::mysql::DIALECT;
 use crate::driver::mysql::each::{Run, Target};
 use crate::driver::session::query;
 use crate::statement::packet;
-use crate::statement::text::Text;
+use crate::statement::rendered::Sql;
 use crate::table::introspection::ColumnKind;
 
 /// The digits of `DECIMAL(65, 30)` on either side of the point.
@@ -89,7 +89,7 @@ impl UpdatePlan {
                     .then_some(first)
             })
             .collect::<Option<_>>()?;
-        let text = Text::written(DIALECT, self.sql(&encodings));
+        let text = Sql::written(DIALECT, self.sql(&encodings));
         let runs = self.group_into_waves(values)?.into_iter().flat_map(|wave| {
             let rows: Vec<(usize, String)> = wave.into_iter().map(|at| (at, json_row(values[at]))).collect();
             let pieces = packet::pieces(&rows, rows_that_fit).map(|piece| {

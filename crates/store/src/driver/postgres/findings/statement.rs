@@ -17,7 +17,7 @@ use crate::driver::session::query;
 use crate::driver::unit::UnitError;
 use crate::inbox::check::CheckedStatement;
 use crate::sql::CHECK_STATEMENT;
-use crate::statement::text::Text;
+use crate::statement::rendered::Sql;
 
 const INSUFFICIENT_PRIVILEGE: &str = "42501";
 
@@ -58,7 +58,7 @@ pub(super) async fn check(
         }
         return Ok(findings);
     }
-    let checks = query(&Text::own(DIALECT, CHECK_STATEMENT))
+    let checks = query(&Sql::own(DIALECT, CHECK_STATEMENT))
         .set("subject", subject)
         .set("sql", sql)
         .set("accepts_no_row", statement.accepts_no_row)

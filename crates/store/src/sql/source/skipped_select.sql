@@ -1,4 +1,4 @@
--- Purpose: lists the rows of a source table that were passed by, or the `listed` one, with the reasons.
+-- Purpose: lists the rows of a source table that were skipped, or the `listed` one, with the reasons.
 -- Locks: none.
 -- Index: primary key.
 SELECT event_id, reason

@@ -2,7 +2,7 @@
 -- Needs: consign_copy
 -- Locks: none.
 -- Index: the primary key of consign_copy, then the key on the id for each entry.
--- Guards: a claimed copy is about to change again. A row that was passed by waits until it is due.
+-- Guards: a claimed copy is about to change again. A row that was skipped waits until it is due.
 -- Why: `state` is 0 for a copy that waits, 1 for a dead or discarded one, 2 for a sent one, and 3 for one that was deleted.
 SELECT changed.event_id AS event_id, changed.checksum AS checksum, changed.state AS state, changed.attempts AS attempts,
     changed.known_attempts AS known_attempts, changed.last_error AS last_error, @integer(passed.tries) AS tries

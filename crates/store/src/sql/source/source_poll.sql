@@ -1,7 +1,7 @@
 -- Purpose: tells an idle relay whether a source table has any row to publish.
--- Needs: append_only_table
+-- Needs: source_table
 -- Locks: none. It has no parameters, so that it can run outside a transaction.
--- Index: that of intake_read.sql. ORDER BY keeps the planner on that index, where deleted rows cost least.
+-- Index: that of source_read.sql. ORDER BY keeps the planner on that index, where deleted rows cost least.
 SELECT 1 AS found
 FROM @searched_table
 WHERE @is_next

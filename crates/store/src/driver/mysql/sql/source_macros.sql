@@ -2,7 +2,7 @@
 
 -- A cast would turn bytes that are not UTF-8 into NULL, where the relay has to report them.
 
--- @define intake_text(value)
+-- @define source_text(value)
 LEFT({value}, 65536)
 
 -- The addition removes the zeros of ZEROFILL.
@@ -19,7 +19,7 @@ CAST(@id_value AS BINARY)
 
 -- @define content_checksum
 CRC32(CONCAT_WS(' ', CRC32(@id_value),
--- * column: COALESCE(CRC32(@intake."column"), -1),
+-- * column: COALESCE(CRC32(@source."column"), -1),
 -- ? created_at: @created_at,
 -- ? expressions: @expressions_hash,
     COALESCE(CRC32(@stored_payload), -1)))

@@ -1,5 +1,5 @@
 -- Purpose: reads a few rows of a source table, so that `consign init` and `consign doctor` can compare them with its settings.
--- Needs: append_only_table
+-- Needs: source_table
 -- Locks: none.
 -- Index: for `pending` rows their index, and for the `newest` rows the key on the id. The search for `impossible` sent times
 --   may read the whole table, so only `consign init` runs it.
@@ -7,7 +7,7 @@ SELECT @sampled_columns
     @integer(@epoch_micros(@now)) AS now_micros,
     @integer(CASE WHEN @is_pending THEN 1 ELSE 0 END) AS row_is_pending,
     @integer(CASE WHEN @is_sent THEN 1 ELSE 0 END) AS row_is_sent
-FROM "append_only_table" AS @intake
+FROM "append_only_table" AS @source
 -- ? pending: WHERE @is_pending
 -- ? impossible: WHERE @is_sent AND @has_impossible_time
 -- ? newest: ORDER BY @first_id_column DESC

@@ -1,4 +1,4 @@
--- Purpose: the fragments of the statements on a source table, which has the alias @intake. The list `column` holds the columns
+-- Purpose: the fragments of the statements on a source table, which has the alias @source. The list `column` holds the columns
 --   of the checksum. outbox/source/fragments.rs writes the macros that depend on the table's settings:
 --   @id_value, @payload, @created_at, @available_at, @sequence_text and @text_columns read a row.
 --   @aggregate_type, @aggregate_id, @event_type and @sequence are columns, or NULL.
@@ -9,41 +9,41 @@
 --   @sort_columns, @cursor_values, @is_after_expanded, @is_page_row and the two that begin with `page` belong to a pass.
 --   @index_columns, @deciding_columns and @index_condition describe the index of the pending rows.
 
--- A table with SQL expressions has its own name as the alias, by which their subqueries refer to the row.
+-- The table's alias. A table with SQL expressions has its own name as the alias, by which their subqueries refer to the row.
 
--- @define intake
+-- @define source
 intake
 
--- A configured SQL expression. Operators see NULL for a row that the relay passes by, because the expression may fail on it.
+-- A configured SQL expression. Operators see NULL for a row that the relay skips, because the expression may fail on it.
 
 -- @define computed(number)
 -- ? !unevaluated: @verbatim({number})
 -- ? unevaluated: NULL
--- @define unless_passed_by(value)
-CASE WHEN @passed(1) IS NULL THEN {value} END
+-- @define unless_skipped(value)
+CASE WHEN @skipped(1) IS NULL THEN {value} END
 -- @define needs_cast(value)
 FALSE
 
--- @define intake_table
-"append_only_table" AS @intake
+-- @define source_table
+"append_only_table" AS @source
 -- ? key_index: @force_index("key_index")
 
 -- The table in a search for pending rows.
 
 -- @define searched_table
--- ? !paged: @intake_table
--- ? paged: "append_only_table" AS @intake
+-- ? !paged: @source_table
+-- ? paged: "append_only_table" AS @source
 -- ? paged pending_index: @force_index("pending_index")
 
 -- The id as the relay reads it. A number is read as text, so that it cannot be misread after its column's type has changed.
 
--- @define intake_id
+-- @define source_id
 -- ? id_bytes: @id_value
 -- ? !id_bytes: @text(@id_value)
 
 -- A column as text. The relay rejects a value that reaches this length.
 
--- @define intake_text(value)
+-- @define source_text(value)
 @left(@text({value}), 65536)
 
 -- Whether a payload is read together with its row. A read of `listed` rows takes any payload that may be published.
@@ -69,7 +69,7 @@ CASE WHEN @is_read THEN @bytes(@payload) END AS payload,
 -- a UUID can come again after a failover or a TRUNCATE, and a row with a sent marker can be rewritten in place. Each driver
 -- defines @row_key, the id as text, and @content_checksum.
 
--- @define intake_checksum
+-- @define source_checksum
 -- ? marked: @content_checksum
 -- ? !marked id_uuid: 0
 -- ? !marked id_bytes: 0
@@ -79,10 +79,10 @@ CASE WHEN @is_read THEN @bytes(@payload) END AS payload,
 
 -- A value of the row's entry in consign_passed_by, and whether its copy in the retry table has failed. NULL without an entry.
 
--- @define passed(value)
+-- @define skipped(value)
 (SELECT {value} FROM consign_passed_by AS passed WHERE passed.outbox = @source_name AND passed.row_key = @row_key)
--- @define is_passed_by
-COALESCE(@passed(passed.retry_at > @utc_now), FALSE)
+-- @define is_skipped
+COALESCE(@skipped(passed.retry_at > @utc_now), FALSE)
 -- @define copy_failed
 @copied(link.failed)
 
@@ -120,7 +120,7 @@ CASE WHEN EXISTS (SELECT 1 FROM consign_copy AS any_link WHERE any_link.outbox =
 -- ? failed copies: AND @copy_failed IS NULL
 -- ? other copies: AND @copy_failed IS NULL
 
--- The next rows of a pass; see intake_read.sql.
+-- The next rows of a pass; see source_read.sql.
 
 -- @define is_next
 -- ? excluding: @is_not_held AND
@@ -129,7 +129,7 @@ CASE WHEN EXISTS (SELECT 1 FROM consign_copy AS any_link WHERE any_link.outbox =
 @is_unsent AND @is_scheduled_now
 -- ? onward: AND @is_after
 -- ? horizon: AND @sequence <= :horizon
--- ? passing: AND NOT @is_passed_by
+-- ? skipping: AND NOT @is_skipped
 -- @define is_not_held
 NOT COALESCE(@id_value IN (:held), FALSE)
 -- @define is_after
@@ -158,7 +158,7 @@ EXISTS (SELECT 1 FROM consign_partition AS lease
         AS status,
     @timestamp(NULL) AS locked_until,
     @kept_columns
-FROM "append_only_table" AS @intake
+FROM "append_only_table" AS @source
 WHERE @copy_failed IS NULL
 -- ? NEW !indexed: AND @is_pending
 -- ? SENT: AND @is_sent

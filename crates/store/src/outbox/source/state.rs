@@ -7,7 +7,7 @@
 //! - *Adoption* records whether the rows that such a table already has are published or deleted. They may
 //!   have been published by another program, so an operator must choose.
 //! - A *receipt* lists rows that were sent and are not deleted yet.
-//! - A row is *passed by* if the leader cannot read, move, mark or delete it. It is recorded in
+//! - A row is *skipped* if the leader cannot read, move, mark or delete it. It is recorded in
 //!   `consign_passed_by`, and tried again later.
 
 use std::sync::Arc;
@@ -31,6 +31,7 @@ use crate::operators::retention::OnSent;
 use crate::outbox::Outbox;
 use crate::outbox::read_back::ReadBack;
 use crate::sql;
+use crate::statement::flag::Flag;
 use crate::table::cache::Cached;
 use crate::table::ids::IdKind;
 
@@ -66,7 +67,7 @@ pub enum ExistingRows {
 pub struct IntakeStatus {
     /// The recorded choice. Until there is one, relays leave an append-only table with rows alone.
     pub adopted: Option<ExistingRows>,
-    /// The number of unsent rows, up to the requested limit. It includes those that were passed by.
+    /// The number of unsent rows, up to the requested limit. It includes those that were skipped.
     pub waiting: u64,
     /// The number of sent rows that are still to be deleted.
     pub receipted: u64,
@@ -135,10 +136,10 @@ impl Intake {
     pub(super) async fn count(
         &self,
         layout: &Layout,
-        state: &[(&str, bool)],
+        state: &[(Flag, bool)],
         limit: u64,
     ) -> Result<u64, StoreError> {
-        let count = layout.query(sql::INTAKE_COUNT, state).set("limit", limit);
+        let count = layout.query(sql::SOURCE_COUNT, state).set("limit", limit);
         Ok(self.list(count, |row| row.get::<u64>("counted")).await?.iter().sum())
     }
 
@@ -147,7 +148,7 @@ impl Intake {
         if self.table.failed.is_empty() {
             return Ok(StrandedRows::default());
         }
-        self.stranded(&*self.layout().await?, "failed").await
+        self.stranded(&*self.layout().await?, Flag::FAILED).await
     }
 
     /// Returns the rows that are neither pending nor sent, failed or ignored, such as those that an earlier poller has
@@ -156,12 +157,12 @@ impl Intake {
         if self.table.has_only_two_states() {
             return Ok(StrandedRows::default());
         }
-        self.stranded(&*self.layout().await?, "other").await
+        self.stranded(&*self.layout().await?, Flag::OTHER).await
     }
 
     /// Counts the rows whose `state` is `failed` or `other`, and returns an example.
-    pub(super) async fn stranded(&self, layout: &Layout, state: &str) -> Result<StrandedRows, StoreError> {
-        let select = layout.query(sql::INTAKE_IDS, &[(state, true)]).set("limit", StrandedRows::COUNTED_MAX);
+    pub(super) async fn stranded(&self, layout: &Layout, state: Flag) -> Result<StrandedRows, StoreError> {
+        let select = layout.query(sql::SOURCE_IDS, &[(state, true)]).set("limit", StrandedRows::COUNTED_MAX);
         let ids = self.list(select, |row| layout.key.read_id(row)).await?;
         Ok(StrandedRows { rows: ids.len() as u64, example: ids.into_iter().next() })
     }
@@ -185,11 +186,9 @@ impl Intake {
         if let Some(problem) = problem {
             return Err(StoreError::Schema(format!("the retry table {name} {problem}")));
         }
-        let source = self.table.table.clone();
+        let table = self.table.table.clone();
         let store = self.outbox.store();
-        store
-            .read(|session| async move { super::check_distinct(session, &source, &name).await }.boxed())
-            .await
+        store.read(|session| async move { super::check_distinct(session, &table, &name).await }.boxed()).await
     }
 
     /// Fails if the database would refuse to mark or delete any row, as it does without the privilege.
@@ -197,8 +196,10 @@ impl Intake {
         let layout = self.layout().await?;
         // Probe the write for a sent row, and the one for a failed row if the table has such a marker.
         for failed in [false, true].into_iter().take(1 + usize::from(!self.table.failed.is_empty())) {
-            let probe =
-                layout.query(sql::INTAKE_PROBE, &[("failed", failed)]).set("attempts", 0).set("error", "");
+            let probe = layout
+                .query(sql::SOURCE_PROBE, &[(Flag::FAILED, failed)])
+                .set("attempts", 0)
+                .set("error", "");
             if let Err(StoreError::Schema(why) | StoreError::Data(why)) =
                 self.list(probe.once(), |_| Ok(())).await
             {
@@ -214,22 +215,23 @@ impl Intake {
     /// Returns whether the table has an unsent event with this id.
     pub async fn is_waiting(&self, event_id: &str) -> Result<bool, StoreError> {
         let layout = self.layout().await?;
-        let select = layout.list_query(sql::INTAKE_IDS, &[RowKey::of(event_id)], &[]).searching();
+        let select = layout.list_query(sql::SOURCE_IDS, &[RowKey::of(event_id)], &[]).searching();
         Ok(!self.has_receipt(&layout, event_id).await? && self.finds_any_row(select).await?)
     }
 
     /// Returns whether the row is published, and only waits to be deleted.
     pub(super) async fn has_receipt(&self, layout: &Layout, event_id: &str) -> Result<bool, StoreError> {
-        let receipt = layout.query(sql::RECEIPT_SELECT, &[("naming", true)]).set("after", 0);
+        let receipt = layout.query(sql::RECEIPT_SELECT, &[(Flag::NAMING, true)]).set("after", 0);
         // A receipt has one line per row: the id, a tab and a checksum.
         let receipt = receipt.set("line", format!("\n{event_id}\t"));
-        Ok(layout.has_flag("receipts") && self.finds_any_row(receipt).await?)
+        Ok(layout.has_flag(Flag::RECEIPTS) && self.finds_any_row(receipt).await?)
     }
 
-    /// Returns up to `limit` of the rows that were passed by, or only the one with `event_id`.
+    /// Returns up to `limit` of the rows that were skipped, or only the one with `event_id`.
     pub async fn passed_by(&self, event_id: Option<&str>, limit: u32) -> Result<Vec<PassedBy>, StoreError> {
         let layout = self.layout().await?;
-        let select = layout.query(sql::PASSED_SELECT, &[("listed", event_id.is_some())]).set("limit", limit);
+        let select =
+            layout.query(sql::SKIPPED_SELECT, &[(Flag::LISTED, event_id.is_some())]).set("limit", limit);
         let select = select.set("row_key", event_id.and_then(|id| layout.key.row_key(id)));
         self.list(select, |row| Ok(PassedBy { event_id: row.get("event_id")?, reason: row.get("reason")? }))
             .await
@@ -246,12 +248,12 @@ impl Intake {
         if self.state(&layout).await?.adopted.is_some() {
             return Ok(None);
         }
-        let (word, action, deleted) = match choice {
+        let (recorded, action, deleted) = match choice {
             ExistingRows::Publish => ("publish", "adopt_publish", 0),
             ExistingRows::Delete => ("delete", "adopt_delete", self.delete_existing(&layout).await?),
         };
         let draft = AuditDraft::new(audit, action, &layout.name);
-        let insert = layout.query(sql::INTAKE_ADOPT, &[]).set("existing_rows", word).set("met", deleted);
+        let insert = layout.query(sql::SOURCE_ADOPT, &[]).set("existing_rows", recorded).set("met", deleted);
         let recording = self.outbox.store().transact(Purpose::General, move |session| {
             async move {
                 insert.execute(session).await?;
@@ -265,7 +267,7 @@ impl Intake {
     /// Deletes the rows that the table has now, and returns their number. One query lists them, so that they
     /// all existed at the same moment.
     async fn delete_existing(&self, layout: &Arc<Layout>) -> Result<u64, StoreError> {
-        let select = layout.query(sql::INTAKE_IDS, &[]).set("limit", EXISTING_ROWS_MAX + 1);
+        let select = layout.query(sql::SOURCE_IDS, &[]).set("limit", EXISTING_ROWS_MAX + 1);
         let table = layout.clone();
         let listing = self.outbox.store().read(move |session| {
             async move {
@@ -297,7 +299,7 @@ impl Intake {
         if state.adopted.is_some() || self.table.is_append_only() && self.may_have_rows(layout).await? {
             return Ok(state);
         }
-        self.execute(layout.query(sql::INTAKE_ADOPT, &[]).set("existing_rows", "publish").set("met", 0))
+        self.execute(layout.query(sql::SOURCE_ADOPT, &[]).set("existing_rows", "publish").set("met", 0))
             .await?;
         self.state(layout).await
     }
@@ -320,7 +322,7 @@ impl Intake {
     pub(super) async fn state(&self, layout: &Layout) -> Result<IntakeStatus, StoreError> {
         let state = |row: &Row| {
             let choice =
-                |word: String| if word == "delete" { ExistingRows::Delete } else { ExistingRows::Publish };
+                |text: String| if text == "delete" { ExistingRows::Delete } else { ExistingRows::Publish };
             Ok(IntakeStatus {
                 adopted: row.get::<Option<String>>("existing_rows")?.map(choice),
                 waiting: 0,
@@ -330,7 +332,7 @@ impl Intake {
                 open_terms: row.get("open_terms")?,
             })
         };
-        Ok(self.list(layout.query(sql::INTAKE_STATE, &[]), state).await?.pop().unwrap_or_default())
+        Ok(self.list(layout.query(sql::SOURCE_STATE, &[]), state).await?.pop().unwrap_or_default())
     }
 
     pub(super) async fn layout(&self) -> Result<Arc<Layout>, StoreError> {
@@ -367,7 +369,7 @@ impl Intake {
     ) -> Result<Vec<Found>, StoreError> {
         let layout = Arc::clone(layout);
         let reading = self.outbox.store().read(move |session| {
-            async move { layout.select_isolating(session, &keys, &[("any_state", true)]).await }.boxed()
+            async move { layout.select_isolating(session, &keys, &[(Flag::ANY_STATE, true)]).await }.boxed()
         });
         reading.await
     }

@@ -1,4 +1,4 @@
--- Purpose: records rows of a source table that the leader passes by, and when it tries them again.
+-- Purpose: records rows of a source table that the leader skips, and when it tries them again.
 -- Locks: the entries.
 -- Index: primary key.
 INSERT INTO consign_passed_by (outbox, row_key, event_id, reason, tries, retry_at)

@@ -1,4 +1,4 @@
--- Purpose: forgets rows that were passed by and have left their table: the `listed` ones, or those that are long overdue.
+-- Purpose: forgets rows that were skipped and have left their table: the `listed` ones, or those that are long overdue.
 -- Locks: the entries.
 -- Index: primary key.
 DELETE FROM consign_passed_by

@@ -1,6 +1,6 @@
 -- Purpose: counts the rows of a source table that are unsent, or have the state that a flag names, up to a limit.
--- Needs: append_only_table
+-- Needs: source_table
 -- Locks: none.
 -- Index: the index of the pending rows. Counting rows in another state may read the whole table.
 SELECT COUNT(*) AS counted
-FROM (SELECT 1 AS found FROM "append_only_table" AS @intake WHERE @has_state LIMIT :limit) AS found;
+FROM (SELECT 1 AS found FROM "append_only_table" AS @source WHERE @has_state LIMIT :limit) AS found;

@@ -15,7 +15,7 @@ LEFT(@exact_text(@id_value), 255)
 
 -- @define content_checksum
 hash_record_extended(ROW(@exact_text(@id_value),
--- * column: @exact_text(@intake."column"),
+-- * column: @exact_text(@source."column"),
 -- ? created_at: @created_at,
 -- ? expressions: @expressions_hash,
     @exact_text(@stored_payload)), 0)

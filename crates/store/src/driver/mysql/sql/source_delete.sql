@@ -1,22 +1,22 @@
 -- Purpose: deletes the listed rows of a source table. A range would also delete rows that committed late.
--- Needs: append_only_table
+-- Needs: source_table
 -- Locks: the rows.
 -- Index: the key on the id.
 -- Guards: the rows are still pending. `fenced` requires the leader's lease, and `checked` an unchanged checksum.
 -- Why: if an IN list names most rows of a table, both servers scan it despite FORCE INDEX, and wait for the uncommitted rows of
 --   producers. A join looks up each row by itself, provided that the id has the collation of its column.
-DELETE @intake
--- ? composite: FROM @intake_table WHERE @is_listed
--- ? composite checked: AND @intake_checksum IN (:checksums)
+DELETE @source
+-- ? composite: FROM @source_table WHERE @is_listed
+-- ? composite checked: AND @source_checksum IN (:checksums)
 -- ? !composite: FROM JSON_TABLE(:rows, '$[*]'
 -- ? !composite:     COLUMNS (id VARCHAR(255) CHARACTER SET utf8mb4 PATH '$[0]', checksum BIGINT PATH '$[1]')) AS listed
--- ? !composite: STRAIGHT_JOIN @intake_table ON @id_value =
+-- ? !composite: STRAIGHT_JOIN @source_table ON @id_value =
 -- ? id_bytes: UNHEX(listed.id)
 -- ? id_number: CAST(listed.id AS DECIMAL(20))
 -- ? id_uuid: listed.id
 -- ? !composite !id_bytes !id_number !id_uuid: CONVERT(listed.id USING "id_character_set") COLLATE "id_collation"
 -- ? !composite: WHERE TRUE
--- ? !composite checked: AND @intake_checksum = listed.checksum
+-- ? !composite checked: AND @source_checksum = listed.checksum
 -- ? marked: AND @is_pending
 -- ? fenced: AND @is_leader
 ;

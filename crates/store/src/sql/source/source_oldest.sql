@@ -1,7 +1,7 @@
 -- Purpose: returns how long the first due rows of a source table have been waiting at most.
--- Needs: append_only_table
+-- Needs: source_table
 -- Locks: none.
--- Index: that of intake_read.sql.
+-- Index: that of source_read.sql.
 SELECT MAX(waiting.age_micros) AS age_micros
 FROM (
     SELECT @micros_between(COALESCE(@available_at, @created_at), @now) AS age_micros

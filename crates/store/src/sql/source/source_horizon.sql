@@ -1,7 +1,7 @@
 -- Purpose: returns the highest sequence among the pending rows of a source table, at which the next pass ends.
--- Needs: append_only_table
+-- Needs: source_table
 -- Locks: none.
--- Index: that of intake_read.sql, backwards.
+-- Index: that of source_read.sql, backwards.
 SELECT @text(MAX(@sequence)) AS horizon
 FROM @searched_table
 WHERE @is_pending;

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use crate::driver::dialect::Dialect;
 use crate::sql::File;
+use crate::statement::flag::{Flag, enabled_flags};
 use crate::statement::{Draft, Part, Rendering};
 use crate::table::introspection::TableShape;
 use crate::table::mapping::Names;
@@ -11,41 +12,41 @@ use crate::table::mapping::Names;
 /// A statement with its names, macros and optional lines resolved. Only its values and list lengths are
 /// missing. Clones are cheap.
 #[derive(Clone, Debug)]
-pub(crate) struct Text {
+pub(crate) struct Sql {
     dialect: Dialect,
     draft: Arc<Draft>,
 }
 
-impl Text {
+impl Sql {
     /// Renders a statement that needs no name mapping, such as one on consign's own tables.
     pub(crate) fn own(dialect: Dialect, file: File) -> Self {
         Self::rendered(dialect, &dialect.rendering(), file)
     }
 
-    /// Like [`Self::own`], with template flags. Each of `words` is a flag's name and whether it is set.
-    pub(crate) fn own_where<'w>(
+    /// Like [`Self::own`], with template flags. Each flag comes with whether it is set.
+    pub(crate) fn own_where(
         dialect: Dialect,
         file: File,
-        words: impl IntoIterator<Item = (&'w str, bool)>,
+        flags: impl IntoIterator<Item = (Flag, bool)>,
     ) -> Self {
-        Self::with_words(dialect, file, &Names::new(), &TableShape::default(), words)
+        Self::with_flags(dialect, file, &Names::new(), &TableShape::default(), flags)
     }
 
     /// Renders `file` for a table's names and columns.
     pub(crate) fn new(dialect: Dialect, file: File, names: &Names, shape: &TableShape) -> Self {
-        Self::with_words(dialect, file, names, shape, [])
+        Self::with_flags(dialect, file, names, shape, [])
     }
 
     /// Like [`Self::new`], with template flags, which turn the file's `-- ? flag:` lines on or off.
-    pub(crate) fn with_words<'w>(
+    pub(crate) fn with_flags(
         dialect: Dialect,
         file: File,
         names: &Names,
         shape: &TableShape,
-        words: impl IntoIterator<Item = (&'w str, bool)>,
+        flags: impl IntoIterator<Item = (Flag, bool)>,
     ) -> Self {
         let mut present = shape.present();
-        present.extend(enabled_flags(words));
+        present.extend(enabled_flags(flags));
         Self::rendered(dialect, &dialect.rendering().names(names).present(&present), file)
     }
 
@@ -72,11 +73,4 @@ impl Text {
     pub(crate) fn sql(&self) -> String {
         self.draft.sized(1, 1)
     }
-}
-
-/// Returns the names of the template flags that are set.
-pub(crate) fn enabled_flags<'w>(
-    words: impl IntoIterator<Item = (&'w str, bool)>,
-) -> impl Iterator<Item = String> {
-    words.into_iter().filter(|(_, is_set)| *is_set).map(|(word, _)| word.to_owned())
 }
