@@ -14,6 +14,7 @@ pub use crate::operators::source::spellings::{
     PENDING_VALUES, SENT_VALUES, TRUTHS, is_boolean, is_version, truth,
 };
 pub use crate::outbox::source::latest::{LatestEvents, LatestRow, latest_events};
+pub use crate::outbox::source::listing::source_statements;
 pub use crate::outbox::source::trace::has_ignored_row;
 pub use crate::outbox::source::{take_marking_failure, waiting_rows};
 pub use crate::table::introspection::catalog::check_not_hidden;

@@ -5,11 +5,13 @@ use std::fmt::Write;
 use anyhow::Context;
 use consign_config::{ConfigArguments, parts};
 use consign_operations::output::{self, Exit};
+use consign_store::internal::source_statements;
 
 #[derive(Debug, clap::Args)]
 #[command(
     after_help = "Examples:\n  consign sql --config consign.toml\n  consign sql claim_select claim_mark\n  \
-         consign sql dead_event_select --with by_event_type\n  consign sql --json\n\nThe statements use your \
+         consign sql dead_event_select --with by_event_type\n  consign sql source_read source_mark\n  \
+         consign sql --json\n\nThe statements use your \
          table and column names, and work in PREPARE. Lists and multi-row inserts are shown with one item. \
          Filters and other options are off unless you name them with --with. Statements on missing tables \
          are left out; `consign migrate --print` shows the DDL. The command changes nothing."
@@ -35,10 +37,13 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
     let Arguments { config, names, outbox, with, json } = arguments;
     let config = config.load()?;
     let outbox = config.outboxes.iter().find(|known| outbox.as_ref().is_none_or(|name| *name == known.name));
-    let outbox = outbox.context("the config has no outbox of this name: `consign status` lists them")?;
-    let (outbox, markers) = parts::outbox_as_relayed(&config, outbox).await?;
+    let configured = outbox.context("the config has no outbox of this name: `consign status` lists them")?;
+    let (outbox, markers) = parts::outbox_as_relayed(&config, configured).await?;
     let with: Vec<&str> = with.iter().map(String::as_str).collect();
     let mut statements = outbox.statements(&markers, &with).await?;
+    if let Some(table) = &configured.append_only {
+        statements.extend(source_statements(&outbox, table, config.relay.settings.order, &with).await?);
+    }
     if let Some(name) = names.iter().find(|name| !statements.contains_key(name.as_str())) {
         anyhow::bail!(
             "there is no statement {name:?} for the tables of this database: `consign sql` lists all"

@@ -106,6 +106,16 @@ async fn deploy(database: Database, rows: u32) -> Deployment {
     deployment
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn sql_prints_the_read_and_the_mark_with_the_names_of_the_table() {
+    let deployment = deploy(Database::Sqlite, 1).await;
+    set_up(&deployment.config);
+    let print = |name| run_command(&["sql", name], &deployment.config).stdout.replace('`', "\"");
+
+    assert_contains(&print("source_read"), &[r#"FROM "outbox""#, r#"."type""#, r#"."sent_at" IS NULL"#]);
+    assert_contains(&print("source_mark"), &[r#"UPDATE "outbox""#, r#"SET "sent_at" = "#, r#"."id" IN ("#]);
+}
+
 async fn after_each_kill_the_unsent_rows_are_pending_and_the_order_holds(database: Database) {
     const ROWS: u32 = 60;
     let deployment = deploy(database, ROWS).await;

@@ -9,9 +9,9 @@
 //!   and `fragments`.
 //! - The leader: `claim` runs the steps of a claim, `page` and `blockers` its queries, `row` decodes, and `writes`
 //!   writes. `copies` follows the retry table, and `copy_facts` looks up the rows of copies.
-//! - Operators: `state` has the table's state, `kept` serves their queries, `survey` serves `consign init`, and
-//!   `latest` serves `consign preview`.
-//!   `sample` reads the rows that `init` and `doctor` compare with the settings.
+//! - Operators: `state` has the table's state, `kept` serves their queries, and `trace` explains single rows.
+//!   `survey` serves `consign init`, `latest` serves `consign preview`, and `listing` serves `consign sql`. `sample`
+//!   reads the rows that `init` and `doctor` compare with the settings.
 
 mod blockers;
 mod claim;
@@ -24,6 +24,7 @@ pub(super) mod kept;
 mod key;
 pub(crate) mod latest;
 mod layout;
+pub(crate) mod listing;
 mod page;
 mod row;
 pub(crate) mod sample;

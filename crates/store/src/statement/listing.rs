@@ -2,6 +2,7 @@
 //!
 //! The SQL files are templates. They use default names, macros such as `@now`, and optional lines that are
 //! marked with `-- ? CONDITION`. This module renders each file for the tables that exist in one database.
+//! `outbox/source/listing.rs` renders the statements on a source table.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -99,7 +100,7 @@ impl<D: Backend> Outbox<D> {
 }
 
 impl Statement {
-    fn new(dialect: Dialect, template: &str, rendering: &Rendering<'_>) -> Self {
+    pub(crate) fn new(dialect: Dialect, template: &str, rendering: &Rendering<'_>) -> Self {
         let comment = template.split_inclusive('\n').take_while(|line| is_comment(line)).collect();
         let mut statement = Self { comment, ..Self::default() };
         statement.append(dialect, &rendering.draft(template));

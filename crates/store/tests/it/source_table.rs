@@ -6,6 +6,7 @@ mod operators;
 mod order;
 mod shapes;
 mod stale_copies;
+mod statements;
 
 use std::collections::BTreeSet;
 use std::time::Duration;

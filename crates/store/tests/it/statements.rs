@@ -32,13 +32,18 @@ async fn every_statement_has_a_purpose_and_can_be_prepared(place: Place) {
     statements.retain(|&name, _| place != Place::MARIADB || name != "ordered_chains");
     assert!(statements.len() > 150, "{:?}", statements.keys());
 
+    assert_preparable(&site, statements).await;
+}
+
+/// Asserts that each statement has a purpose, and that the database can prepare it.
+pub async fn assert_preparable(site: &Site, statements: BTreeMap<&str, Statement>) {
     let mut failures = Vec::new();
     for (name, Statement { comment, sql, .. }) in statements {
         assert!(comment.starts_with("-- Purpose: "), "{name}");
         // MySQL would take an unknown macro for a user variable.
         assert!(!sql.replace("@@", "").contains('@'), "{name} has an unknown macro: {sql}");
         let sql = AssertSqlSafe(sql).into_sql_str();
-        let error = match &site {
+        let error = match site {
             Site::Server(bench) => bench.pool.prepare(sql).await.err(),
             Site::Postgres(scratch) => scratch.pool.prepare(sql).await.err(),
             Site::File(file) => file.pool.prepare(sql).await.err(),

@@ -310,22 +310,21 @@ impl Leased {
         rows: &[RowKey],
     ) -> Result<(), UnitError> {
         let layout = &self.layout;
-        let assignments = match change.state {
-            State::Sent => "set_sent",
-            State::Failed => "set_failed",
-            State::Waiting => "set_retrying",
+        let (mark, assignments) = match change.state {
+            State::Sent => (Flag::SENT, "set_sent"),
+            State::Failed => (Flag::FAILED, "set_failed"),
+            State::Waiting => (Flag::RETRYING, "set_retrying"),
             State::Gone => return Ok(()),
         };
-        if layout.names.fragment(assignments).is_none_or(str::is_empty) {
+        if !layout.has_assignments(assignments) {
             return Ok(());
         }
         let rows = layout.unchanged(session, rows).await?;
         if rows.is_empty() {
             return Ok(());
         }
-        let flags =
-            [(Flag::SENT, change.state == State::Sent), (Flag::FAILED, change.state == State::Failed)];
-        let update = layout.list_query(sql::SOURCE_MARK, &rows, &flags).set("attempts", change.new_attempts);
+        let update =
+            layout.list_query(sql::SOURCE_MARK, &rows, &[(mark, true)]).set("attempts", change.new_attempts);
         let updated = update.set("error", Bind::lossy(&change.error)).execute(session).await?;
         // A trigger may have changed a column that an expression reads, such as `updated_at`, and that is no edit. If the
         // UPDATE has matched every row, it has locked them all, so nothing else can have changed them.

@@ -194,7 +194,7 @@ impl Intake {
         Ok(rows)
     }
 
-    /// Reads the current checksums of rows, with further flags of `source_read.sql`.
+    /// Reads the current checksums of rows, with further flags of `source_read_listed.sql`.
     async fn read_checksums(
         &self,
         layout: &Arc<Layout>,

@@ -147,14 +147,23 @@ impl Layout {
         self.flags.contains(&flag)
     }
 
+    /// Returns false if a fragment such as `set_failed` is empty, because the table has no column to write.
+    pub(super) fn has_assignments(&self, fragment: &str) -> bool {
+        self.names.fragment(fragment).is_some_and(|text| !text.is_empty())
+    }
+
+    pub(super) fn sequence(&self) -> Sequence {
+        match &self.table.sequence {
+            None => Sequence::Absent,
+            Some(name) if self.columns[name].numbered => Sequence::Serial,
+            Some(_) => Sequence::PerAggregate,
+        }
+    }
+
     /// Returns the facts on which the leader's decisions depend.
     pub(super) fn traits(&self, labels_publications: bool) -> Table {
         Table {
-            sequence: match &self.table.sequence {
-                None => Sequence::Absent,
-                Some(name) if self.columns[name].numbered => Sequence::Serial,
-                Some(_) => Sequence::PerAggregate,
-            },
+            sequence: self.sequence(),
             keeps_rows: self.table.keeps_rows(),
             has_unique_id: self.has_unique_id,
             has_schedule: self.table.available_at.is_some(),
@@ -277,7 +286,7 @@ impl Layout {
         self.fetch_where(session, rows, &[]).await
     }
 
-    /// Like [`Self::fetch`], with the flags of `source_read.sql`.
+    /// Like [`Self::fetch`], with the flags of `source_read_listed.sql`.
     pub(super) async fn fetch_where(
         &self,
         session: &mut Session<'_>,
@@ -302,7 +311,7 @@ impl Layout {
         let mut found = Vec::new();
         for rows in rows.chunks(ROWS_MAX) {
             let take = &mut |row| self.decode_row(&row).map(|row| found.push(row));
-            self.list_query(sql::SOURCE_READ, rows, flags).each(session, take).await?;
+            self.list_query(sql::SOURCE_READ_LISTED, rows, flags).each(session, take).await?;
         }
         Ok(found)
     }

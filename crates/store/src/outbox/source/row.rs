@@ -105,7 +105,7 @@ pub(super) fn text_fields(table: &SourceTable) -> Vec<(Field, Origin)> {
 }
 
 impl Layout {
-    /// Decodes a row of `source_read.sql`.
+    /// Decodes a row of `source_read.sql` or `source_read_listed.sql`.
     pub(super) fn decode_row(&self, row: &Row) -> Result<Found, sqlx::Error> {
         let optional =
             |column, is_read: bool| if is_read { row.get::<Option<i64>>(column) } else { Ok(None) };

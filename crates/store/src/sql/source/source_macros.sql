@@ -35,6 +35,24 @@ FALSE
 -- ? paged: "append_only_table" AS @source
 -- ? paged pending_index: @force_index("pending_index")
 
+-- The select list of both reads, which outbox/source/row.rs decodes: the event's fields, the row's checksum, what consign's own
+-- tables record about the row, its place in the order, its times, and its payload or the size of that.
+
+-- @define source_columns
+    @text_columns
+    @source_id AS event_id,
+-- ? sql_checksum: @integer(@source_checksum) AS checksum,
+-- ? !sql_checksum: NULL AS checksum,
+-- ? skipping: @integer(@skipped(passed.tries)) AS tries,
+-- ? !skipping: NULL AS tries,
+-- ? copies: @integer(@copy_failed) AS copy_failed,
+-- ? ordered: @order_key AS order_key,
+-- ? sequence: @sequence_text AS sequence_text,
+-- ? created_at: @epoch_micros(@created_at) AS created_at_micros,
+-- ? created_at: @micros_between(@created_at, @now) AS age_micros,
+-- ? available_at: @micros_between(@available_at, @now) AS overdue_micros,
+    @payload_columns
+
 -- The id as the relay reads it. A number is read as text, so that it cannot be misread after its column's type has changed.
 
 -- @define source_id

@@ -1,4 +1,4 @@
--- Purpose: marks the listed rows of a source table as `sent` or `failed`, or records a failed attempt of rows that are retried.
+-- Purpose: marks the listed rows of a source table as `sent` or `failed`, or records a failed attempt while `retrying` them.
 -- Needs: source_table
 -- Locks: the rows.
 -- Index: the key on the id.
@@ -7,7 +7,7 @@
 UPDATE @source_table
 -- ? sent: SET @set_sent
 -- ? failed: SET @set_failed
--- ? !sent !failed: SET @set_retrying
+-- ? retrying: SET @set_retrying
 WHERE @is_listed
 -- ? key_index: AND @recheck((@is_pending OR @is_failed))
 -- ? !key_index: AND (@is_pending OR @is_failed)
