@@ -33,8 +33,8 @@ impl<'c> Session<'c> {
     }
 
     /// Like [`Self::own`], with template flags.
-    pub(crate) fn own_where(&self, file: File, flags: impl IntoIterator<Item = (Flag, bool)>) -> Sql {
-        Sql::own_where(self.dialect(), file, flags)
+    pub(crate) fn own_with_flags(&self, file: File, flags: impl IntoIterator<Item = (Flag, bool)>) -> Sql {
+        Sql::own_with_flags(self.dialect(), file, flags)
     }
 
     /// Runs one or more statements that have no bound values.

@@ -146,8 +146,11 @@ impl InDoubtLog for InDoubtTable {
 
     /// `cleared` means that no call can have taken effect, so the event is no longer in doubt.
     async fn land(&self, departure: &Departure, cleared: bool) -> Result<(), StoreError> {
-        let update =
-            query(&Sql::own_where(self.outbox.dialect(), IN_DOUBT_ATTEMPT_ENDED, [(Flag::CLEARED, cleared)]));
+        let update = query(&Sql::own_with_flags(
+            self.outbox.dialect(),
+            IN_DOUBT_ATTEMPT_ENDED,
+            [(Flag::CLEARED, cleared)],
+        ));
         self.update_record(update, departure, &departure.token).await.map(drop)
     }
 }

@@ -85,7 +85,7 @@ impl<D: Backend> Outbox<D> {
         limit: u32,
     ) -> Result<OpenEffects, StoreError> {
         let listed = |file| {
-            query(&Sql::own_where(self.dialect(), file, [(Flag::BY_DESTINATION, true)]))
+            query(&Sql::own_with_flags(self.dialect(), file, [(Flag::BY_DESTINATION, true)]))
                 .set("outbox", self.mapping().table().as_str())
                 .set("destination", destination)
                 .set("grace", micros(grace))

@@ -182,7 +182,7 @@ impl<'p> Tables<'p> {
 
     /// Returns a statement for the current layout, with `:outbox` set.
     pub(super) fn query(self, session: &Session<'_>, file: File) -> Query {
-        query(&session.own_where(file, [(Flag::DIGEST, self.migrated)])).set("outbox", self.outbox)
+        query(&session.own_with_flags(file, [(Flag::DIGEST, self.migrated)])).set("outbox", self.outbox)
     }
 
     /// Reads the records of `ids`, and locks them if `locked` is set. A settle replaces an in-doubt record
@@ -196,7 +196,7 @@ impl<'p> Tables<'p> {
         let mut known = Known::default();
         for (table, file) in Table::BOTH.into_iter().zip([IN_DOUBT_SELECT, RESULT_SELECT]) {
             let select =
-                query(&session.own_where(file, [(Flag::LOCKED, locked), (Flag::DIGEST, self.migrated)]));
+                query(&session.own_with_flags(file, [(Flag::LOCKED, locked), (Flag::DIGEST, self.migrated)]));
             for row in select.list("ids", ids).fetch_all(session).await? {
                 self.add(&mut known, table, &row)?;
             }

@@ -81,7 +81,7 @@ async fn list(session: &mut Session<'_>, filter: &ConflictFilter) -> Result<Vec<
         (Flag::KEY, filter.key.is_some()),
         (Flag::UNRESOLVED, filter.unresolved_only),
     ];
-    let text = session.own_where(CONFLICT_SELECT, filters);
+    let text = session.own_with_flags(CONFLICT_SELECT, filters);
     let select = query(&text).set("bytes_max", LIST_PAYLOAD_BYTES as u64).set("limit", filter.limit);
     let select = select.set("consumer", &filter.consumer).set("key", &filter.key);
     let rows = select.fetch_all(session).await.map_err(with_migration_advice)?;
@@ -93,7 +93,7 @@ async fn find(session: &mut Session<'_>, id: i64, locked: bool) -> Result<Option
     let text = if locked {
         session.own(CONFLICT_LOCK)
     } else {
-        session.own_where(CONFLICT_SELECT, [(Flag::ID, true)])
+        session.own_with_flags(CONFLICT_SELECT, [(Flag::ID, true)])
     };
     let select = query(&text).set("bytes_max", WHOLE_PAYLOAD).set("id", id).set("limit", 1);
     let row = select.fetch_optional(session).await.map_err(with_migration_advice)?;

@@ -46,7 +46,8 @@ impl<D: Backend> Inbox<D> {
             edge = store.list(select.set("depth", EXAMINED_MAX - 1), |row| row.get::<i64>("id")).await?.pop();
         }
         let flags = [(Flag::UNRESOLVED, true), (Flag::AFTER_ID, true), (Flag::EDGE_ID, edge.is_some())];
-        let text = Sql::own_where(dialect, DEAD_DELIVERY_SELECT, flags.into_iter().chain(criteria.flags()));
+        let text =
+            Sql::own_with_flags(dialect, DEAD_DELIVERY_SELECT, flags.into_iter().chain(criteria.flags()));
         let select = criteria.bind(query(&text)).set("after_id", after).set("edge_id", edge);
         // One extra row shows whether another page follows.
         let select = select.set("bytes_max", 0).set("limit", limit.saturating_add(1)).once();
@@ -118,7 +119,7 @@ async fn list(session: &mut Session<'_>, filter: &DeadFilter) -> Result<Vec<Dead
     let flags = texts.map(|(flag, text)| (flag, text.is_some()));
     let others =
         [(Flag::OLDER_THAN, filter.older_than.is_some()), (Flag::UNRESOLVED, filter.unresolved_only)];
-    let text = session.own_where(DEAD_DELIVERY_SELECT, flags.into_iter().chain(others));
+    let text = session.own_with_flags(DEAD_DELIVERY_SELECT, flags.into_iter().chain(others));
     let select = query(&text).set("bytes_max", LIST_PAYLOAD_BYTES as u64).set("limit", filter.limit);
     let select =
         texts.into_iter().fold(select, |select, (flag, text)| select.set(flag.name(), Bind::lossy(text)));
@@ -132,7 +133,7 @@ async fn list(session: &mut Session<'_>, filter: &DeadFilter) -> Result<Vec<Dead
 
 /// Reads one dead letter with its full payload, by the statement `file`.
 async fn find(session: &mut Session<'_>, file: File, id: i64) -> Result<Option<Row>, UnitError> {
-    let select = query(&session.own_where(file, [(Flag::ID, true)])).set("id", id).set("limit", 1);
+    let select = query(&session.own_with_flags(file, [(Flag::ID, true)])).set("id", id).set("limit", 1);
     select.set("bytes_max", WHOLE_PAYLOAD).fetch_optional(session).await.map_err(with_migration_advice)
 }
 

@@ -183,7 +183,7 @@ async fn find_records<T>(
     }
     let Some(columns) = own_columns_unless_hidden(session, table, &["id"]).await? else { return Ok(found) };
     let select =
-        query(&session.own_where(file, [(Flag::ID, columns.contains("id"))])).set("consumer", consumer);
+        query(&session.own_with_flags(file, [(Flag::ID, columns.contains("id"))])).set("consumer", consumer);
     for row in select.list("keys", lookup_keys.iter().map(Bind::lossy)).fetch_all(session).await? {
         found.entry(row.get(0)?).or_default().push(read(&row)?);
     }

@@ -116,7 +116,7 @@ impl Database {
 
     /// Returns the latest successful run of a check.
     pub async fn last_complete_run(&self, check: &str) -> Result<Option<Run>, StoreError> {
-        let text = Sql::own_where(self.dialect(), RECONCILE_SELECT, [(Flag::COMPLETE, true)]);
+        let text = Sql::own_with_flags(self.dialect(), RECONCILE_SELECT, [(Flag::COMPLETE, true)]);
         Ok(self.list(query(&text).set("check", check).set("limit", 1), run).await?.pop())
     }
 

@@ -133,7 +133,7 @@ async fn attempts(
     let Some(columns) = own_columns_unless_hidden(session, "consign_attempt", &["started_at"]).await? else {
         return Ok(None);
     };
-    let text = session.own_where(ATTEMPT_FIND, [(Flag::STARTED_AT, columns.contains("started_at"))]);
+    let text = session.own_with_flags(ATTEMPT_FIND, [(Flag::STARTED_AT, columns.contains("started_at"))]);
     let rows = query(&text).searching().set("id", event_id).set("limit", limit).fetch_all(session).await?;
     let attempts = rows.iter().map(|row| {
         Ok(TracedAttempt {

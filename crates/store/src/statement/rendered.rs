@@ -24,7 +24,7 @@ impl Sql {
     }
 
     /// Like [`Self::own`], with template flags. Each flag comes with whether it is set.
-    pub(crate) fn own_where(
+    pub(crate) fn own_with_flags(
         dialect: Dialect,
         file: File,
         flags: impl IntoIterator<Item = (Flag, bool)>,

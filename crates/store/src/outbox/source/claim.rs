@@ -13,7 +13,7 @@ use futures_util::FutureExt;
 use super::SourceOutbox;
 use super::expression::failure_of_expression;
 use super::page;
-use super::writes::{Leased, Removal};
+use super::writes::{Leased, WriteKind};
 use crate::driver::database::{Backend, Purpose};
 use crate::outbox::settling::Selection;
 use crate::sql;
@@ -29,7 +29,7 @@ impl<D: Backend> SourceOutbox<D> {
         let Some(_turn) = self.leadership.turn().await else { return Ok(Some(Claimed::default())) };
         self.leadership.acquire().await?;
         let Some(leased) = self.leased().await? else { return Ok(Some(Claimed::default())) };
-        let table = leased.layout.traits(self.source.labels_publications());
+        let table = leased.layout.facts(self.source.labels_publications());
         let mut step = self.shared.leader().begin_claim(self.now(), request, leased.token, table);
         loop {
             let answer = match step {
@@ -52,7 +52,7 @@ impl<D: Backend> SourceOutbox<D> {
                     leased.skip(&rows).await.map(|()| Answer::Done)?
                 }
                 Step::Transfer(rows, how) => {
-                    leased.remove(&rows, Removal::Transfer(how)).await?;
+                    leased.write_rows(&rows, WriteKind::Transfer(how)).await?;
                     // The rows may sort before the place where the retry table's last claim ended.
                     self.outbox().shared.bookmark.clear();
                     Answer::Done

@@ -39,7 +39,7 @@ use crate::table::diagnostic::fitted;
 
 /// The flags of a read that needs only the ids and checksums of rows, whether they have a copy or not.
 pub(super) const CHECKSUMS_ONLY: [(Flag, bool); 3] =
-    [(Flag::ANY_STATE, true), (Flag::MEASURED, true), UNEVALUATED];
+    [(Flag::ANY_STATE, true), (Flag::SIZE_ONLY, true), UNEVALUATED];
 
 /// The state in which an event arrives in the retry table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -230,7 +230,7 @@ impl Leased {
             let keys: Vec<RowKey> = group.iter().map(|(_, key)| key.clone()).collect();
             let reason = match writer.write(|leased| leased.follow_group(group.clone())).await {
                 Ok(()) => {
-                    self.forget(&keys).await?;
+                    self.forget_skipped(&keys).await?;
                     continue;
                 }
                 // The lease is lost, so the rest is the next leader's work.
@@ -292,7 +292,7 @@ impl Leased {
                     this.update_copies(session, &retries, change, rows).await?;
                 }
                 // The fence is a query of its own here, because a paused leader must keep no lock on the lease.
-                check_count("the check of the lease", this.owns_in(session).await?.into(), 1)?;
+                check_count("the check of the lease", this.is_leader_in(session).await?.into(), 1)?;
                 failpoint::pass("copy.after_update_before_commit");
                 Ok(())
             }
@@ -362,11 +362,14 @@ impl Leased {
             check_count("deleting the sent copies", deleted, rows.len())?;
         }
         // A row that is still pending would now be published again. `resettable` means that the table has a
-        // marker for failed rows. The read finds only pending rows, and `measured` leaves their payloads out.
+        // marker for failed rows. The read finds only pending rows, and `size_only` leaves their payloads out.
         let must_end_pending =
             change.state == State::Sent || change.state == State::Failed && layout.has_flag(Flag::RESETTABLE);
         if must_end_pending
-            && !layout.fetch_where(session, rows, &[(Flag::MEASURED, true), UNEVALUATED]).await?.is_empty()
+            && !layout
+                .fetch_with_flags(session, rows, &[(Flag::SIZE_ONLY, true), UNEVALUATED])
+                .await?
+                .is_empty()
         {
             return Err(StoreError::Mismatch(UPDATE_IGNORED.into()).into());
         }

@@ -161,7 +161,7 @@ impl Layout {
     }
 
     /// Returns the facts on which the leader's decisions depend.
-    pub(super) fn traits(&self, labels_publications: bool) -> Table {
+    pub(super) fn facts(&self, labels_publications: bool) -> Table {
         Table {
             sequence: self.sequence(),
             keeps_rows: self.table.keeps_rows(),
@@ -283,11 +283,11 @@ impl Layout {
         session: &mut Session<'_>,
         rows: &[RowKey],
     ) -> Result<Vec<Found>, UnitError> {
-        self.fetch_where(session, rows, &[]).await
+        self.fetch_with_flags(session, rows, &[]).await
     }
 
     /// Like [`Self::fetch`], with the flags of `source_read_listed.sql`.
-    pub(super) async fn fetch_where(
+    pub(super) async fn fetch_with_flags(
         &self,
         session: &mut Session<'_>,
         rows: &[RowKey],
@@ -326,7 +326,7 @@ impl Layout {
         if self.has_flag(Flag::SQL_CHECKSUM) {
             return Ok(rows.to_vec());
         }
-        let found = self.fetch_where(session, rows, &[(Flag::ANY_STATE, true), UNEVALUATED]).await?;
+        let found = self.fetch_with_flags(session, rows, &[(Flag::ANY_STATE, true), UNEVALUATED]).await?;
         Ok(found.into_iter().map(|row| row.key).collect())
     }
 }

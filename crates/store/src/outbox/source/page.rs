@@ -72,7 +72,7 @@ pub(super) async fn read(session: &mut Session<'_>, layout: &Layout, read: &Read
     let large: Vec<RowKey> =
         rows.found.iter().filter(|row| row.is_partial).map(|row| row.key.clone()).collect();
     let mut fetched =
-        layout.fetch_where(session, &large, &[layout.unmeasured_flag()]).await?.into_iter().peekable();
+        layout.fetch_with_flags(session, &large, &[layout.unmeasured_flag()]).await?.into_iter().peekable();
     let changed = rows.found.iter_mut().position(|row| {
         row.is_partial
             && fetched.next_if(|whole| whole.key.id == row.key.id).map(|whole| *row = whole).is_none()

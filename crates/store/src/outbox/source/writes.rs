@@ -50,23 +50,22 @@ pub(super) struct Leased {
     pub(super) token: u128,
 }
 
-/// How rows stop being the leader's to read. A table that keeps its rows gives the retry table a copy, and any other
-/// table gives it the row.
+/// A write after which the leader no longer reads a row.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Removal {
+pub(super) enum WriteKind {
     /// Mark the rows as sent, or delete them.
-    Sent,
-    /// Pass the rows to the retry table.
+    Finish,
+    /// Copy the rows to the retry table, or move them there if the source table does not keep its rows.
     Transfer(Transfer),
 }
 
 /// Splits rows into groups that each fit one transaction.
-fn groups(layout: &Layout, rows: &[RowKey], how: Removal) -> VecDeque<Vec<RowKey>> {
+fn groups(layout: &Layout, rows: &[RowKey], how: WriteKind) -> VecDeque<Vec<RowKey>> {
     let mut groups = VecDeque::<Vec<RowKey>>::new();
-    let rows_max = if how == Removal::Sent { layout.sent_rows_max() } else { ROWS_MAX };
+    let rows_max = if how == WriteKind::Finish { layout.sent_rows_max() } else { ROWS_MAX };
     let mut bytes = 0;
     for row in rows {
-        let weight = if how == Removal::Sent { 0 } else { row.bytes };
+        let weight = if how == WriteKind::Finish { 0 } else { row.bytes };
         bytes += weight;
         if let Some(group) =
             groups.back_mut().filter(|group| group.len() < rows_max && bytes <= MOVE_BYTES_MAX)
@@ -127,8 +126,12 @@ impl Leased {
     pub(super) async fn run(&self, write: &Write) -> Result<Written, StoreError> {
         let receipt = (write.action == Action::Receipt).then(|| self.receipt(&write.rows)).flatten();
         let written = match (write.action, receipt) {
-            (Action::Transfer(how), _) => return self.remove(&write.rows, Removal::Transfer(how)).await,
-            (Action::Finish | Action::Receipt, None) => self.remove(&write.rows, Removal::Sent).await?,
+            (Action::Transfer(how), _) => {
+                return self.write_rows(&write.rows, WriteKind::Transfer(how)).await;
+            }
+            (Action::Finish | Action::Receipt, None) => {
+                self.write_rows(&write.rows, WriteKind::Finish).await?
+            }
             (Action::Finish | Action::Receipt, Some(receipt)) => {
                 let is_written = self.source.execute(receipt).await? == 1;
                 failpoint::pass("receipt.after_commit");
@@ -139,13 +142,14 @@ impl Leased {
         Ok(written)
     }
 
-    /// Removes the rows that are still unsent and unchanged. It is safe to repeat.
-    pub(super) async fn remove(&self, rows: &[RowKey], how: Removal) -> Result<Written, StoreError> {
+    /// Writes the rows that are still unsent and unchanged, and skips those that cannot be written. It is safe to
+    /// repeat.
+    pub(super) async fn write_rows(&self, rows: &[RowKey], how: WriteKind) -> Result<Written, StoreError> {
         let mut groups = groups(&self.layout, rows, how);
         let mut writer = Writer::new(self);
         let mut skipped: Vec<(RowKey, String)> = Vec::new();
         let mut edited = Vec::new();
-        let keeps_order = how == Removal::Transfer(Transfer::Enqueue);
+        let keeps_order = how == WriteKind::Transfer(Transfer::Enqueue);
         // In ordered mode: the aggregates with a row that has stayed behind.
         let mut blocked = HashSet::new();
         while let Some(mut group) = groups.pop_front() {
@@ -155,7 +159,7 @@ impl Leased {
             if group.is_empty() {
                 continue;
             }
-            let result = writer.write(|leased| leased.remove_group(group.clone(), how)).await;
+            let result = writer.write(|leased| leased.write_group(group.clone(), how)).await;
             if result != Ok(true) {
                 // The table's columns may have changed.
                 self.source.layout.clear();
@@ -164,19 +168,24 @@ impl Leased {
                 }
             }
             match result {
-                Ok(all) if how == Removal::Sent && (!all || self.source.sent_read_back.is_due()) => {
+                Ok(all) if how == WriteKind::Finish && (!all || self.source.sent_read_back.is_due()) => {
                     skipped.extend(writer.leased.read_back(group, &mut edited).await?);
                 }
                 Ok(false) if keeps_order => {
                     blocked.extend(group.into_iter().filter_map(|row| row.aggregate));
                 }
-                Ok(_) => self.forget(&group).await?,
+                Ok(_) => self.forget_skipped(&group).await?,
                 Err(error) if is_rejection(&error) && group.len() > 1 => bisect(group, &mut groups),
                 Err(error) if is_rejection(&error) => {
-                    skipped.push((group.remove(0), format!("the row cannot be {}: {error}", self.step(how))));
+                    skipped.push((
+                        group.remove(0),
+                        format!("the row cannot be {}: {error}", self.describe(how)),
+                    ));
                 }
                 // A paused leader may keep its rows locked for hours. Its copies lock no source row.
-                Err(StoreError::Contended(_)) if how != Removal::Sent && self.layout.table.keeps_rows() => {
+                Err(StoreError::Contended(_))
+                    if how != WriteKind::Finish && self.layout.table.keeps_rows() =>
+                {
                     skipped.extend(group.into_iter().map(|row| (row, format!("{LOCKED}'s copy"))));
                 }
                 // Looking for locks needs a privilege that the account may lack, and the caller then simply tries again.
@@ -199,7 +208,7 @@ impl Leased {
             // The operator may widen a column of the retry table before the next try.
             self.source.outbox.look_again();
         }
-        if how == Removal::Sent {
+        if how == WriteKind::Finish {
             let first = skipped.first().filter(|_| skipped.len() == rows.len());
             *self.shared.marking_failure() = first.map(|(row, reason)| format!("event {}: {reason}", row.id));
         }
@@ -207,8 +216,9 @@ impl Leased {
         Ok(Written::Except(skipped.into_iter().map(|(row, _)| row.id).chain(edited).collect()))
     }
 
-    fn step(&self, how: Removal) -> &'static str {
-        match (how == Removal::Sent, self.layout.table.keeps_rows()) {
+    /// Completes the sentence "the row cannot be".
+    fn describe(&self, how: WriteKind) -> &'static str {
+        match (how == WriteKind::Finish, self.layout.table.keeps_rows()) {
             (true, true) => "marked as sent",
             (true, false) => "deleted",
             (false, true) => "copied to the retry table",
@@ -216,26 +226,26 @@ impl Leased {
         }
     }
 
-    /// Returns whether every row was removed.
-    async fn remove_group(self, rows: Vec<RowKey>, how: Removal) -> Result<bool, StoreError> {
+    /// Returns whether every row was written.
+    async fn write_group(self, rows: Vec<RowKey>, how: WriteKind) -> Result<bool, StoreError> {
         self.source.deletes.fetch_add(rows.len() as u64, Ordering::SeqCst);
         let this = self.clone();
         let outbox = &self.source.outbox;
         let arrival = match how {
-            Removal::Sent => {
+            WriteKind::Finish => {
                 let purpose = self.source.write_purpose();
                 let finishing = outbox.store().transact(purpose, move |session| {
                     async move { this.finish_in(session, &rows).await }.boxed()
                 });
                 return finishing.await;
             }
-            Removal::Transfer(Transfer::Claim(token)) => Arrival::Claimed(token),
-            Removal::Transfer(Transfer::Inherit) => Arrival::Inherited,
-            Removal::Transfer(Transfer::Enqueue) => Arrival::New,
+            WriteKind::Transfer(Transfer::Claim(token)) => Arrival::Claimed(token),
+            WriteKind::Transfer(Transfer::Inherit) => Arrival::Inherited,
+            WriteKind::Transfer(Transfer::Enqueue) => Arrival::New,
         };
         let retries = outbox.prepared().await?;
         let moving = outbox.store().transact(Purpose::Settle, move |session| {
-            async move { this.move_in(session, &retries, &rows, arrival).await }.boxed()
+            async move { this.transfer_in(session, &retries, &rows, arrival).await }.boxed()
         });
         outbox.reset_if_stale(moving.await)
     }
@@ -264,7 +274,7 @@ impl Leased {
         let layout = Arc::clone(&self.layout);
         let listed = rows.clone();
         let reading = self.source.outbox.store().read(|session| {
-            async move { layout.select(session, &listed, &[(Flag::MEASURED, true), UNEVALUATED]).await }
+            async move { layout.select(session, &listed, &[(Flag::SIZE_ONLY, true), UNEVALUATED]).await }
                 .boxed()
         });
         let pending: HashSet<_> =
@@ -275,7 +285,7 @@ impl Leased {
             self.source.sent_read_back.record_fault();
         }
         edited.extend(pending.into_iter().map(|(id, _)| id));
-        self.forget(&gone).await?;
+        self.forget_skipped(&gone).await?;
         let reason = if self.layout.table.keeps_rows() {
             format!("the row cannot be marked as sent: {UPDATE_IGNORED}")
         } else {
@@ -284,7 +294,8 @@ impl Leased {
         Ok(remaining.into_iter().map(|row| (row, reason.clone())).collect())
     }
 
-    async fn move_in(
+    /// Copies or moves rows to the retry table. Returns whether all of them were still unsent and unchanged.
+    async fn transfer_in(
         &self,
         session: &mut Session<'_>,
         retries: &Prepared,
@@ -304,17 +315,21 @@ impl Leased {
             self.layout.delete(&keys, false).execute(session).await?
         };
         // The fence is a query of its own here, because a paused leader must keep no lock on the lease.
-        check_count("the move", if self.owns_in(session).await? { removed } else { 0 }, keys.len())?;
+        check_count("the move", if self.is_leader_in(session).await? { removed } else { 0 }, keys.len())?;
         failpoint::pass("settle.after_update_before_commit");
         Ok(keys.len() == rows.len())
     }
 
     pub(super) async fn is_leader(&self) -> Result<bool, StoreError> {
         let this = self.clone();
-        self.source.outbox.store().read(|session| async move { this.owns_in(session).await }.boxed()).await
+        self.source
+            .outbox
+            .store()
+            .read(|session| async move { this.is_leader_in(session).await }.boxed())
+            .await
     }
 
-    pub(super) async fn owns_in(&self, session: &mut Session<'_>) -> Result<bool, UnitError> {
+    pub(super) async fn is_leader_in(&self, session: &mut Session<'_>) -> Result<bool, UnitError> {
         let lease = self.lease.lease(session).await?;
         Ok(lease.live && lease.token == Some(hex(self.token)))
     }
@@ -341,7 +356,8 @@ impl Leased {
         self.source.execute(insert).await.map(drop)
     }
 
-    pub(super) async fn forget(&self, rows: &[RowKey]) -> Result<(), StoreError> {
+    /// Deletes the entries in `consign_passed_by` of rows that were skipped earlier.
+    pub(super) async fn forget_skipped(&self, rows: &[RowKey]) -> Result<(), StoreError> {
         let keys: Vec<_> =
             rows.iter().filter(|row| row.tries > 0).map(|row| self.layout.key.row_key(&row.id)).collect();
         if !keys.is_empty() {
@@ -379,7 +395,7 @@ impl Leased {
                 Some(RowKey { id: id.into(), checksum: checksum.parse().ok()?, ..RowKey::default() })
             };
             let rows: Vec<RowKey> = lines.split('\n').filter_map(key).collect();
-            if let Written::LeaseLost = self.remove(&rows, Removal::Sent).await? {
+            if let Written::LeaseLost = self.write_rows(&rows, WriteKind::Finish).await? {
                 break;
             }
             failpoint::pass("receipt.after_delete");

@@ -64,13 +64,14 @@ FALSE
 -- @define source_text(value)
 @left(@text({value}), 65536)
 
--- Whether a payload is read together with its row. A read of `listed` rows takes any payload that may be published.
+-- Whether a payload is read together with its row. A read of `listed` rows takes any payload that may be published,
+-- unless it is `size_only`. An `unmeasured` read takes a payload below :cut bytes.
 -- A `computed` payload is always read, because measuring it would evaluate it twice, possibly with different results.
 
 -- @define is_read
 -- ? unmeasured: @payload_size(@payload) < :cut
--- ? !unmeasured listed !measured: @payload_size(@payload) <= :bytes_max
--- ? !unmeasured listed measured: FALSE
+-- ? !unmeasured listed !size_only: @payload_size(@payload) <= :bytes_max
+-- ? !unmeasured listed size_only: FALSE
 -- ? !unmeasured !listed: @is_light(@payload)
 -- @define payload_columns
 -- ? unmeasured json: SUBSTR(@exact_bytes(@payload), 1, :cut) AS payload, NULL AS payload_bytes
@@ -95,7 +96,8 @@ CASE WHEN @is_read THEN @bytes(@payload) END AS payload,
 -- @define id_characters
 @row_key
 
--- A value of the row's entry in consign_passed_by, and whether its copy in the retry table has failed. NULL without an entry.
+-- A value of the row's entry in consign_passed_by, which lists the skipped rows, and whether the row's copy in the retry table has
+-- failed. Both are NULL without an entry.
 
 -- @define skipped(value)
 (SELECT {value} FROM consign_passed_by AS passed WHERE passed.outbox = @source_name AND passed.row_key = @row_key)

@@ -5,7 +5,7 @@
 -- Guards: the rows are pending and have no copy in the retry table, unless a flag says otherwise.
 --   `any_state` takes all rows, and together with `pending` the pending ones, whether they have a copy or not.
 --   `sent` takes the sent rows that have no copy.
--- Why: a `measured` read returns only the sizes of payloads, and an `unevaluated` one returns NULL for each SQL expression.
+-- Why: a `size_only` read returns only the sizes of payloads, and an `unevaluated` one returns NULL for each SQL expression.
 SELECT
 @source_columns
 FROM @source_table WHERE @is_listed
