@@ -73,7 +73,10 @@ impl<D: Backend> Outbox<D> {
             let words: Vec<&str> = words.filter(|word| !word.is_empty()).collect();
             words.first().filter(|verb| ["SELECT", "INSERT", "UPDATE", "DELETE", "WITH"].contains(verb))?;
             let needed = template.lines().find_map(|line| line.strip_prefix("-- Needs: "));
-            if words.contains(&"DROP") || needed.is_some_and(|name| !exists(name)) {
+            if words.contains(&"DROP")
+                || Statement::needs_source_table(template)
+                || needed.is_some_and(|name| !exists(name))
+            {
                 return None;
             }
             // Turn on the requested options, and those that follow from the columns of the statement's
@@ -100,6 +103,11 @@ impl<D: Backend> Outbox<D> {
 }
 
 impl Statement {
+    /// Returns whether the template is that of a statement on a source table.
+    pub(crate) fn needs_source_table(template: &str) -> bool {
+        template.lines().any(|line| line == "-- Needs: source_table")
+    }
+
     pub(crate) fn new(dialect: Dialect, template: &str, rendering: &Rendering<'_>) -> Self {
         let comment = template.split_inclusive('\n').take_while(|line| is_comment(line)).collect();
         let mut statement = Self { comment, ..Self::default() };

@@ -56,7 +56,7 @@ pub async fn source_statements<D: Backend>(
 /// Renders one file. Returns `None` if it does not depend on a source table, or never runs on this one.
 fn statement(layout: &Layout, file: File, options: &[&str]) -> Option<Statement> {
     let template = layout.dialect.template(file);
-    if !template.contains("\n-- Needs: source_table\n") && file != sql::SOURCE_STATE {
+    if !Statement::needs_source_table(template) && file != sql::SOURCE_STATE {
         return None;
     }
     let usual = enabled_flags(usual_flags(layout, file, options)?);
@@ -69,10 +69,12 @@ fn usual_flags(layout: &Layout, file: File, options: &[&str]) -> Option<Vec<(Fla
     let keeps_rows = layout.table.keeps_rows();
     let listed = (Flag::LISTED, true);
     match file {
-        // The callers complete these patterns.
-        sql::SOURCE_EXPRESSION | sql::SOURCE_SAMPLE | sql::SOURCE_VALUES => None,
-        // These are EXPLAIN statements already.
-        sql::SOURCE_PLAN | sql::SOURCE_PROBE => None,
+        // The first three are patterns that their callers complete, and the others are EXPLAIN statements.
+        sql::SOURCE_EXPRESSION
+        | sql::SOURCE_SAMPLE
+        | sql::SOURCE_VALUES
+        | sql::SOURCE_PLAN
+        | sql::SOURCE_PROBE => None,
         sql::SOURCE_READ_LISTED => Some(vec![listed]),
         sql::SOURCE_MARK => {
             let others = [(Flag::FAILED, "set_failed"), (Flag::RETRYING, "set_retrying")];
