@@ -5,7 +5,7 @@
 //! |---|---|
 //! | `TakeOver`, `Leave` | `begin_term` and `end_term` (`source/pass.rs`), under the lease of [`owner`](crate::owner) |
 //! | `BeginPass`, `Read`, `EndBacklog` | `has_receipts_after_clearing`, `take` with `source_read.sql`, and `Term::advance` |
-//! | `Write` | `confirm` (`source.rs`) or `move_in` (`source/removal.rs`), up to the commit |
+//! | `Write` | `confirm` (`source.rs`) or `transfer_in` (`source/writes.rs`), up to the commit |
 //! | `Commit`, `CommitUnanswered` | that write commits, and is repeated if the reply is lost |
 //! | `Refuse` | `Leased::pass_by`, for a row that the retry table refuses |
 //! | `Clear` | `clear_receipts`: one step deletes the row, and the next one deletes its receipt |

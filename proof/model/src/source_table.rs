@@ -4,8 +4,8 @@
 //! | Action | Production code in `store/src/outbox/source` |
 //! |---|---|
 //! | `Read` | `source_read.sql` with `@is_unsent` |
-//! | `Mark` | `finish_in` (`removal.rs`) with `source_mark.sql` |
-//! | `Copy` | `move_in` (`removal.rs`) and `insert` (`copies.rs`) |
+//! | `Mark` | `finish_in` (`writes.rs`) with `source_mark.sql` |
+//! | `Copy` | `transfer_in` (`writes.rs`) and `insert` (`copies.rs`) |
 //! | `Look`, `Follow` | `copy_changed.sql`, and `follow_group` (`copies.rs`) |
 //!
 //! [`append_only`](crate::append_only) covers passes and duplicate flags, and the other models cover the retry table.

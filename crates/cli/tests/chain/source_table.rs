@@ -110,7 +110,10 @@ async fn deploy(database: Database, rows: u32) -> Deployment {
 async fn sql_prints_the_read_and_the_mark_with_the_names_of_the_table() {
     let deployment = deploy(Database::Sqlite, 1).await;
     set_up(&deployment.config);
-    let print = |name| run_command(&["sql", name], &deployment.config).stdout.replace('`', "\"");
+    let print = |name| {
+        let printed = run_command(&["sql", name], &deployment.config).stdout;
+        printed.split_whitespace().collect::<Vec<_>>().join(" ")
+    };
 
     assert_contains(&print("source_read"), &[r#"FROM "outbox""#, r#"."type""#, r#"."sent_at" IS NULL"#]);
     assert_contains(&print("source_mark"), &[r#"UPDATE "outbox""#, r#"SET "sent_at" = "#, r#"."id" IN ("#]);

@@ -28,9 +28,9 @@ async fn listed(
     source_statements(&site.outbox().await, table, order, options).await.unwrap()
 }
 
-/// Returns the statement's text with the same quotes for every database.
+/// Returns the statement's text with single spaces, and with the same quotes for every database.
 fn text(statement: &Statement) -> String {
-    statement.sql.replace('`', "\"")
+    statement.sql.split_whitespace().collect::<Vec<_>>().join(" ").replace('`', "\"")
 }
 
 async fn the_statements_on_a_table_with_a_marker_can_be_prepared(place: Place) {
