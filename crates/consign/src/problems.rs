@@ -1,6 +1,7 @@
 //! Keeps the [`Problem`]s of a running relay or consumer in the database, for `status` and `doctor`.
 //!
-//! `stalls` detects claims and settles that keep failing, and `pending` detects relays that disagree about a source table.
+//! `stalls` detects claims and settles that keep failing, `outage` destinations that are down, and `pending` relays that
+//! disagree about a source table.
 
 use std::time::Duration;
 
@@ -12,6 +13,7 @@ use tokio::time::timeout;
 use crate::draw::SystemDraw;
 use crate::shutdown::Shutdown;
 
+pub(crate) mod outage;
 pub(crate) mod pending;
 pub(crate) mod stalls;
 

@@ -76,24 +76,30 @@ async fn relays_with_different_pending_settings_are_reported_until_they_agree() 
     );
 }
 
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs PostgreSQL and RabbitMQ"]
-async fn rows_that_a_full_queue_refuses_wait_in_their_table_and_are_reported() {
-    let deployment = deploy(Database::Postgres).await.with_broker(Broker::RabbitMq);
+/// Writes a config that publishes the table of [`deploy`] in order, to a queue with room for one message.
+fn write_rabbitmq_config(deployment: &Deployment, url: &str) -> PathBuf {
     let queue = deployment.queue_name("audit");
     let text = format!(
-        "{}[destination.main]\ntype = 'rabbitmq'\nurl = '{}'\nexchange = {{ name = '{}' }}\n\
+        "{}[destination.main]\ntype = 'rabbitmq'\nurl = '{url}'\nexchange = {{ name = '{}' }}\n\
          queue = [{{ name = '{queue}', type = 'classic', bindings = ['#'], max_length = 1, overflow = 'reject-publish' }}]\n\
          [[route]]\nevent_type = '*'\ndestination = 'main'\n\
          [[outbox]]\nid_prefix = 'e-'\ntable = 'retry'\n\
          [outbox.source]\ntable = 'outbox'\npending.sent_at = 'NULL'\nsent.sent_at = 'NOW'\n\
          columns = {{ event_id = 'id', event_type = 'type', sequence = 'id' }}\n",
         base_config(&deployment.store_url()),
-        Broker::RabbitMq.url(),
         deployment.name
     );
     let config = deployment.write_file("consign.toml", &text);
     set_up(&config);
+    config
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL and RabbitMQ"]
+async fn rows_that_a_full_queue_refuses_wait_in_their_table_and_are_reported() {
+    let deployment = deploy(Database::Postgres).await.with_broker(Broker::RabbitMq);
+    let config = write_rabbitmq_config(&deployment, &Broker::RabbitMq.url());
+    let queue = deployment.queue_name("audit");
     deployment.run("INSERT INTO outbox (id, type, payload) VALUES (1, 'T', '{}'), (2, 'T', '{}')").await;
 
     let relay = Child::start("relay", &config, &[]);
@@ -104,6 +110,22 @@ async fn rows_that_a_full_queue_refuses_wait_in_their_table_and_are_reported() {
     assert_eq!(client.take(&queue).await.unwrap().id, "e-1");
     deployment.until(WAIT_LIMIT, "SELECT COUNT(*) FROM outbox WHERE sent_at IS NULL", 0).await;
     assert_eq!(client.take(&queue).await.unwrap().id, "e-2");
+    until_no_problem(&config).await;
+    drain(relay).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL and RabbitMQ"]
+async fn a_relay_that_cannot_reach_its_broker_is_reported_until_it_can() {
+    let deployment = deploy(Database::Postgres).await.with_broker(Broker::RabbitMq);
+    let (proxy, url) = deployment.start_broker_proxy().await;
+    let config = write_rabbitmq_config(&deployment, &url);
+    proxy.refuse();
+
+    let relay = Child::start("relay", &config, &[]);
+
+    assert_contains(&until_problem(&config, "source-rows-waiting").await, &["cannot reach destination main"]);
+    proxy.heal();
     until_no_problem(&config).await;
     drain(relay).await;
 }

@@ -18,6 +18,7 @@ use crate::clock::ProcessClock;
 use crate::metrics::measured::measured_with_routes;
 use crate::partitions::{self, RelayOutbox};
 use crate::pause::Pauses;
+use crate::problems::outage::Outage;
 use crate::problems::pending::SourceRelay;
 use crate::problems::stalls::{Stalls, WatchedOutbox};
 use crate::relay::RelayRuntime;
@@ -157,17 +158,20 @@ impl<B: Backend> RelaySpec<B> {
                 let relay = SourceRelay { outbox: &name, table: source, database: &database, home: &home };
                 relay.compare_pending(&pending_conflict, shutdown.clone()).await;
             };
+            let outage = Outage::default();
             let current = || {
+                let outage = source.as_ref().and_then(|_| outage.check(&destinations));
+                let outage = outage.map(|detail| Problem::new(ProblemKind::WaitingRows, table, detail));
                 let stall =
                     stalls.current().map(|detail| Problem::new(ProblemKind::StalledRelay, table, detail));
                 let conflict = pending_conflict.borrow().clone();
                 let conflict =
                     conflict.map(|detail| Problem::new(ProblemKind::PendingDiffers, table, detail));
-                stall.into_iter().chain(conflict).collect()
+                stall.into_iter().chain(conflict).chain(outage).collect()
             };
             let report = |(name, destination)| report_destination(name, destination, &home, shutdown.clone());
             tokio::join!(
-                join_all(destinations.into_iter().map(report)),
+                join_all(destinations.clone().into_iter().map(report)),
                 outbox.report_faults(&name, shutdown.clone()),
                 outbox.report_problems(home.clone(), shutdown.clone()),
                 report_to(&home, current, shutdown.clone()),
