@@ -10,6 +10,7 @@
 //! - `pass` plans the reads, and `pacing` their sizes and pauses.
 //! - `blocked` holds back aggregates in ordered mode.
 //! - `copies` compares the claim of a copy with its row.
+//! - `safeguard` names the checks that mutation tests disable.
 //!
 //! The engine's part in keeping the order is `relay/rewind.rs`.
 
@@ -19,6 +20,7 @@ mod copies;
 mod pacing;
 mod pass;
 mod row;
+mod safeguard;
 mod settle;
 mod term;
 
@@ -33,6 +35,7 @@ pub use copies::{CopyFacts, CopyOrigin, Review, RowState, SettledContents};
 pub use pacing::MEDIUM_BYTES;
 pub use pass::Read;
 pub use row::{Cursor, OrderKey, Page, Row, RowKey};
+pub use safeguard::SourceSafeguard;
 pub use settle::{Action, Settling, Transfer, Write, Written};
 pub use term::{Progress, Waiting};
 

@@ -4,15 +4,15 @@
 
 use std::process::ExitCode;
 
-use consign_sim::mutants::{SEEDS_MAX, json, run_mutants, text};
+use consign_sim::mutants::{SEEDS_MAX, findings_json, findings_text, run_all_mutants};
 
 fn main() -> ExitCode {
     let threads = std::thread::available_parallelism().map_or(1, usize::from);
-    let verdicts = run_mutants(SEEDS_MAX, threads);
+    let verdicts = run_all_mutants(SEEDS_MAX, threads);
     if std::env::args().any(|argument| argument == "--json") {
-        println!("{}", json(&verdicts));
+        println!("{}", findings_json(&verdicts));
     } else {
-        print!("{}", text(&verdicts));
+        print!("{}", findings_text(&verdicts));
     }
     if verdicts.iter().all(|verdict| verdict.caught.is_some()) {
         ExitCode::SUCCESS

@@ -6,6 +6,7 @@
 //!
 //! - Setup and scheduling: [`options`], [`draw`] (randomness), [`queue`].
 //! - Main simulation: [`world`] (relays), [`store`] (the outbox), [`broker`], [`inbox`] (consumers).
+//! - Source tables: `source` takes the place of the main simulation for a share of the seeds.
 //! - Smaller scenarios: [`transactions`] (check-backs), [`effects`] (one in-doubt HTTP call), [`provider`] (a
 //!   failing HTTP provider), [`handover`] (relays with different routes), [`offsets`] (a consumer group).
 //! - Recording: [`log`], [`trace`], [`situation`] (coverage of rare situations), [`panics`].
@@ -31,6 +32,7 @@ pub mod report;
 pub mod run;
 pub mod shrink;
 pub mod situation;
+mod source;
 pub mod store;
 pub mod trace;
 pub mod transactions;

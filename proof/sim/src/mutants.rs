@@ -4,6 +4,7 @@ use std::fmt::Write as _;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 
+use consign_core::internal::source::SourceSafeguard;
 use consign_core::safeguard::{Safeguard, remove};
 
 use crate::guard::StoreGuard;
@@ -62,25 +63,54 @@ pub struct Verdict {
     pub caught: Option<(u64, &'static str)>,
 }
 
+/// The result for a guard of any kind. [`Mutant`] is exhaustive, and so lacks the safeguards of source tables.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug)]
+pub struct Finding {
+    name: &'static str,
+    place: &'static str,
+    pub caught: Option<(u64, &'static str)>,
+}
+
+impl From<&Verdict> for Finding {
+    fn from(verdict: &Verdict) -> Self {
+        Self { name: verdict.mutant.name(), place: verdict.mutant.place(), caught: verdict.caught }
+    }
+}
+
 /// Runs each mutant until an invariant is violated, for at most `seeds` seeds.
 pub fn run_mutants(seeds: u64, threads: usize) -> Vec<Verdict> {
-    let mutants = Mutant::all();
+    map_in_parallel(&Mutant::all(), threads, |mutant| run_mutant(*mutant, seeds))
+}
+
+/// Like [`run_mutants`], and also disables each safeguard of source tables.
+#[doc(hidden)]
+pub fn run_all_mutants(seeds: u64, threads: usize) -> Vec<Finding> {
+    let mut findings: Vec<Finding> = run_mutants(seeds, threads).iter().map(Finding::from).collect();
+    findings.extend(map_in_parallel(SourceSafeguard::ALL, threads, |safeguard| {
+        SourceSafeguard::remove(Some(*safeguard));
+        let caught = first_violation(seeds, None, Options::has_source_table);
+        SourceSafeguard::remove(None);
+        Finding { name: safeguard.name(), place: "engine", caught }
+    }));
+    findings
+}
+
+fn map_in_parallel<T: Sync, R: Send>(items: &[T], threads: usize, run: impl Fn(&T) -> R + Sync) -> Vec<R> {
     let next = AtomicUsize::new(0);
     let worker = || {
-        let mut verdicts = Vec::new();
-        while let Some(mutant) = mutants.get(next.fetch_add(1, Ordering::Relaxed)) {
-            verdicts.push(run_mutant(*mutant, seeds));
-        }
-        verdicts
+        let places = std::iter::repeat_with(|| next.fetch_add(1, Ordering::Relaxed));
+        places.map_while(|place| Some((place, run(items.get(place)?)))).collect::<Vec<_>>()
     };
-    let mut verdicts: Vec<Verdict> = thread::scope(|scope| {
+    let mut results: Vec<(usize, R)> = thread::scope(|scope| {
         let workers: Vec<_> = (0..threads.max(1)).map(|_| scope.spawn(worker)).collect();
-        let verdicts =
-            workers.into_iter().map(|worker| worker.join().expect("each seed catches its own panics"));
-        verdicts.flatten().collect()
+        workers
+            .into_iter()
+            .flat_map(|worker| worker.join().expect("each seed catches its own panics"))
+            .collect()
     });
-    verdicts.sort_by_key(|verdict| mutants.iter().position(|mutant| *mutant == verdict.mutant));
-    verdicts
+    results.sort_by_key(|(place, _)| *place);
+    results.into_iter().map(|(_, result)| result).collect()
 }
 
 fn run_mutant(mutant: Mutant, seeds: u64) -> Verdict {
@@ -91,21 +121,35 @@ fn run_mutant(mutant: Mutant, seeds: u64) -> Verdict {
         }
         Mutant::Store(guard) => Some(guard),
     };
-    let caught = (0..seeds).find_map(|seed| {
-        let options = Options { missing, ..Options::draw(seed) };
-        let violation = run_options(options, Cut::default(), false).violation?;
-        Some((seed + 1, violation.invariant))
-    });
+    let caught = first_violation(seeds, missing, |_| true);
     remove(None);
     Verdict { mutant, caught }
 }
 
+/// Returns the number of seeds up to the first violation, and its invariant. It runs only the relevant seeds.
+fn first_violation(
+    seeds: u64,
+    missing: Option<StoreGuard>,
+    is_relevant: impl Fn(&Options) -> bool,
+) -> Option<(u64, &'static str)> {
+    (0..seeds).map(|seed| Options { missing, ..Options::draw(seed) }).filter(is_relevant).find_map(
+        |options| {
+            let count = options.seed + 1;
+            Some((count, run_options(options, Cut::default(), false).violation?.invariant))
+        },
+    )
+}
+
 /// Formats the results as JSON.
 pub fn json(verdicts: &[Verdict]) -> String {
+    findings_json(&verdicts.iter().map(Finding::from).collect::<Vec<_>>())
+}
+
+#[doc(hidden)]
+pub fn findings_json(verdicts: &[Finding]) -> String {
     let caught = verdicts.iter().filter(|verdict| verdict.caught.is_some()).count();
     let mutants = verdicts.iter().map(|verdict| {
-        let name = verdict.mutant.name();
-        let place = verdict.mutant.place();
+        let Finding { name, place, .. } = verdict;
         let (seeds, invariant) = match verdict.caught {
             Some((seeds, invariant)) => (seeds.to_string(), quoted(invariant)),
             None => ("null".into(), "null".into()),
@@ -119,6 +163,11 @@ pub fn json(verdicts: &[Verdict]) -> String {
 
 /// Formats the results as a table.
 pub fn text(verdicts: &[Verdict]) -> String {
+    findings_text(&verdicts.iter().map(Finding::from).collect::<Vec<_>>())
+}
+
+#[doc(hidden)]
+pub fn findings_text(verdicts: &[Finding]) -> String {
     let mut text = format!("{:<28}  {:<6}  {:<12}  violated\n", "disabled guard", "place", "caught after");
     for verdict in verdicts {
         let (seeds, invariant) = match verdict.caught {
@@ -126,8 +175,7 @@ pub fn text(verdicts: &[Verdict]) -> String {
             Some((seeds, invariant)) => (format!("{seeds} seeds"), invariant),
             None => ("never".into(), "nothing"),
         };
-        let name = verdict.mutant.name();
-        let place = verdict.mutant.place();
+        let Finding { name, place, .. } = verdict;
         let _ = writeln!(text, "{name:<28}  {place:<6}  {seeds:<12}  {invariant}");
     }
     let caught = verdicts.iter().filter(|verdict| verdict.caught.is_some()).count();

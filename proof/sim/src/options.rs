@@ -236,6 +236,11 @@ impl Options {
         self.owners.is_some_and(|owners| owners.append_only)
     }
 
+    /// Returns whether the scenario of source tables takes the place of the main simulation.
+    pub(crate) fn has_source_table(&self) -> bool {
+        self.is_append_only() && self.relays > 0
+    }
+
     /// Derives the configuration from a seed.
     pub fn draw(seed: u64) -> Self {
         let mut draw = Seeded::new(seed);
@@ -275,7 +280,7 @@ pub struct ExclusiveOptions {
     pub lease: Duration,
     /// Whether some relays run in competing mode, as they do while the mode is being changed.
     pub mixed: bool,
-    /// Whether producers write an append-only table. All relays are then in exclusive mode.
+    /// Whether the relays publish a source table, append-only or not. That run draws its own configuration.
     pub append_only: bool,
 }
 

@@ -7,6 +7,7 @@ use consign_core::relay::{DeadHead, Order};
 
 use crate::options::{Cut, Fault, Options};
 use crate::run::Outcome;
+use crate::source::Setup;
 use crate::trace::{Actor, Step};
 
 /// Maximum number of steps in a table, unless all steps are requested.
@@ -55,6 +56,10 @@ pub fn table(outcome: &Outcome, all: bool) -> String {
 pub fn world(options: &Options, cut: &Cut) -> String {
     let kinds = options.faults.kinds().filter(|fault| !cut.faults.contains(fault));
     let faults: Vec<&str> = kinds.map(Fault::name).collect();
+    let faults = if faults.is_empty() { "none".into() } else { faults.join(", ") };
+    if options.has_source_table() {
+        return format!("{}\nfaults: {faults}", Setup::draw(options.seed));
+    }
     let settings = &options.settings;
     let consumers = options.consumers.as_ref().map_or_else(String::new, |consumers| {
         let processes = consumers.processes - cut.consumers.len();
@@ -63,7 +68,7 @@ pub fn world(options: &Options, cut: &Cut) -> String {
     });
     format!(
         "relays: {}, events: {}, destinations: {}, order: {}, lease: {:?}, window: {}, batch: \
-         {}{consumers}\nfaults: {}",
+         {}{consumers}\nfaults: {faults}",
         options.relays - cut.relays.len(),
         options.rows - cut.rows.len(),
         options.destinations,
@@ -75,7 +80,6 @@ pub fn world(options: &Options, cut: &Cut) -> String {
         settings.lease,
         settings.window,
         settings.batch_rows,
-        if faults.is_empty() { "none".into() } else { faults.join(", ") },
     )
 }
 

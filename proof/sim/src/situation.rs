@@ -6,7 +6,7 @@
 
 use std::fmt;
 
-use crate::{inbox, world};
+use crate::{inbox, source, world};
 
 /// The name and description of a situation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -17,8 +17,11 @@ pub struct Entry {
 
 pub const GROUPS: [&[Entry]; 2] = [world::situations::SITUATIONS, inbox::situations::SITUATIONS];
 
+/// The length of [`GROUPS`] is part of its public type, so further lists are added here.
+const ALL_GROUPS: [&[Entry]; 3] = [GROUPS[0], GROUPS[1], source::situations::SITUATIONS];
+
 /// Maximum number of situations.
-const SITUATIONS_MAX: usize = 160;
+const SITUATIONS_MAX: usize = 176;
 
 pub trait Situation: Copy {
     /// Returns the index of the situation across all groups.
@@ -30,7 +33,7 @@ pub const fn base(group: usize) -> usize {
     let mut before = 0;
     let mut next = 0;
     while next < group {
-        before += GROUPS[next].len();
+        before += ALL_GROUPS[next].len();
         next += 1;
     }
     before
@@ -38,7 +41,7 @@ pub const fn base(group: usize) -> usize {
 
 /// Returns all situations in index order.
 pub fn all() -> impl Iterator<Item = &'static Entry> {
-    GROUPS.iter().copied().flatten()
+    ALL_GROUPS.iter().copied().flatten()
 }
 
 /// The number of times each situation was reached.
@@ -47,7 +50,7 @@ pub struct Coverage([u64; SITUATIONS_MAX]);
 
 impl Default for Coverage {
     fn default() -> Self {
-        const { assert!(base(GROUPS.len()) <= SITUATIONS_MAX, "too many situations: raise SITUATIONS_MAX") };
+        const { assert!(base(ALL_GROUPS.len()) <= SITUATIONS_MAX, "too many situations: raise SITUATIONS_MAX") };
         Self([0; SITUATIONS_MAX])
     }
 }

@@ -20,6 +20,8 @@ use crate::guard::StoreGuard;
 
 use systemic_failure::FailureRow;
 
+#[doc(hidden)]
+#[expect(deprecated, reason = "kept so that existing programs compile")]
 pub use append_only::Pass;
 pub use exclusive::Claimer;
 pub use row::{Row, RowKind, Status};

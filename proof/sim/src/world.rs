@@ -23,6 +23,7 @@ use crate::log::RunLog;
 use crate::options::{Cut, Fault, Faults, Injections, Options, millis};
 use crate::queue::Queue;
 use crate::require;
+use crate::source;
 use crate::store::{Row, RowKind, SimStore, Status};
 use crate::trace::Actor;
 use crate::transactions;
@@ -176,7 +177,9 @@ impl World {
             options,
             cut,
         };
-        world.begin();
+        if !world.options.has_source_table() {
+            world.begin();
+        }
         world
     }
 
@@ -239,7 +242,6 @@ impl World {
         let destination = self.draw.index(self.options.destinations);
         let padding = if self.draw.chance(10) { 3_000 } else { self.draw.index(400) };
         let mut row = Row::new(number, kind, destination, padding);
-        row.appended = self.options.is_append_only();
         let aggregate = self.draw.index(self.options.aggregates);
         let none = self.draw.chance(10);
         if self.options.settings.order != Order::Competing && !none {
@@ -257,6 +259,10 @@ impl World {
         crate::provider::run(self.options.seed, self.faults, &mut self.injections, &mut self.log);
         if !self.passing() {
             return;
+        }
+        if self.options.has_source_table() {
+            let Self { log, injections, injected, .. } = self;
+            return source::run(&self.options, &self.cut, source::Output { log, injections, injected });
         }
         let faults_end = self.log.now.plus(self.options.faults_end);
         while self.log.now < faults_end && self.passing() {

@@ -21,7 +21,7 @@ use crate::failure::FailureReason;
 use crate::lease::Claim;
 use crate::route::{DestinationName, Route};
 use crate::settle::{Settlement, Transition, Trial};
-use crate::source::LISTED_MAX;
+use crate::source::{LISTED_MAX, SourceSafeguard};
 use crate::time::{Monotonic, RandomSource};
 
 use super::circuit::Admission;
@@ -52,7 +52,9 @@ pub(super) fn behind(claim: Claim) -> Settlement {
 
 impl DestinationState {
     pub(super) fn holds_back(&self, claim: &Claim, route: &Route) -> bool {
-        claim.lease.is_in_sequence && self.stall.holds_back(claim.event(), route)
+        claim.lease.is_in_sequence
+            && self.stall.holds_back(claim.event(), route)
+            && SourceSafeguard::StalledLane.is_enabled()
     }
 
     fn is_stall_due(&self, now: Monotonic) -> bool {
@@ -73,6 +75,7 @@ impl<D: RandomSource> Relay<D> {
         self.settings.order == Order::Competing
             && !self.is_provider(name)
             && !self.destinations[name].stall.yields(now)
+            && SourceSafeguard::OutageKeepsRows.is_enabled()
     }
 
     /// Decides whether a released row is returned to its source table, and stalls the rows behind it.
@@ -132,7 +135,7 @@ impl<D: RandomSource> Relay<D> {
         let unsettled = self.unsettled.iter().flat_map(|batch| &batch.settlements);
         let is_unsettled = self.settling > 0 && self.rewind.awaits_settle
             || self.settlements.iter().chain(unsettled).any(precedes_rewind);
-        if is_unsettled {
+        if is_unsettled && SourceSafeguard::RewindAwaitsSettles.is_enabled() {
             return;
         }
         for destination in self.destinations.values_mut().filter(|destination| destination.is_stall_due(now))

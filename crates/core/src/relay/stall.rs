@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use crate::event::{Event, EventId};
 use crate::route::Route;
+use crate::source::SourceSafeguard;
 use crate::time::Monotonic;
 
 /// How long an event may fail while others succeed, before they overtake it. Kafka elects a new leader for a partition
@@ -127,7 +128,7 @@ impl Stall {
             self.lanes_until = probe_at.plus(PROBE_HEAD_START);
         }
         self.lanes.insert(lane(event, route).to_owned());
-        if is_events_fault {
+        if is_events_fault && SourceSafeguard::StallYields.is_enabled() {
             self.start_yielding(now);
         }
     }

@@ -15,6 +15,7 @@ use crate::time::Monotonic;
 
 use super::LISTED_MAX;
 use super::row::{Cursor, OrderKey, Row};
+use super::safeguard::SourceSafeguard;
 
 /// The most rows of one aggregate that the engine holds, so that a busy aggregate leaves room for the others.
 const CHAIN_MAX: usize = 250;
@@ -65,7 +66,7 @@ pub struct Blockers {
 impl Blockers {
     /// Returns the ids of the rows that follow a pending row which is not among `rows`.
     fn overtaking(&self, rows: &[Row]) -> HashSet<&str> {
-        if self.pending.is_empty() {
+        if self.pending.is_empty() || !SourceSafeguard::BehindRow.is_enabled() {
             return HashSet::new();
         }
         let in_page: HashSet<&str> = rows.iter().map(|row| &*row.key.id).collect();
@@ -190,7 +191,9 @@ impl Aggregates {
             } else if joins_retry_table {
                 enqueued.insert(aggregate);
                 admitted.enqueued.push(row);
-            } else if let Some(name) = name.filter(|_| retried.is_some()) {
+            } else if let Some(name) =
+                name.filter(|_| retried.is_some() && SourceSafeguard::BehindCopy.is_enabled())
+            {
                 self.behind_copies.insert(name, Arc::clone(&aggregate));
                 stopped.insert(aggregate, recheck);
             } else if held >= CHAIN_MAX {

@@ -18,6 +18,7 @@ use crate::time::Monotonic;
 use super::blocked::{Admitted, BlockerSearch, Blockers};
 use super::pass::{Phase, Read};
 use super::row::{Cursor, Page, Row, RowKey};
+use super::safeguard::SourceSafeguard;
 use super::settle::Transfer;
 use super::term::{Held, Progress, RECORD_INTERVAL, Receipts, Term};
 use super::{LISTED_MAX, Sequence, SourceLeader, Table};
@@ -231,7 +232,9 @@ impl SourceLeader {
         term.expire(now);
         if std::mem::replace(&mut term.rewinds, request.rewinds) != request.rewinds {
             term.returned.clear();
-            term.pass.rewind();
+            if SourceSafeguard::RewindEndsPass.is_enabled() {
+                term.pass.rewind();
+            }
             term.pacing.next_read = now;
         }
         if term.aggregates.has_ready(now) {
@@ -274,6 +277,7 @@ impl SourceLeader {
         match (term.pass.is_over(), term.receipts) {
             (false, _) => self.plan_read(now, request),
             (true, Receipts::Cleared) => self.begin_pass(now, request),
+            (true, _) if !SourceSafeguard::ReceiptsBeforePass.is_enabled() => self.begin_pass(now, request),
             (true, Receipts::Written) => Some(Step::ClearReceipts),
             // No further receipt begins, now that the pass is over.
             (true, Receipts::BeingWritten) => Some(self.finish(now, await_settles())),
@@ -427,7 +431,8 @@ impl SourceLeader {
         let term = self.term.as_mut()?;
         let has_horizon = term.pass.horizon.is_some();
         term.pass.rows += rows.len();
-        term.pass.advance(last, is_full, table.sequence == Sequence::Absent || has_horizon || is_ordered);
+        let keeps_order = table.sequence == Sequence::Absent || has_horizon || is_ordered;
+        term.pass.advance(last, is_full, keeps_order || !SourceSafeguard::Horizon.is_enabled());
         term.recovery.to_inherit -= inherited;
         if has_enqueued || inherited > 0 && table.sequence != Sequence::Absent {
             // A transfer leaves a row behind if that has changed meanwhile.
@@ -461,7 +466,8 @@ fn hold(term: &mut Term, now: Monotonic, request: &ClaimRequest, table: Table, r
     let mut event = event.ok()?;
     let token = request.token().bits();
     let earlier = if term.maybe_published.is_empty() { None } else { term.maybe_published.remove(&key.id) };
-    let is_repeated = term.repeating_passes > 0 || earlier.is_some();
+    let is_repeated =
+        term.repeating_passes > 0 || earlier.is_some() && SourceSafeguard::ReturnedRowFlag.is_enabled();
     if is_repeated || key.tries > 0 {
         event.mark_repeat();
     }

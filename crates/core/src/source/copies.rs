@@ -27,6 +27,7 @@ use crate::time::Monotonic;
 
 use super::SourceLeader;
 use super::blocked::{AggregateName, aggregate_name};
+use super::safeguard::SourceSafeguard;
 
 /// The longest delay of a copy whose row may change again at any time.
 const RECHECK_DELAY: Duration = Duration::from_secs(10);
@@ -150,6 +151,8 @@ fn judge(facts: &CopyFacts) -> Verdict {
         );
     }
     match (facts.origin, facts.row) {
+        _ if !SourceSafeguard::RowBeforeRetry.is_enabled() => Verdict::Publish,
+        (_, RowState::Gone) if !SourceSafeguard::VanishedRow.is_enabled() => Verdict::Withdraw,
         (CopyOrigin::Replay | CopyOrigin::InDoubt, _)
         | (CopyOrigin::Requeue, RowState::Due | RowState::Scheduled(_) | RowState::Failed)
         | (CopyOrigin::Leader, RowState::Due) => Verdict::Publish,
@@ -243,7 +246,8 @@ impl SourceLeader {
         edit: Option<(i64, Result<Event, String>)>,
     ) -> Claim {
         let mut checksum = None;
-        if let Some((current, Ok(mut event))) = edit {
+        if let Some((current, Ok(mut event))) = edit.filter(|_| SourceSafeguard::CurrentContent.is_enabled())
+        {
             // In ordered mode, the claim has its place among the events of the copy's aggregate. If the row now has
             // another aggregate, it stays pending, and is published again in its place there.
             if self.is_ordered() && aggregate_name(&event) != aggregate {

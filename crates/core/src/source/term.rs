@@ -16,6 +16,7 @@ use super::claim::StoredState;
 use super::pacing::Pacing;
 use super::pass::{Pass, Phase};
 use super::row::RowKey;
+use super::safeguard::SourceSafeguard;
 use super::{Sequence, Table};
 
 /// The interval between two records of the progress, and between two clean-ups of the list of skipped rows.
@@ -75,6 +76,7 @@ impl Recovery {
     fn after(crashes: u64, table: Table, held_max: usize) -> Self {
         let none = Self::default();
         match (table.sequence, crashes) {
+            _ if !SourceSafeguard::CrashRecovery.is_enabled() => none,
             (_, 0) | (Sequence::Serial | Sequence::PerAggregate, 1) => none,
             // With random keys, the crashed leader's rows are usually the first, but may be anywhere.
             (Sequence::Absent, 1) => Self { to_inherit: held_max, ..none },

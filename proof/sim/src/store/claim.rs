@@ -67,7 +67,6 @@ impl SimStore {
         row.alone = row.suspect();
         row.turn(log, Actor::Store, "claim", Status::Sending);
         row.token = Some(token);
-        row.appended = false;
         row.settled = None;
         row.attempts += 1;
         row.locked_until = now.plus(length);
@@ -116,7 +115,7 @@ impl SimStore {
     pub(super) fn is_due(&self, row: &Row, now: Monotonic) -> bool {
         let by_status = self.guards(StoreGuard::ClaimStatus);
         let waits = row.status == Status::New || (!by_status && row.status == Status::Sending);
-        waits && row.available_at <= now && !row.appended
+        waits && row.available_at <= now
     }
 
     /// Selects the rows that have been due the longest, ignoring aggregates.

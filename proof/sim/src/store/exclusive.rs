@@ -13,7 +13,7 @@ use crate::trace::Actor;
 use crate::world::situations::Met;
 
 use super::row::SWEPT;
-use super::{Pass, Row, SimStore, Status, number};
+use super::{Row, SimStore, Status, number};
 
 /// The kind of relay that makes a claim.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -32,7 +32,7 @@ impl Claimer {
     }
 }
 
-pub(super) fn checksum(row: &Row) -> i64 {
+fn checksum(row: &Row) -> i64 {
     let due = row.available_at.since(Monotonic::default()).as_micros();
     i64::try_from(due).expect("simulated time fits into an i64") * 1_000 + i64::from(row.attempts)
 }
@@ -72,12 +72,12 @@ impl SimStore {
     }
 
     /// Fetches rows for a leader. Returns `None` if a row needs a claim and another relay is now the leader.
-    pub fn read(
+    pub(crate) fn fetch(
         &mut self,
         log: &mut RunLog,
         request: &ClaimRequest,
         owner: &mut Leader,
-        (leader_token, pass): (u128, &mut Option<Pass>),
+        leader_token: u128,
     ) -> Option<Taken> {
         let now = self.clock(log.now);
         let token = request.token().bits();
@@ -88,26 +88,9 @@ impl SimStore {
                 owner.pass_by(row.number.to_string(), log.now);
             }
         }
-        let mut plan = self.plan_freely(log, now, request, |row| owner.is_free(&row.number.to_string()));
+        let plan = self.plan_freely(log, now, request, |row| owner.is_free(&row.number.to_string()));
         let taking = owner.fetch_mode(log.now);
-        let mut repeats = taking == FetchMode::Inherit;
-        if let Some(pass) = pass {
-            if repeats && self.guards(StoreGuard::PassFlags) {
-                pass.flagged = 2;
-            }
-            // The tables take turns by chance while both have events.
-            let appended = (plan.rows.is_empty() || token.is_multiple_of(2))
-                .then(|| self.plan_pass(log, request, owner, pass));
-            if let Some(appended) = appended.filter(|appended| !appended.rows.is_empty()) {
-                plan = appended;
-                repeats = repeats || pass.flagged > 0;
-            }
-        }
-        let is_read = |row: &Row| match taking {
-            FetchMode::Read => row.outcome != SWEPT,
-            FetchMode::Claim => row.appended,
-            FetchMode::Inherit => false,
-        };
+        let is_read = |row: &Row| taking == FetchMode::Read && row.outcome != SWEPT;
         if !self.admits(log.now, by) && plan.rows.iter().any(|&number| !is_read(&self.rows[number])) {
             return None;
         }
@@ -125,17 +108,15 @@ impl SimStore {
             }
             held.push((number.to_string(), Held { token, until, checksum }));
         }
-        Some((self.build_claims(log, request, plan, repeats), held))
+        Some((self.build_claims(log, request, plan, taking == FetchMode::Inherit), held))
     }
 
     /// Claims a row that the leader only read, within its settle, if the lease and the checksum still match.
-    /// With `receipt`, the row stays in the append-only table.
-    pub fn adopt(
+    pub(crate) fn claim_in_settle(
         &mut self,
         log: &mut RunLog,
         settlement: &Settlement,
         (leader_token, read): (u128, i64),
-        receipt: bool,
     ) {
         let row = &self.rows[number(settlement.id())];
         let owns = self.owner(log.now) == Some(leader_token);
@@ -152,19 +133,12 @@ impl SimStore {
                 (settlement.token().bits(), Duration::ZERO),
                 Claimer::Leader(leader_token),
             );
-            if receipt {
-                let row = &mut self.rows[number(settlement.id())];
-                (row.appended, row.receipt) = (true, Some(checksum(row)));
-            }
         }
     }
 
-    /// Edits a row that a leader has read. Messages published earlier no longer match the event. In the append-only
-    /// table, this stands for another event that reuses the key, which also happens to a row with a receipt.
+    /// Edits a row that a leader has read. Messages published earlier no longer match the event.
     pub fn edit(&mut self, log: &mut RunLog) {
-        if let Some(number) = self.rows.iter().position(|row| row.receipt.is_some()) {
-            self.replay(log, number);
-        } else if let Some(row) = self.rows.iter_mut().find(|row| row.read.is_some()) {
+        if let Some(row) = self.rows.iter_mut().find(|row| row.read.is_some()) {
             log.note(Actor::Producer, "edits", Some(row.number), 0);
             row.available_at = row.available_at.plus(Duration::from_millis(500));
             row.copies_since_reset = 0;

@@ -59,7 +59,7 @@ impl SimStore {
     pub fn discard(&mut self, log: &mut RunLog, number: usize) -> bool {
         let by_status = self.guards(StoreGuard::DiscardStatus);
         let row = &mut self.rows[number];
-        let matched = !row.appended && (matches!(row.status, Status::New | Status::Dead) || !by_status);
+        let matched = matches!(row.status, Status::New | Status::Dead) || !by_status;
         if matched {
             row.turn(log, Actor::Operator, "discard", Status::Discarded);
             row.token = None;

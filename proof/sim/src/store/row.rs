@@ -70,9 +70,11 @@ pub struct Row {
     /// The exact bytes that every published message must carry.
     pub payload: Bytes,
     pub status: Status,
-    /// Whether the row is in the append-only table, and not in the table with a status.
+    #[doc(hidden)]
+    #[deprecated(note = "ignored, because the simulator runs the production leader of source tables")]
     pub appended: bool,
-    /// The checksum under which a receipt names the row.
+    #[doc(hidden)]
+    #[deprecated(note = "ignored, because the simulator runs the production leader of source tables")]
     pub receipt: Option<i64>,
     /// The `lease_token` column.
     pub token: Option<u128>,
@@ -114,6 +116,7 @@ pub struct Row {
 
 impl Row {
     /// Creates a row that is inserted but not yet committed.
+    #[expect(deprecated, reason = "the unused fields need a value")]
     pub fn new(number: usize, kind: RowKind, destination: usize, padding: usize) -> Self {
         let start = Monotonic::default();
         Self {

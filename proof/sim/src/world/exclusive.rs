@@ -6,12 +6,12 @@ use consign_core::leader::{FetchMode, Held, Leader};
 use consign_core::lease::ClaimRequest;
 use consign_core::ports::{Claimed, StoreError};
 use consign_core::relay::Input;
-use consign_core::settle::{SettleBatch, Settled, Settlement, Transition};
+use consign_core::settle::{SettleBatch, Settled, Settlement};
 use consign_core::time::Monotonic;
 
 use crate::draw::Seeded;
 use crate::options::Fault;
-use crate::store::{Claimer, Pass, Status, number};
+use crate::store::Claimer;
 use crate::trace::Actor;
 
 use super::situations::Met;
@@ -31,16 +31,13 @@ pub(super) struct LeaderState {
     owner: Leader,
     /// For the claim reply in transit, the leader token and the rows that were taken.
     taken: Option<(u128, Vec<(String, Held)>)>,
-    /// The pass through the append-only table, now and after the claim reply in transit.
-    pass: Option<Pass>,
-    next_pass: Option<Pass>,
     /// Whether the pending settle contains rows that were read without a claim.
     settles_read: bool,
 }
 
 impl LeaderState {
     pub fn new(held_max: usize) -> Self {
-        Self { owner: Leader::new(held_max), taken: None, pass: None, next_pass: None, settles_read: false }
+        Self { owner: Leader::new(held_max), taken: None, settles_read: false }
     }
 
     /// Returns the leader token while the lease on the outbox is valid.
@@ -61,9 +58,6 @@ impl World {
     /// Derives the mode from the seed, so that it is also known for a process that has crashed.
     fn kind(&self, relay: usize, incarnation: u64) -> Kind {
         let Some(owners) = self.options.owners else { return Kind::Claims(Claimer::Competing) };
-        if owners.append_only {
-            return Kind::Owns(owners.lease);
-        }
         let mut draw = Seeded::new(self.options.seed ^ (incarnation << 48) ^ ((relay as u64) << 40));
         let old = draw.chance(30);
         let competing = draw.chance(30);
@@ -113,14 +107,11 @@ impl World {
     fn take(&mut self, relay: usize, request: &ClaimRequest, lease: Duration) -> Option<Claimed> {
         let now = self.log.now;
         let token = request.token().bits();
-        let LeaderState { owner, taken, pass, next_pass, .. } = &mut self.slots[relay].leader;
+        let LeaderState { owner, taken, .. } = &mut self.slots[relay].leader;
         if owner.token(now).is_none()
             && let Some(expired) = self.store.take_over(now, token, lease)
         {
             owner.begin(token, now.plus(lease), expired);
-            *pass = self.options.is_append_only().then(Pass::default);
-            let receipts = self.store.rows().iter().any(|row| row.receipt.is_some());
-            self.log.met.meet_if(expired && receipts, Met::ReceiptInherited);
             self.log.met.meet_if(expired, Met::TookOver);
             self.log.note(Actor::Relay(relay), "becomes the leader", None, 0);
         }
@@ -128,8 +119,7 @@ impl World {
         if self.store.has_competing_claims(now, owner) && owner.record_foreign_writer(now) {
             self.log.met.meet(Met::OwnerMetRival);
         }
-        *next_pass = *pass;
-        let (claimed, held) = self.store.read(&mut self.log, request, owner, (leader_token, next_pass))?;
+        let (claimed, held) = self.store.fetch(&mut self.log, request, owner, leader_token)?;
         *taken = Some((leader_token, held));
         Some(claimed)
     }
@@ -144,39 +134,22 @@ impl World {
     }
 
     /// Runs a settle for a relay in any mode.
-    pub(super) fn settle(&mut self, relay: usize, batch: &SettleBatch, unclaimed: Unclaimed) -> Vec<Settled> {
-        let mut passed = Vec::new();
-        for (place, (settlement, read)) in batch.settlements.iter().zip(unclaimed).enumerate() {
-            let Some(read) = read else { continue };
-            let row = self.store.row(number(settlement.id()));
-            let sent = matches!(settlement.to(), Transition::Sent(_));
-            let number = row.number;
-            let appended = row.appended && row.status == Status::New;
-            let removes = appended && self.store.owner(self.log.now) == Some(read.0);
-            let fault = if sent { Fault::IgnoredDeletes } else { Fault::RefusedMoves };
-            if removes && self.inject(fault, 60) {
-                self.store.pass_by(&mut self.log, number);
-                passed.push(place);
-            } else {
-                let receipt = self.slots[relay].leader.pass.is_some_and(|pass| pass.writes_receipt(number));
-                self.store.adopt(&mut self.log, settlement, read, appended && sent && receipt);
+    pub(super) fn settle(&mut self, batch: &SettleBatch, unclaimed: Unclaimed) -> Vec<Settled> {
+        for (settlement, read) in batch.settlements.iter().zip(unclaimed) {
+            if let Some(read) = read {
+                self.store.claim_in_settle(&mut self.log, settlement, read);
             }
         }
-        let mut answers = self.store.settle(&mut self.log, batch);
-        for place in passed {
-            answers[place] = Settled::Applied;
-        }
-        answers
+        self.store.settle(&mut self.log, batch)
     }
 
     /// Updates the leader's state from a store reply before the engine receives the reply.
     pub(super) fn update_leader(&mut self, relay: usize, input: &mut Input) {
         let now = self.log.now;
-        let LeaderState { owner, taken, pass, next_pass, settles_read } = &mut self.slots[relay].leader;
+        let LeaderState { owner, taken, settles_read } = &mut self.slots[relay].leader;
         match input {
             Input::Claimed(claimed) => {
                 if let Some((leader_token, held)) = taken.take() {
-                    *pass = *next_pass;
                     *claimed = owner.receive(now, leader_token, (std::mem::take(claimed), held));
                 }
             }
@@ -197,10 +170,9 @@ impl World {
     /// Releases the leader's lease after its engine has stopped, unless the leader still holds rows.
     pub(super) fn leave(&mut self, relay: usize) {
         let now = self.log.now;
-        let LeaderState { owner, pass, .. } = &self.slots[relay].leader;
+        let LeaderState { owner, .. } = &self.slots[relay].leader;
         if let Some(token) = owner.token(now).filter(|_| owner.is_idle()) {
-            let unfinished =
-                owner.fetch_mode(now) == FetchMode::Inherit || pass.is_some_and(|pass| pass.flagged > 0);
+            let unfinished = owner.fetch_mode(now) == FetchMode::Inherit;
             self.store.prolong(now, token, Duration::ZERO, unfinished);
             self.log.met.meet(Met::OwnerLeft);
         }

@@ -135,7 +135,7 @@ impl World {
             }
             Work::Settle(batch, unclaimed) => {
                 self.log.met.meet_if(!alive, Met::SettleAfterCrash);
-                let answers = self.settle(relay, &batch, unclaimed);
+                let answers = self.settle(&batch, unclaimed);
                 Input::Settled(batch, answers)
             }
             Work::Sweep(request) => {

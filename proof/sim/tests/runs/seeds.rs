@@ -35,6 +35,7 @@ fn every_seed_passes_and_a_long_range_reaches_every_rare_situation() {
     assert!(failed.is_empty(), "{} of {} seeds failed: {failed:?}", report.violations.len(), report.seeds);
     let missed: Vec<_> = report.missed().into_iter().map(|entry| entry.name).collect();
     assert!(report.passed(), "situations not reached: {missed:?}");
+    assert!(seeds != SEEDS || !missed.contains(&"source-batches-grew"), "no seed had a large backlog");
 }
 
 /// Five rows are undecodable, so the run looks finished and the relays are asked to stop. One relay then

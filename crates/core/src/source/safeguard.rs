@@ -1,0 +1,65 @@
+//! The safety checks for source tables, which mutation tests disable one at a time. They are not variants of
+//! [`Safeguard`](crate::safeguard::Safeguard), because that enum is exhaustive.
+
+macro_rules! source_safeguards {
+    ($($safeguard:ident $name:literal $meaning:literal,)+) => {
+        /// A safety check in the leader of a source table, or in the relay engine's part in its order.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+        pub enum SourceSafeguard {
+            $(#[doc = $meaning] $safeguard,)+
+        }
+
+        impl SourceSafeguard {
+            /// All safeguards.
+            pub const ALL: &[Self] = &[$(Self::$safeguard,)+];
+
+            /// Returns the safeguard's id, such as `source-horizon`.
+            pub const fn name(self) -> &'static str {
+                match self { $(Self::$safeguard => $name,)+ }
+            }
+        }
+    };
+}
+
+source_safeguards! {
+    Horizon "source-horizon" "In the default mode, a pass continues at its cursor only up to a horizon.",
+    RewindAwaitsSettles "source-rewind-awaits-settles" "The engine rewinds only after the leader knows all failed rows.",
+    RewindEndsPass "source-rewind-ends-pass" "After a rewind, the leader reads from the first pending row.",
+    StalledLane "source-stalled-lane" "The rows behind a returned row are returned too.",
+    OutageKeepsRows "source-outage-keeps-rows" "A row whose broker fails stays in its place.",
+    StallYields "source-stall-yields" "An event that keeps failing while others succeed goes to the retry table.",
+    BehindCopy "source-behind-copy" "In ordered mode, a row waits while its aggregate has an unsent event in the retry table.",
+    BehindRow "source-behind-row" "In ordered mode, a row waits behind a row that is scheduled, skipped or committed late.",
+    RowBeforeRetry "source-row-before-retry" "A copy is published only if its row is pending and due.",
+    CurrentContent "source-current-content" "A retry publishes the current content of its row.",
+    VanishedRow "source-vanished-row" "The copy of a deleted row becomes a dead letter.",
+    ReceiptsBeforePass "source-receipts-before-pass" "A pass begins only after all receipts are cleared.",
+    ReturnedRowFlag "source-returned-row-flag" "A returned row that may have been published is flagged as a duplicate.",
+    CrashRecovery "source-crash-recovery" "A row that keeps crashing the leader goes to the retry table.",
+}
+
+#[cfg(feature = "mutants")]
+thread_local! {
+    static REMOVED: std::cell::Cell<Option<SourceSafeguard>> = const { std::cell::Cell::new(None) };
+}
+
+impl SourceSafeguard {
+    /// Disables a safeguard on this thread. `None` enables all safeguards again.
+    #[cfg(feature = "mutants")]
+    pub fn remove(safeguard: Option<Self>) {
+        REMOVED.set(safeguard);
+    }
+
+    /// Returns true unless a mutation test has disabled the safeguard.
+    #[cfg(feature = "mutants")]
+    pub(crate) fn is_enabled(self) -> bool {
+        REMOVED.get() != Some(self)
+    }
+
+    /// Returns true unless a mutation test has disabled the safeguard.
+    #[cfg(not(feature = "mutants"))]
+    #[expect(clippy::unused_self, reason = "only mutation tests disable a safeguard")]
+    pub(crate) const fn is_enabled(self) -> bool {
+        true
+    }
+}

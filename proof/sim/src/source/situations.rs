@@ -1,0 +1,26 @@
+//! The rare situations of a source table. Those of receipts and passes are in `world/situations.rs`.
+
+crate::situations! {
+    2,
+    BatchesGrew "source-batches-grew" "A relay's batches grew in the backlog of a source table.",
+    Horizon "source-horizon" "A read continued a pass up to its horizon.",
+    Returned "source-row-returned" "A row failed, stayed in its source table without a write, and was sent later.",
+    OvertakenInFlight "source-overtaken-in-flight" "An event arrived before an earlier one that had failed while both were in flight.",
+    TypesLeftOut "source-types-left-out" "A read left out the rows of an unavailable destination.",
+    Yielded "source-stall-yielded" "A row went to the retry table after failing for a minute while others succeeded.",
+    BehindCopy "source-behind-a-copy" "A page had a row whose aggregate had an unsent event in the retry table.",
+    Enqueued "source-enqueued" "A row joined the retry table behind a dead letter.",
+    DeadCopyReplaced "source-dead-copy-replaced" "A new copy of a row replaced its dead letter.",
+    EditRetried "source-edit-retried" "A retry published the edited content of its row.",
+    EditedInFlight "source-edited-in-flight" "A sent row stayed pending, because it had been edited.",
+    Withdrawn "source-copy-withdrawn" "A copy was deleted, because its row was no longer pending.",
+    Postponed "source-copy-postponed" "A claimed copy had a row that was scheduled for later.",
+    Vanished "source-row-vanished" "A failed row was deleted, and its copy was a dead letter in the end.",
+    Uncovered "source-row-uncovered" "A row with a dead copy changed, and became visible to the leader again.",
+    ReplaySent "source-replay-sent" "The replay of a kept row was sent.",
+    Inherited "source-row-inherited" "After several crashes, the first row of a table with a sequence went to the retry table.",
+    CrashingEventDead "source-crashing-event-dead" "A row that crashes relays became a dead letter.",
+    DuplicateFlagged "source-duplicate-flagged" "A row that had reached the broker was read again, and flagged as a duplicate.",
+    WriteFenced "source-write-fenced" "A leader wrote to a source table after its lease had ended.",
+    Resigned "source-leader-resigned" "The leader of a source table ended its term cleanly.",
+}
