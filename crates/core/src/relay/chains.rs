@@ -36,11 +36,10 @@ const BEHIND_DEAD: &str = "an earlier event of its aggregate is DEAD";
 /// The aggregate's type and id.
 type AggregateKey = (Option<String>, String);
 
-/// The first claim of a chain. Its token distinguishes it from an earlier claim that settles late.
+/// The first claim of a chain.
 #[derive(Debug)]
 struct Head {
     aggregate: AggregateKey,
-    token: u128,
     is_in_sequence: bool,
 }
 
@@ -49,8 +48,9 @@ pub(super) struct Chains {
     order: Order,
     /// The claims that wait behind each aggregate's head, in order. Every aggregate with a head has an entry.
     followers: HashMap<AggregateKey, VecDeque<Claim>>,
-    /// The event of each aggregate that is being published or settled.
-    heads: HashMap<EventId, Head>,
+    /// The event of each aggregate that is being published or settled, by id and lease token. A relay may hold an id
+    /// twice, even in two aggregates if the application has rewritten the row.
+    heads: HashMap<(EventId, u128), Head>,
     /// The aggregates whose rows of a source table are returned.
     stalled: HashSet<AggregateKey>,
     /// The number of all followers.
@@ -117,21 +117,16 @@ impl Chains {
     }
 
     fn make_head(&mut self, claim: &Claim, aggregate: AggregateKey) {
-        let token = claim.lease.token.bits();
-        self.heads.insert(
-            claim.event.id.clone(),
-            Head { aggregate, token, is_in_sequence: claim.lease.is_in_sequence },
-        );
+        let head = Head { aggregate, is_in_sequence: claim.lease.is_in_sequence };
+        self.heads.insert((claim.event.id.clone(), claim.lease.token.bits()), head);
     }
 
     /// Removes the head that `settlement` belongs to, and returns it.
     fn remove_head(&mut self, settlement: &Settlement) -> Option<Head> {
-        let token = settlement.token().bits();
-        let head = self.heads.get(settlement.id())?;
-        if head.token != token {
+        if self.heads.is_empty() {
             return None;
         }
-        self.heads.remove(settlement.id())
+        self.heads.remove(&(settlement.id().clone(), settlement.token().bits()))
     }
 
     /// Makes the next event of the finished event's aggregate the head, and returns it.
