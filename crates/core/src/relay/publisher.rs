@@ -39,6 +39,7 @@ impl<D: RandomSource> Relay<D> {
     /// Retries suspected poison messages one at a time, each on a dedicated channel.
     fn publish_suspects(&mut self, now: Monotonic, name: &DestinationName) {
         loop {
+            self.return_stalled_suspects(now, name);
             let destination = self.destination(name);
             if destination.is_quarantining() && is_enabled(Safeguard::QuarantineOneByOne) {
                 return;

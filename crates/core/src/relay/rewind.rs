@@ -14,6 +14,7 @@
 //! - In ordered mode, the failed row always goes to the retry table, where it blocks its aggregate. The rest of its
 //!   chain is returned (`chains.rs`).
 
+use std::collections::VecDeque;
 use std::time::Duration;
 
 use crate::event::Event;
@@ -103,6 +104,23 @@ impl<D: RandomSource> Relay<D> {
                 is_unstarted
             }
         };
+    }
+
+    /// Returns the rows that wait for a quarantine behind a returned row, which they would overtake.
+    pub(super) fn return_stalled_suspects(&mut self, now: Monotonic, name: &DestinationName) {
+        let DestinationState { suspects, stall, .. } = self.destination(name);
+        if suspects.is_empty() || !stall.is_active() {
+            return;
+        }
+        let (held_back, free): (VecDeque<_>, _) =
+            std::mem::take(suspects).into_iter().partition(|(pending, route)| {
+                pending.lease.is_in_sequence && stall.holds_back(&pending.event, route)
+            });
+        *suspects = free;
+        for (pending, _) in held_back {
+            let why = FailureReason::BehindEarlierEvent.into();
+            self.push_settlement(now, pending.settle(Transition::Release { delay: Duration::ZERO, why }));
+        }
     }
 
     fn stall_behind(&mut self, now: Monotonic, event: &Event, route: &Route, trial: Trial, is_behind: bool) {
