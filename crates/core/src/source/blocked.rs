@@ -14,7 +14,7 @@ use crate::event::Event;
 use crate::time::Monotonic;
 
 use super::LISTED_MAX;
-use super::row::{Cursor, OrderKey, Row};
+use super::row::{Cursor, OrderKey, Row, RowKey};
 use super::safeguard::SourceSafeguard;
 
 /// The most rows of one aggregate that the engine holds, so that a busy aggregate leaves room for the others.
@@ -65,21 +65,26 @@ pub struct Blockers {
 
 impl Blockers {
     /// Returns the ids of the rows that follow a pending row which is not among `rows`.
-    fn overtaking(&self, rows: &[Row]) -> HashSet<&str> {
+    fn overtaking(&self, rows: &[Row]) -> HashSet<Arc<str>> {
         if self.pending.is_empty() || !SourceSafeguard::BehindRow.is_enabled() {
             return HashSet::new();
         }
-        let in_page: HashSet<&str> = rows.iter().map(|row| &*row.key.id).collect();
+        let in_page: HashSet<_> = rows.iter().map(|row| (&row.key.id, row.key.aggregate.as_ref())).collect();
         let mut behind = HashSet::new();
-        let mut overtaking = HashSet::new();
+        let mut in_place = HashSet::new();
         for (id, aggregate) in &self.pending {
-            if !in_page.contains(&**id) {
+            if !in_page.contains(&(id, Some(aggregate))) {
                 behind.insert(aggregate);
-            } else if behind.contains(aggregate) {
-                overtaking.insert(&**id);
+            } else if !behind.contains(aggregate) {
+                in_place.insert(id);
             }
         }
-        overtaking
+        // A row that has changed since the read is not listed, and so its place is unknown.
+        let overtakes = |key: &&RowKey| {
+            key.aggregate.as_ref().is_some_and(|aggregate| behind.contains(aggregate))
+                && !in_place.contains(&key.id)
+        };
+        rows.iter().map(|row| &row.key).filter(overtakes).map(|key| Arc::clone(&key.id)).collect()
     }
 }
 
