@@ -5,6 +5,7 @@
 //! | pending and due | publishes the row's current content. A stale message would have the same id, so a consumer would drop the correction as a duplicate |
 //! | scheduled for later, or unreadable | is postponed |
 //! | no longer pending | is withdrawn, and the copy is deleted |
+//! | in another aggregate, in ordered mode | is withdrawn too, so that the leader reads the row in its new place |
 //! | gone | becomes a dead letter |
 //!
 //! An operator's replay or requeue is published whatever has become of the row. So is an in-doubt HTTP call, which
@@ -141,7 +142,8 @@ enum Verdict {
     DeadLetter,
 }
 
-fn judge(facts: &CopyFacts) -> Verdict {
+/// `aggregate` is that of the copy, and `is_ordered` says whether it gives the copy its place.
+fn judge(facts: &CopyFacts, aggregate: Option<&AggregateName>, is_ordered: bool) -> Verdict {
     if let (RowState::Due, CopyOrigin::Leader, Some((_, Err(reason)))) =
         (facts.row, facts.origin, &facts.edit)
     {
@@ -150,9 +152,12 @@ fn judge(facts: &CopyFacts) -> Verdict {
             format!("its row in the source table cannot be read: {reason}"),
         );
     }
+    let edited = facts.edit.as_ref().and_then(|(_, event)| event.as_ref().ok());
+    let has_moved = is_ordered && edited.is_some_and(|event| aggregate_name(event).as_ref() != aggregate);
     match (facts.origin, facts.row) {
         _ if !SourceSafeguard::RowBeforeRetry.is_enabled() => Verdict::Publish,
         (_, RowState::Gone) if !SourceSafeguard::VanishedRow.is_enabled() => Verdict::Withdraw,
+        (CopyOrigin::Leader, RowState::Due | RowState::Scheduled(_)) if has_moved => Verdict::Withdraw,
         (CopyOrigin::Replay | CopyOrigin::InDoubt, _)
         | (CopyOrigin::Requeue, RowState::Due | RowState::Scheduled(_) | RowState::Failed)
         | (CopyOrigin::Leader, RowState::Due) => Verdict::Publish,
@@ -204,7 +209,10 @@ impl SourceLeader {
                 continue;
             }
             let facts = found.remove(&id);
-            match facts.as_ref().map_or(Verdict::Publish, judge) {
+            match facts
+                .as_ref()
+                .map_or(Verdict::Publish, |facts| judge(facts, aggregate.as_ref(), self.is_ordered()))
+            {
                 verdict @ (Verdict::Publish | Verdict::Detach) => {
                     review.detached.extend(matches!(verdict, Verdict::Detach).then_some(id));
                     let claim = self.hold_copy(claim, aggregate, facts.and_then(|facts| facts.edit));
