@@ -175,6 +175,9 @@ impl SourceLeader {
     pub fn resume(&mut self, now: Monotonic, request: &ClaimRequest, answer: Answer) -> Step {
         let step = match answer {
             Answer::Followed(is_done) => {
+                if is_done {
+                    self.copies.all_followed(self.claiming.began);
+                }
                 let pause = FOLLOW_INTERVAL.max(FOLLOW_PAUSE_FACTOR * now.since(self.claiming.began));
                 self.next_follow = if is_done { now.plus(pause) } else { now };
                 Some(self.enter_term(now, request))

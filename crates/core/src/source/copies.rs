@@ -108,6 +108,8 @@ struct HeldCopy {
 pub(super) struct Copies {
     held: HashMap<EventId, HeldCopy>,
     settled: SettledContents,
+    /// The confirmed contents of finished settles, with the time. The update of their rows may have failed.
+    unfollowed: HashMap<EventId, (i64, Monotonic)>,
 }
 
 impl Copies {
@@ -116,6 +118,9 @@ impl Copies {
     }
 
     pub(super) fn begin_settle(&mut self, settlement: &Settlement) {
+        if !self.unfollowed.is_empty() {
+            self.unfollowed.remove(settlement.id());
+        }
         if let Some(checksum) = self.of(settlement).and_then(|held| held.checksum) {
             let is_sent = matches!(settlement.to(), Transition::Sent(_));
             self.settled.insert(settlement.id().clone(), (checksum, is_sent));
@@ -123,13 +128,20 @@ impl Copies {
     }
 
     /// Forgets a claim. Returns its aggregate if the copy may no longer block it.
-    pub(super) fn finish_settle(&mut self, settlement: &Settlement) -> Option<AggregateName> {
-        if !self.settled.is_empty() {
-            self.settled.remove(settlement.id());
+    pub(super) fn finish_settle(&mut self, now: Monotonic, settlement: &Settlement) -> Option<AggregateName> {
+        if !self.settled.is_empty()
+            && let Some((id, (checksum, true))) = self.settled.remove_entry(settlement.id())
+        {
+            self.unfollowed.insert(id, (checksum, now));
         }
         self.of(settlement)?;
         let is_final = matches!(settlement.to(), Transition::Sent(_) | Transition::Dead { .. });
         self.held.remove(settlement.id())?.aggregate.filter(|_| is_final)
+    }
+
+    /// Records that the rows of all copies which were settled before `began` are up to date.
+    pub(super) fn all_followed(&mut self, began: Monotonic) {
+        self.unfollowed.retain(|_, (_, settled_at)| *settled_at >= began);
     }
 }
 
@@ -175,7 +187,9 @@ fn judge(facts: &CopyFacts, aggregate: Option<&AggregateName>, is_ordered: bool)
 impl SourceLeader {
     /// Returns the contents with which copies are being settled, where they differ from the copies' own.
     pub fn settled_contents(&self) -> SettledContents {
-        self.copies.settled.clone()
+        let unfollowed =
+            self.copies.unfollowed.iter().map(|(id, (checksum, _))| (id.clone(), (*checksum, true)));
+        unfollowed.chain(self.copies.settled.clone()).collect()
     }
 
     /// Decides what becomes of each event that was claimed from the retry table. `found` has the facts about those

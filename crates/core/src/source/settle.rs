@@ -160,7 +160,7 @@ impl SourceLeader {
             self.retry_poll.expect_retries();
         }
         for settlement in &batch.settlements {
-            let finished = self.copies.finish_settle(settlement);
+            let finished = self.copies.finish_settle(now, settlement);
             let Some(term) = &mut self.term else { continue };
             term.receipts = term.receipts.min(Receipts::Written);
             if let Some(aggregate) = finished {
