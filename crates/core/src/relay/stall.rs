@@ -36,8 +36,9 @@ struct Series {
     began: Monotonic,
     /// When `first` was last known to wait. The application may have deleted it since.
     last_seen: Monotonic,
-    /// When the destination first confirmed an event that was published after `began`.
-    others_succeed_since: Option<Monotonic>,
+    /// When the destination first and last confirmed an event that was published after `began`. Time alone says
+    /// nothing against `first`, because an outage may have begun after the last success.
+    others_succeeded: Option<(Monotonic, Monotonic)>,
 }
 
 #[derive(Debug, Default)]
@@ -116,10 +117,11 @@ impl Stall {
             first: event.id.clone(),
             began: now,
             last_seen: now,
-            others_succeed_since: None,
+            others_succeeded: None,
         });
         let age = now.since(series.began);
-        let is_events_fault = series.others_succeed_since.is_some_and(|since| now.since(since) >= PATIENCE);
+        let is_events_fault =
+            series.others_succeeded.is_some_and(|(first, last)| last.since(first) >= PATIENCE);
         if self.lanes.is_empty() {
             self.lanes_until = now.plus((age / 4).clamp(PAUSE_MIN, PAUSE_MAX));
         }
@@ -137,7 +139,7 @@ impl Stall {
     pub(super) fn record_success(&mut self, now: Monotonic, id: &EventId, started: Monotonic) {
         self.series.take_if(|series| series.first == *id);
         if let Some(series) = self.series.as_mut().filter(|series| started > series.began) {
-            series.others_succeed_since.get_or_insert(now);
+            series.others_succeeded.get_or_insert((now, now)).1 = now;
         }
     }
 
@@ -146,6 +148,7 @@ impl Stall {
         self.lanes_until = now;
         if let Some(series) = &mut self.series {
             series.last_seen = now;
+            series.others_succeeded = None;
         }
     }
 
