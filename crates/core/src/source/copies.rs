@@ -23,7 +23,7 @@ use crate::failure::FailureReason;
 use crate::lease::Claim;
 use crate::ports::{Claimed, StoreError};
 use crate::relay::{DeadHead, Order};
-use crate::settle::{Settlement, Transition};
+use crate::settle::{Settled, Settlement, Transition};
 use crate::time::Monotonic;
 
 use super::SourceLeader;
@@ -77,7 +77,8 @@ pub struct CopyFacts {
     pub edit: Option<(i64, Result<Event, String>)>,
 }
 
-/// The result of a claim from the retry table. The store applies the parts in the order of the fields.
+/// The result of a claim from the retry table. The store applies the parts in the order of the fields, and calls
+/// [`Self::record_decided`] after the first.
 #[derive(Debug, Default)]
 pub struct Review {
     /// Results that the store settles itself.
@@ -88,6 +89,23 @@ pub struct Review {
     pub detached: Vec<EventId>,
     /// What the engine gets.
     pub claimed: Claimed,
+}
+
+impl Review {
+    /// Records the answers to the settle of `decided`, or `None` if it has failed.
+    pub fn record_decided(&mut self, answers: Option<Vec<Settled>>) {
+        let decided = std::mem::take(&mut self.decided);
+        let Some(answers) = answers else {
+            // The engine repeats a settle until it succeeds.
+            self.claimed.malformed.extend(decided);
+            self.withdrawn.clear();
+            return self.detached.clear();
+        };
+        // A sweep has recovered such a copy. Without its entry, the next claim would publish it although its row is gone.
+        let fenced = decided.iter().zip(answers).filter(|(_, answer)| *answer == Settled::Fenced);
+        let fenced: HashSet<&EventId> = fenced.map(|(settlement, _)| settlement.id()).collect();
+        self.detached.retain(|id| !fenced.contains(id));
+    }
 }
 
 /// For each copy that is being settled with a later content of its row: the checksum of that content, and whether the

@@ -9,8 +9,7 @@ use std::time::Duration;
 
 use consign_core::event::EventId;
 use consign_core::internal::source::{
-    Action, Answer, BlockerSearch, Blockers, CopyFacts, Review, RowKey, SourceLeader, Step, Transfer, Write,
-    Written,
+    Action, Answer, BlockerSearch, Blockers, CopyFacts, RowKey, SourceLeader, Step, Transfer, Write, Written,
 };
 use consign_core::lease::{Claim, ClaimRequest};
 use consign_core::ports::{Claimed, StoreError};
@@ -208,18 +207,15 @@ impl Driver {
         let claimed = self.run(|environment| environment.claim_retries(token, request, began)).await?;
         drop(turn);
         let found = self.copy_facts(&claimed.claims, began).await;
-        let Review { decided, withdrawn, detached, mut claimed } =
-            self.leader.borrow_mut().review_retries(self.now(), claimed, found);
-        let settlements: Vec<_> = decided.iter().collect();
-        if !decided.is_empty()
-            && self.run(|environment| environment.settle_retries(&settlements, false)).await.is_err()
-        {
-            claimed.malformed.extend(decided);
-        } else {
-            // The store only logs this error.
-            let _ = self.drop_copies(&withdrawn, &detached).await;
+        let mut review = self.leader.borrow_mut().review_retries(self.now(), claimed, found);
+        if !review.decided.is_empty() {
+            let settlements: Vec<_> = review.decided.iter().collect();
+            let answers = self.run(|environment| environment.settle_retries(&settlements, false)).await;
+            review.record_decided(answers.ok());
         }
-        Ok(claimed)
+        // The store only logs this error.
+        let _ = self.drop_copies(&review.withdrawn, &review.detached).await;
+        Ok(review.claimed)
     }
 
     async fn copy_facts(&self, claims: &[Claim], began: Monotonic) -> Result<HashMap<EventId, CopyFacts>> {

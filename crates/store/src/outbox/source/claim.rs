@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::time::Instant;
 
-use consign_core::internal::source::{Answer, Page, Progress, Read, Review, Step, StoredState};
+use consign_core::internal::source::{Answer, Page, Progress, Read, Step, StoredState};
 use consign_core::lease::ClaimRequest;
 use consign_core::ports::{Claimed, StoreError};
 use consign_failpoint as failpoint;
@@ -88,16 +88,16 @@ impl<D: Backend> SourceOutbox<D> {
             self.source.layout.clear();
             tracing::warn!(%error, "cannot look up the source rows of retried events; retrying");
         });
-        let Review { decided, withdrawn, detached, mut claimed } =
-            self.shared.leader().review_retries(self.now(), claimed, found);
-        let selection = Selection { settlements: decided.iter().collect(), repeat: false };
-        if !decided.is_empty() && self.retries.settle_selection(&selection).await.is_err() {
-            // The engine repeats a settle until it succeeds.
-            claimed.malformed.extend(decided);
-        } else if let Err(error) = self.source.drop_copies(&withdrawn, &detached).await {
+        let mut review = self.shared.leader().review_retries(self.now(), claimed, found);
+        if !review.decided.is_empty() {
+            let selection = Selection { settlements: review.decided.iter().collect(), repeat: false };
+            let answers = self.retries.settle_selection(&selection).await;
+            review.record_decided(answers.ok());
+        }
+        if let Err(error) = self.source.drop_copies(&review.withdrawn, &review.detached).await {
             tracing::warn!(%error, "cannot drop the copies of rows that are no longer pending; retrying");
         }
-        Ok(claimed)
+        Ok(review.claimed)
     }
 }
 
