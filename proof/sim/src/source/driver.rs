@@ -344,8 +344,8 @@ impl Driver {
     /// Brings the rows of all copies up to date, or those of the listed ones.
     async fn follow_copies(&self, token: u128, listed: Option<&BTreeSet<usize>>) -> Result<()> {
         let _alone = self.following_copies.acquire(&self.environment).await;
-        let contents = self.leader.borrow().settled_contents();
         let mut changes = self.run(|environment| environment.changed_copies(listed)).await?;
+        let contents = self.leader.borrow().settled_contents();
         for change in &mut changes {
             let content = contents.get(&EventId::stored(&*change.key.id));
             let content = content.filter(|(_, is_sent)| *is_sent || change.state != CopyState::Sent);

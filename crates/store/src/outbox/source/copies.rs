@@ -12,7 +12,7 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use consign_core::event::{Event, EventId, NewEvent};
-use consign_core::internal::source::{RowKey, SettledContents};
+use consign_core::internal::source::RowKey;
 use consign_core::ports::StoreError;
 use consign_failpoint as failpoint;
 use futures_util::FutureExt;
@@ -186,8 +186,7 @@ impl Leased {
     /// Brings all source rows up to date with their copies. Returns false if more may be left.
     pub(super) async fn follow_all_copies(&self) -> Result<bool, StoreError> {
         let mut checked_up_to = self.shared.following_copies.lock().await;
-        let contents = self.shared.leader().settled_contents();
-        let is_done = self.follow_copies(None, &contents).await?;
+        let is_done = self.follow_copies(None).await?;
         if !self.layout.has_flag(Flag::RESETTABLE) {
             *checked_up_to = self.source.uncover_changed_rows(&self.layout, &checked_up_to).await?;
         }
@@ -197,15 +196,10 @@ impl Leased {
     /// Brings the source rows of the copies with these event ids up to date.
     pub(super) async fn follow_settled_copies(&self, event_ids: &[&str]) -> Result<(), StoreError> {
         let _alone = self.shared.following_copies.lock().await;
-        let contents = self.shared.leader().settled_contents();
-        self.follow_copies(Some(event_ids), &contents).await.map(drop)
+        self.follow_copies(Some(event_ids)).await.map(drop)
     }
 
-    async fn follow_copies(
-        &self,
-        event_ids: Option<&[&str]>,
-        contents: &SettledContents,
-    ) -> Result<bool, StoreError> {
+    async fn follow_copies(&self, event_ids: Option<&[&str]>) -> Result<bool, StoreError> {
         let layout = &self.layout;
         let retries = self.source.outbox.prepared().await?;
         let listed = event_ids.unwrap_or_default().iter().filter_map(|id| layout.key.row_key(id));
@@ -214,6 +208,8 @@ impl Leased {
             on_retry_table(layout, &retries, sql::COPY_CHANGED, &[(Flag::LISTED, event_ids.is_some())]);
         let select = select.list("row_keys", listed).set("limit", limit as u64);
         let mut changed = self.source.list(select, |row| self.decode_change(&retries, row)).await?;
+        // Only now are the contents known of all settles that the query has seen.
+        let contents = self.shared.leader().settled_contents();
         for (change, key) in &mut changed {
             let content = contents.get(&EventId::stored(&*key.id));
             // Only a confirmed content may mark its row as sent.
