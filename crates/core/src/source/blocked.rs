@@ -112,6 +112,8 @@ pub(super) struct Aggregates {
     blocked: BTreeMap<OrderKey, Until>,
     /// The blocked aggregates that wait for the retry table.
     behind_copies: HashMap<AggregateName, OrderKey>,
+    /// The aggregates that have been blocked since a pass whose rows may have been published before.
+    pub(super) maybe_published: HashSet<OrderKey>,
     /// Whether this pass has left rows behind whose aggregate did not fit into `blocked`.
     pub(super) has_overflowed: bool,
 }
@@ -142,6 +144,15 @@ impl Aggregates {
     /// Returns whether the next pass would read some blocked aggregate again.
     pub(super) fn has_ready(&self, now: Monotonic) -> bool {
         self.blocked.iter().any(|(aggregate, until)| is_ready(&self.held, now, aggregate, *until))
+    }
+
+    /// Records the end of a complete pass. It has not seen the rows of the blocked aggregates.
+    pub(super) fn complete_pass(&mut self, is_repeating: bool) {
+        let Self { blocked, maybe_published, .. } = self;
+        maybe_published.retain(|aggregate| blocked.contains_key(aggregate));
+        if is_repeating {
+            maybe_published.extend(blocked.keys().cloned());
+        }
     }
 
     /// Unblocks the aggregates that are worth reading again. Only a new pass may do that.

@@ -469,8 +469,11 @@ fn hold(term: &mut Term, now: Monotonic, request: &ClaimRequest, table: Table, r
     let mut event = event.ok()?;
     let token = request.token().bits();
     let earlier = if term.maybe_published.is_empty() { None } else { term.maybe_published.remove(&key.id) };
-    let is_repeated =
-        term.repeating_passes > 0 || earlier.is_some() && SourceSafeguard::ReturnedRowFlag.is_enabled();
+    let was_blocked =
+        key.aggregate.as_ref().is_some_and(|aggregate| term.aggregates.maybe_published.contains(aggregate));
+    let is_repeated = term.repeating_passes > 0
+        || was_blocked
+        || earlier.is_some() && SourceSafeguard::ReturnedRowFlag.is_enabled();
     if is_repeated || key.tries > 0 {
         event.mark_repeat();
     }

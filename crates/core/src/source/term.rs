@@ -208,6 +208,7 @@ impl Term {
     /// Begins the next pass. `has_stalled_types` says whether reads leave out the rows of some destination.
     pub(super) fn begin_pass(&mut self, now: Monotonic, has_stalled_types: bool) {
         if self.pass.phase == Phase::Complete && self.returned.is_empty() && !has_stalled_types {
+            self.aggregates.complete_pass(self.repeating_passes > 0);
             self.repeating_passes = self.repeating_passes.saturating_sub(1);
             self.recovery.to_inherit = 0;
             self.maybe_published.clear();
@@ -224,6 +225,7 @@ impl Term {
     pub(super) fn progress(&self) -> Progress {
         let has_possible_duplicates = self.repeating_passes > 0
             || !self.maybe_published.is_empty()
+            || !self.aggregates.maybe_published.is_empty()
             || self.held.values().any(|held| held.is_repeated);
         let has_suspects =
             if self.has_order { self.recovery.probation_rows > 0 } else { has_possible_duplicates };
