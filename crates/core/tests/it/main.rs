@@ -10,4 +10,5 @@ mod lease;
 mod relay;
 mod retry;
 mod route;
+mod source;
 mod transaction;
