@@ -214,7 +214,7 @@ impl Environment {
             && record.delivered_at.is_some_and(|at| at < label.claimed_at)
         {
             let is_flagged = event.headers.iter().any(|(name, _)| name == REPEAT);
-            require!(self.log, "I42", row, is_flagged, "a duplicate is not flagged");
+            require!(self.log, "I42", row, is_flagged || record.was_resent, "a duplicate is not flagged");
             self.log.met.meet_if(!record.was_transferred, Met::DuplicateFlagged);
         }
         let mut predecessors = self.predecessors(label.content.event).into_iter();

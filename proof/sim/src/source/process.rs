@@ -194,7 +194,7 @@ impl Scenario<'_> {
                     Some(known.await.map_or_else(Input::TroubleUnshared, Input::Trouble))
                 }),
                 Command::Report(Report::Paused(..)) => {
-                    self.environment.borrow_mut().history.has_opened_route = true
+                    self.environment.borrow_mut().history.has_opened_route = true;
                 }
                 Command::Report(_) => {}
                 Command::Stopped => process.spawn(async |driver| {
