@@ -38,7 +38,8 @@ async fn a_failed_event_holds_back_its_aggregate_across_a_takeover(place: Place)
 
     assert_idle(&new).await;
     make_due(&site).await;
-    assert_eq!(send(&new, 9).await, "a9*a5a1");
+    assert_eq!(send(&new, 9).await, "a9*");
+    assert_eq!(send(&new, 9).await, "a5*a1*");
     assert_eq!(states(&site).await, ["done"; 4]);
 }
 
