@@ -1,13 +1,13 @@
 //! Model M6, the append-only outbox: two relays take turns as the leader. There is one key, which a second event
 //! can reuse. Other rows appear only through the cursor, and through a backlog that can end at any time.
 //!
-//! | Action | Production code in `store/src/outbox` |
+//! | Action | Production code in `core/src/source` (decisions) and `store/src/outbox/source` (statements) |
 //! |---|---|
-//! | `TakeOver`, `Leave` | `begin_term` and `end_term` (`source/pass.rs`), under the lease of [`owner`](crate::owner) |
-//! | `BeginPass`, `Read`, `EndBacklog` | `has_receipts_after_clearing`, `take` with `source_read.sql`, and `Term::advance` |
-//! | `Write` | `confirm` (`source.rs`) or `transfer_in` (`source/writes.rs`), up to the commit |
+//! | `TakeOver`, `Leave` | `Term::new` and `SourceLeader::resign`, under the lease of [`owner`](crate::owner) |
+//! | `BeginPass`, `Read`, `EndBacklog` | `continue_pass`, `Step::Read` with `source_read.sql`, and `Pass::advance` |
+//! | `Write` | a `Write` of `begin_settle`, which `writes.rs` runs, up to the commit |
 //! | `Commit`, `CommitUnanswered` | that write commits, and is repeated if the reply is lost |
-//! | `Refuse` | `Leased::pass_by`, for a row that the retry table refuses |
+//! | `Refuse` | skipping (`writes.rs`) of a row that the retry table refuses |
 //! | `Clear` | `clear_receipts`: one step deletes the row, and the next one deletes its receipt |
 //! | `Abandon` | `Term::expire` |
 //!

@@ -1,4 +1,4 @@
-//! The source table with its receipts and skipped rows. Each function is one statement of `store/src/sql/intake`.
+//! The source table with its receipts and skipped rows. Each function is one statement of `store/src/sql/source`.
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::ops::Bound;
