@@ -33,6 +33,8 @@ fn lane<'a>(event: &'a Event, route: &'a Route) -> &'a str {
 #[derive(Debug)]
 struct Series {
     first: EventId,
+    /// The lane of `first`. An earlier row of it may become pending again, and then fails in place of `first`.
+    lane: String,
     began: Monotonic,
     /// When `first` was last known to wait. The application may have deleted it since.
     last_seen: Monotonic,
@@ -115,13 +117,15 @@ impl Stall {
         self.series.take_if(|series| now.since(series.last_seen) >= PATIENCE);
         let series = self.series.get_or_insert_with(|| Series {
             first: event.id.clone(),
+            lane: lane(event, route).to_owned(),
             began: now,
             last_seen: now,
             others_succeeded: None,
         });
         let age = now.since(series.began);
-        let is_events_fault =
-            series.others_succeeded.is_some_and(|(first, last)| last.since(first) >= PATIENCE);
+        // A failure in another lane does not show that `first` still fails.
+        let is_events_fault = series.lane == lane(event, route)
+            && series.others_succeeded.is_some_and(|(first, last)| last.since(first) >= PATIENCE);
         if self.lanes.is_empty() {
             self.lanes_until = now.plus((age / 4).clamp(PAUSE_MIN, PAUSE_MAX));
         }
