@@ -104,8 +104,10 @@ impl Environment {
             // An edit can make a row unreadable, too.
             Some((u32::from(kind == Kind::Unreadable && self.draw.chance(50)), kind))
         } else if !self.setup.is_large() && self.inject(Fault::Poison, 8) {
-            // These take a minute or more to resolve, so few runs can have one.
-            Some((0, self.draw.pick(&[Kind::Crashing, Kind::Unanswered])))
+            // This kind and the next take a minute or more to resolve, so few runs can have one.
+            Some((0, Kind::Crashing))
+        } else if !self.setup.is_large() && self.inject(Fault::LostConfirms, 20) {
+            Some((0, Kind::Unanswered))
         } else {
             None
         }
