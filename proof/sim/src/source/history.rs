@@ -123,9 +123,11 @@ struct Lane {
 pub(super) struct DestinationHistory {
     /// Whether any publish has failed, or the destination was unavailable or paused.
     pub had_trouble: bool,
-    /// Whether an event has failed for a minute while others succeeded.
+    /// Whether an event or its aggregate has failed for a minute while others succeeded.
     pub may_yield: bool,
     last_success: Monotonic,
+    /// Since when the events of each aggregate have failed without a success. The first of them may have been deleted.
+    failing_since: BTreeMap<Option<usize>, Monotonic>,
 }
 
 #[derive(Debug, Default)]
@@ -273,8 +275,10 @@ impl Environment {
         let destination = &mut self.history.destinations[record.destination];
         if is_confirmed {
             destination.last_success = now;
+            destination.failing_since.remove(&record.aggregate);
         } else {
-            let since = *record.first_failed_at.get_or_insert(now);
+            let lane_since = *destination.failing_since.entry(record.aggregate).or_insert(now);
+            let since = lane_since.min(*record.first_failed_at.get_or_insert(now));
             destination.had_trouble = true;
             destination.may_yield |= destination.last_success.since(since) >= PATIENCE;
         }
