@@ -124,16 +124,24 @@ async fn after_each_kill_the_unsent_rows_are_pending_and_the_order_holds(databas
     let deployment = deploy(database, ROWS).await;
     let config = &deployment.config;
     deployment.replace_in_config("[store]", "relay.mode = \"ordered\"\n[store]");
+    deployment.replace_in_config(r#"bindings = ["*"]"#, r#"bindings = ["Paid"]"#);
     set_up(config);
+    // The first event of each aggregate fails once, and so gets a copy.
+    let unroutable = deployment
+        .copy_config("unroutable.toml", |text| text.replace("[[route]]", "[[route]]\nkey = 'Unbound'"));
+    let relay = Child::start("relay", &unroutable, &[]);
+    deployment.until(WAIT_LIMIT, "SELECT COUNT(*) FROM consign_retry_outbox", 3).await;
+    drain(relay).await;
+    deployment.run("UPDATE consign_retry_outbox SET available_at = '2020-01-01'").await;
     let published = async || -> Vec<u32> {
         deployment.embedded_queue().lines(BODIES).await.iter().map(|body| body.parse().unwrap()).collect()
     };
 
     for point in [
+        "copy.after_settle=abort@1",
+        "copy.after_update_before_commit=abort@1",
         "settle.after_update_before_commit=abort@1",
         "publish.before_first_byte=abort@4",
-        "copy.after_settle=abort@2",
-        "copy.after_update_before_commit=abort@2",
     ] {
         Child::crash("relay", config, point, WAIT_LIMIT).await;
 
