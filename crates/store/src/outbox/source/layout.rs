@@ -19,7 +19,6 @@ use crate::sql::{self, File};
 use crate::statement::flag::{Flag, enabled_flags};
 use crate::statement::rendered::Sql;
 use crate::statement::{Rendering, padded};
-use crate::table::ids::IdKind;
 use crate::table::introspection::{ColumnKind, Index, catalog};
 use crate::table::mapping::{Identifier, Names};
 
@@ -213,9 +212,8 @@ impl Layout {
 
     /// Returns the maximum number of rows that one statement marks or deletes after they were sent.
     pub(super) fn sent_rows_max(&self) -> usize {
-        // With checksums, the server would compare each row with all of them.
-        let has_no_checksums = self.table.is_append_only() && self.key.ids.kind() == IdKind::Uuid;
-        if self.dialect.arrays && has_no_checksums { ARRAY_ROWS_MAX } else { ROWS_MAX }
+        // A settle's statement is planned with its lists as constants, so the server finds a checksum by hashing.
+        if self.dialect.arrays && !self.key.is_composite() { ARRAY_ROWS_MAX } else { ROWS_MAX }
     }
 
     fn bytes_max(&self) -> u64 {
