@@ -104,8 +104,16 @@ fn accepts(destination: &impl Destination) -> bool {
     destination.readiness_after(&Readiness::Accepting).now_or_never().is_none()
 }
 
+/// Repeats the release after a lock conflict, because other relays would otherwise wait for a whole lease.
 async fn release(outbox: &str, store: &impl Partitioned) {
-    if let Err(error) = store.release().await {
+    const RETRIES: u8 = 3;
+    let mut released = store.release().await;
+    for _ in 0..RETRIES {
+        if matches!(released, Err(StoreError::Contended(_))) {
+            released = store.release().await;
+        }
+    }
+    if let Err(error) = released {
         tracing::warn!(
             outbox, %error,
             "cannot release partitions; other relays take over when the leases expire"

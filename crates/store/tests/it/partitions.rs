@@ -18,6 +18,8 @@ on_every_server!(
     nothing_is_claimed_before_partitions_are_held,
     two_relays_claim_only_from_their_own_partitions,
     partitions_rebalance_within_two_rounds_when_relays_join_or_leave,
+    a_relay_that_leaves_does_not_deadlock_with_one_that_renews,
+    a_release_that_has_failed_can_be_repeated,
     a_relay_claims_nothing_from_partitions_it_has_lost,
     a_killed_relays_partitions_are_taken_when_its_lease_ends,
     a_partition_is_not_reassigned_during_a_claim,
@@ -101,6 +103,39 @@ async fn partitions_rebalance_within_two_rounds_when_relays_join_or_leave(place:
     assert_eq!(look(1).await, [16]);
     fill(&site, 10).await;
     assert!(ids(&claim(&relays[1].1, 10).await).is_empty(), "a relay that has left must claim nothing");
+}
+
+async fn a_relay_that_leaves_does_not_deadlock_with_one_that_renews(place: Place) {
+    let site = Site::migrated(place).await;
+    let leaving = ordered(&site).await;
+    let staying = ordered(&site).await;
+
+    for _ in 0..30 {
+        hold(&staying, "staying").await;
+        hold(&leaving, "leaving").await;
+        let (left, renewed) =
+            tokio::join!(leaving.release_partitions(), staying.hold_partitions("staying", LONG));
+
+        for error in [left.err(), renewed.err()].into_iter().flatten() {
+            assert!(!error.to_string().to_lowercase().contains("deadlock"), "{error}");
+        }
+    }
+}
+
+async fn a_release_that_has_failed_can_be_repeated(place: Place) {
+    let site = Site::migrated(place).await;
+    fill(&site, 10).await;
+    let leaving = ordered(&site).await;
+    hold(&leaving, "leaving").await;
+    let lock = site.hold("SELECT 1 FROM consign_partition FOR UPDATE").await;
+
+    let first = leaving.release_partitions().await;
+    lock.release().await;
+
+    assert!(matches!(first, Err(StoreError::Contended(_))), "{first:?}");
+    assert!(ids(&claim(&leaving, 10).await).is_empty(), "a relay that is leaving must claim nothing");
+    leaving.release_partitions().await.expect("the relay leaves");
+    assert_eq!(hold(&ordered(&site).await, "other").await, 16);
 }
 
 /// The database decides who holds a partition, not the relay's own state.

@@ -99,26 +99,29 @@ impl<D: Backend> OrderedOutbox<D> {
     }
 
     /// Releases all partitions and deregisters the relay, so that other relays need not wait for its leases
-    /// to expire. The relay claims nothing afterwards.
+    /// to expire. The relay claims nothing afterwards, even after an error. The call can then be repeated.
     pub async fn release_partitions(&self) -> Result<(), StoreError> {
-        let held = std::mem::take(&mut *self.shared.held.lock().unwrap_or_else(PoisonError::into_inner));
-        if held.relay.is_empty() {
+        let held = || self.shared.held.lock().unwrap_or_else(PoisonError::into_inner);
+        held().tokens.clear();
+        let relay = held().relay.clone();
+        if relay.is_empty() {
             return Ok(());
         }
         let key = OutboxKey::new(self.outbox.mapping(), self.settings().partitions);
         let leaving = self.outbox.store().transact(Purpose::Settle, move |session| {
             async move {
-                let give = key.query(session, PARTITION_GIVE).set("relay", &held.relay);
-                give.list("numbers", held.tokens.keys())
-                    .execute(session)
-                    .await
-                    .map_err(with_migration_advice)?;
-                let leave = key.query(session, RELAY_LEAVE).set("relay", &held.relay);
-                leave.execute(session).await.map(drop).map_err(with_migration_advice)
+                // Heartbeats are locked before partitions, as in a rebalance. InnoDB's DELETE also waits for the
+                // heartbeats of other relays, so the opposite order would deadlock.
+                let leave = key.query(session, RELAY_LEAVE).set("relay", &relay);
+                leave.execute(session).await.map_err(with_migration_advice)?;
+                let give = key.query(session, PARTITION_GIVE).set("relay", &relay);
+                give.list("numbers", 0..key.partitions).execute(session).await.map_err(with_migration_advice)
             }
             .boxed()
         });
-        leaving.await
+        leaving.await?;
+        *held() = Held::default();
+        Ok(())
     }
 }
 

@@ -1,5 +1,5 @@
 -- Purpose: deletes the heartbeat of a relay that is stopping, and heartbeats that expired over a day ago.
--- Locks: the affected rows, by primary key.
+-- Locks: the affected rows, by primary key. InnoDB also waits for the other heartbeats of the outbox.
 -- Index: primary key.
 DELETE FROM "consign_relay"
 WHERE "outbox" = :outbox
