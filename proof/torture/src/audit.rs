@@ -1,21 +1,28 @@
-//! The final audit. It relies only on the tables and the broker, never on what a process reports.
+//! The final audit. Lost, doubled and changed events are counted from the tables and the broker alone. The relays'
+//! records of their attempts serve only to explain duplicates and overtaken events.
+
+pub mod source;
 
 use std::num::NonZeroU16;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use consign_amqp::{ConnectOptions, Connection, ConsumeOptions, Properties, Publication, Verdict};
+use consign_amqp::{
+    ConnectOptions, Connection, ConsumeOptions, FieldValue, Properties, Publication, Verdict,
+};
 use serde::Serialize;
 use sqlx::QueryBuilder;
 use tokio::time::Instant;
 
 use crate::database::{Database, on_pool};
 use crate::fleet::Mode;
+use crate::tenants;
 
 const REPLY_TIMEOUT: Duration = Duration::from_secs(20);
 const ROWS_PER_INSERT: usize = 500;
 
 /// A message that the audit read from its queue or from the topic.
+#[derive(Default)]
 pub struct Received {
     pub event_id: String,
     pub body: String,
@@ -24,6 +31,8 @@ pub struct Received {
     pub partition: i32,
     /// Whether Kafka's client stored this copy by repeating a send of its own.
     pub resent: bool,
+    /// The header `consign-outbox`. It is read only from RabbitMQ.
+    pub outbox: Option<String>,
 }
 
 /// The audit result of a round. [`Findings::is_clean`] lists the counts that must be 0.
@@ -43,10 +52,10 @@ pub struct Findings {
     pub sent_unseen: u64,
     /// Messages of events that were never committed.
     pub phantoms: u64,
-    /// Messages whose body differs from their outbox row.
+    /// Messages whose body differs from their outbox row. In tenants mode, also those that do not name their outbox.
     pub changed: u64,
     /// In ordered mode, events that first arrived before their predecessor, or in another partition. For a source
-    /// table with a marker, the result of [`count_overtaken`].
+    /// table with a sequence, events that were overtaken in a way that its rules do not allow.
     pub out_of_order: u64,
     /// Markers without their effect.
     pub markers_alone: u64,
@@ -64,6 +73,10 @@ pub struct Findings {
     pub client_duplicates: u64,
     /// Attempts that did not end with a confirm.
     pub unclear_attempts: u64,
+    /// For a source table with a sequence, the publishes that were refused or had an unknown result.
+    pub failed_publishes: u64,
+    /// For such a table, the events that were overtaken only by events that were in flight when they failed.
+    pub overtaken_in_flight: u64,
 }
 
 impl Findings {
@@ -94,21 +107,22 @@ SELECT (SELECT COUNT(*) FROM acknowledged LEFT JOIN ledger USING (number) WHERE 
      + (SELECT COUNT(*) FROM ledger LEFT JOIN effect USING (number) WHERE effect.number IS NULL)";
 const DOUBLED: &str =
     "SELECT COUNT(*) FROM (SELECT number FROM effect GROUP BY number HAVING COUNT(*) > 1) AS twice";
+/// Selects the logged attempts that may have reached the broker without a confirm. A released attempt counts only if
+/// its message was sent: either the outcome is unknown, or the broker sent a nack, which does not prove that no queue
+/// received it.
+const UNCLEAR_ATTEMPT: &str =
+    "outcome NOT IN ('confirmed', 'released') OR detail LIKE 'unknown: %' OR detail LIKE '%(basic.nack)%'";
 /// Counts messages beyond one per event and one per unconfirmed attempt.
 ///
-/// Attempts are counted by lease token, because one attempt may be logged as both swept and fenced. A
-/// released attempt counts only if its message was sent: either the outcome is unknown, or the broker sent a
-/// nack, which does not prove that no queue received it. A crashed leader logs nothing for the rows that it
-/// held, so in exclusive mode (`?` is 1) one more duplicate is allowed if a message has the
+/// Attempts are counted by lease token, because one attempt may be logged as both swept and fenced. A crashed leader
+/// logs nothing for the rows that it held, so `:unlogged` more duplicates are allowed if a message has the
 /// `consign-repeat` header.
 const UNEXPLAINED: &str = "
-SELECT COALESCE(SUM(GREATEST(seen.copies - 1 - COALESCE(unclear.attempts, 0) - ? * seen.marked, 0)), 0)
+SELECT COALESCE(SUM(GREATEST(seen.copies - 1 - COALESCE(unclear.attempts, 0) - :unlogged * seen.marked, 0)), 0)
 FROM (SELECT event_id, COUNT(*) AS copies, MAX(CASE WHEN marked THEN 1 ELSE 0 END) AS marked
       FROM copy WHERE NOT resent GROUP BY event_id) AS seen
 LEFT JOIN (
-    SELECT event_id, COUNT(DISTINCT lease_token) AS attempts FROM consign_attempt
-    WHERE outcome NOT IN ('confirmed', 'released') OR detail LIKE 'unknown: %' OR detail LIKE '%(basic.nack)%'
-    GROUP BY event_id
+    SELECT event_id, COUNT(DISTINCT lease_token) AS attempts FROM consign_attempt WHERE :unclear GROUP BY event_id
 ) AS unclear USING (event_id)";
 const UNFINISHED: &str = "
 SELECT COUNT(*) FROM ledger LEFT JOIN outbox_event USING (event_id) WHERE status IS NULL OR status <> 'SENT'";
@@ -127,19 +141,6 @@ SELECT COUNT(*) FROM (
     JOIN outbox_event USING (event_id)
     WINDOW earlier AS (PARTITION BY aggregate_id ORDER BY event_id)
 ) AS steps WHERE distance < 0 OR moved <> 0";
-/// The default mode lets later events of an aggregate overtake only an event whose own publish failed, was refused
-/// or timed out. A publish that was released before it was sent is none of these.
-const OVERTAKEN: &str = "
-SELECT COUNT(*) FROM (
-    SELECT event_id, arrival, MIN(arrival) OVER this_and_later AS earliest
-    FROM (SELECT event_id, MIN(id) AS arrival FROM copy GROUP BY event_id) AS arrived
-    JOIN outboxevent ON CONCAT(outboxevent.id) = event_id
-    WINDOW this_and_later AS (PARTITION BY aggregateid ORDER BY seq DESC ROWS UNBOUNDED PRECEDING)
-) AS steps
-WHERE earliest < arrival AND event_id NOT IN (
-    SELECT event_id FROM consign_attempt
-    WHERE outcome NOT IN ('confirmed', 'released') OR detail LIKE 'unknown: %' OR detail LIKE '%(basic.nack)%'
-)";
 const MARKERS_ALONE: &str = "
 SELECT COUNT(*) FROM consumed_operation
 LEFT JOIN effect ON effect.number = CAST(SUBSTRING(business_key, 7) AS DECIMAL(19)) WHERE effect.id IS NULL";
@@ -183,23 +184,31 @@ pub async fn audit(
         let rows: Vec<String> = numbers.iter().map(|number| format!("({number})")).collect();
         database.run(&format!("INSERT INTO acknowledged (number) VALUES {}", rows.join(", "))).await?;
     }
-    query_findings(database, mode).await
+    let mut findings = query_findings(database, mode).await?;
+    if mode == Mode::Tenants {
+        findings.changed += count_misattributed(copies);
+    }
+    Ok(findings)
 }
 
 pub async fn query_findings(database: &Database, mode: Mode) -> Result<Findings> {
-    let unlogged = match mode {
-        Mode::Competing | Mode::Ordered => "0",
-        Mode::Exclusive => "1",
-        // Only the second crash in a row makes a leader move all inherited rows to the retry table.
-        Mode::AppendOnly | Mode::SourceTable => "2",
-    };
-    let unexplained = UNEXPLAINED.replace('?', unlogged);
     let number = async |query: &str| database.number(&mode.query(query)).await;
+    let unexplained = async |unlogged: &str| {
+        number(&UNEXPLAINED.replace(":unlogged", unlogged).replace(":unclear", UNCLEAR_ATTEMPT)).await
+    };
+    let unexplained_duplicates = match mode {
+        Mode::Competing | Mode::Ordered | Mode::Tenants => unexplained("0").await?,
+        Mode::Exclusive => unexplained("1").await?,
+        // Only the second crash in a row makes a leader move all inherited rows to the retry table.
+        Mode::AppendOnly => unexplained("2").await?,
+        // The tables do not have the evidence, so `source::audit` counts them.
+        Mode::SourceTable => 0,
+    };
     Ok(Findings {
         committed: number(COMMITTED).await?,
         lost: number(LOST).await?,
         doubled: number(DOUBLED).await?,
-        unexplained_duplicates: number(&unexplained).await?,
+        unexplained_duplicates,
         unfinished: number(UNFINISHED).await?,
         sent_unseen: number(SENT_UNSEEN).await?,
         phantoms: number(PHANTOMS).await?,
@@ -213,13 +222,13 @@ pub async fn query_findings(database: &Database, mode: Mode) -> Result<Findings>
         duplicates: number(DUPLICATES).await?,
         client_duplicates: number(RESENT).await?,
         unclear_attempts: number(UNCLEAR).await?,
+        ..Findings::default()
     })
 }
 
-/// Counts the events of a source table that first arrived after a later event of their aggregate, although no
-/// publish of theirs had failed. [`audit`] must have stored the copies.
-pub async fn count_overtaken(database: &Database) -> Result<u64> {
-    database.number(OVERTAKEN).await
+/// Counts the messages of tenants whose header `consign-outbox` is missing or names another outbox.
+fn count_misattributed(copies: &[Received]) -> u64 {
+    copies.iter().filter(|copy| copy.outbox != Some(tenants::outbox_of(&copy.event_id))).count() as u64
 }
 
 /// Publishes an end-of-queue message, and returns every message before it.
@@ -249,6 +258,8 @@ pub async fn read_queue(broker_url: &str, queue: &str) -> Result<Vec<Received>> 
             consumer.next().await.context("the audit consumer stopped before the end-of-queue message")?;
         let properties = delivery.properties?;
         let marked = properties.headers.get("consign-repeat").is_some();
+        let outbox =
+            properties.headers.get("consign-outbox").and_then(FieldValue::as_text).map(str::to_owned);
         let event_id = properties.message_id.context("a message in the audit queue has no id")?;
         delivery.handle.ack()?;
         if event_id == MARK {
@@ -256,7 +267,7 @@ pub async fn read_queue(broker_url: &str, queue: &str) -> Result<Vec<Received>> 
             return Ok(copies);
         }
         let body = String::from_utf8(delivery.body.to_vec())?;
-        copies.push(Received { event_id, body, marked, partition: 0, resent: false });
+        copies.push(Received { event_id, body, marked, partition: 0, resent: false, outbox });
     }
 }
 

@@ -4,10 +4,12 @@
 //! - [`server`]: kills, restarts and freezes the database and RabbitMQ, or makes them reject writes
 //! - [`kafka`]: kills and freezes the nodes of a Kafka cluster
 //! - [`network`]: disturbs the connections between processes and servers
+//! - [`reload`]: adds and removes outboxes while the relays run
 
 mod kafka;
 mod network;
 mod process;
+mod reload;
 mod server;
 
 use anyhow::Result;
@@ -67,6 +69,8 @@ pub enum Fault {
     FreezeNodes(Target),
     /// More consumers join the group, and then the old ones leave it.
     ReplaceConsumers,
+    /// Outboxes are added and removed with SIGHUP, and some relays are killed during their reload.
+    ReloadOutboxes,
 }
 
 /// The server setup that a fault needs.
@@ -115,6 +119,7 @@ pub fn short(mode: Mode) -> Vec<Entry> {
         ),
         Mode::AppendOnly => entry.fault == Fault::Point("receipt.after_commit"),
         Mode::SourceTable => entry.fault == Fault::Point("publish.after_outcome"),
+        Mode::Tenants => entry.fault == Fault::ReloadOutboxes,
     };
     FAULTS
         .iter()
@@ -156,6 +161,7 @@ pub const FAULTS: &[Entry] = &[
     entry("terminate-consumer", Fault::Terminate(Role::Consumer)),
     entry("freeze-relay", Fault::Freeze(Role::Relay)),
     entry("freeze-consumer", Fault::Freeze(Role::Consumer)),
+    entry("reload-outboxes", Fault::ReloadOutboxes),
     entry("kill-mysql", Fault::KillServer(MYSQL)),
     entry("restart-mysql", Fault::RestartServer(MYSQL)),
     entry("freeze-mysql", Fault::FreezeServer(MYSQL)),
@@ -208,6 +214,8 @@ impl Fault {
 
     pub fn applies_to(self, database: Kind, broker: Broker, mode: Mode) -> bool {
         match self {
+            Self::ReloadOutboxes => mode == Mode::Tenants && broker == Broker::Rabbitmq,
+            _ if mode == Mode::Tenants => false,
             Self::Point(name) if name.starts_with("receipt.") => {
                 mode == Mode::AppendOnly && database == Kind::Mysql
             }
@@ -252,6 +260,7 @@ impl Fault {
             Self::KillNodes(target) => kafka::inject(stage, "kill", target).await,
             Self::FreezeNodes(target) => kafka::inject(stage, "pause", target).await,
             Self::ReplaceConsumers => process::replace_consumers(stage).await,
+            Self::ReloadOutboxes => reload::change_outboxes(stage).await,
         }
     }
 }

@@ -10,6 +10,8 @@ use consign_testkit::process::{Process, Signal};
 use consign_testkit::waiting::{QUICKLY, poll};
 use serde::Serialize;
 
+use crate::collector::unix_time;
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Role {
     Relay,
@@ -36,6 +38,8 @@ pub enum Mode {
     AppendOnly,
     /// The same with a column `sent_at`, so that the table keeps its rows.
     SourceTable,
+    /// Competing relays with an outbox for each tenant. Its only fault adds and removes outboxes, on RabbitMQ.
+    Tenants,
 }
 
 impl Mode {
@@ -47,9 +51,13 @@ impl Mode {
         matches!(self, Self::AppendOnly | Self::SourceTable)
     }
 
-    /// Adapts a query of `outbox_event`, so that it also finds the events of the source table.
+    /// Adapts a query of `outbox_event`, so that it also finds the events of the source table or of the tenants.
     pub fn query(self, sql: &str) -> String {
-        if self.has_source_table() { sql.replace("outbox_event", "all_events") } else { sql.into() }
+        if self.has_source_table() || self == Self::Tenants {
+            sql.replace("outbox_event", "all_events")
+        } else {
+            sql.into()
+        }
     }
 }
 
@@ -61,6 +69,8 @@ pub struct Paths {
     pub consumer_config: PathBuf,
     /// The folder for log files.
     pub folder: PathBuf,
+    /// The URL to which relays export their spans, if the round records them.
+    pub collector_url: Option<String>,
 }
 
 /// All processes of a round. Dropping the fleet kills them.
@@ -69,6 +79,8 @@ pub struct Fleet {
     slots: Vec<Slot>,
     starts: u64,
     kills: u64,
+    /// The Unix times at which a relay was killed, or aborted at a failpoint.
+    pub relay_crashes: Vec<Duration>,
     /// A description of each unexpected process exit.
     pub exits: Vec<String>,
 }
@@ -90,7 +102,14 @@ impl Slot {
 
 impl Fleet {
     pub fn start(paths: Paths, relays: usize, consumers: usize) -> Result<Self> {
-        let mut fleet = Self { paths, slots: Vec::new(), starts: 0, kills: 0, exits: Vec::new() };
+        let mut fleet = Self {
+            paths,
+            slots: Vec::new(),
+            starts: 0,
+            kills: 0,
+            relay_crashes: Vec::new(),
+            exits: Vec::new(),
+        };
         let relays = std::iter::repeat_n(Role::Relay, relays);
         for role in relays.chain(std::iter::repeat_n(Role::Consumer, consumers)) {
             fleet.add(role)?;
@@ -126,12 +145,24 @@ impl Fleet {
         let mut command = Command::new(&self.paths.program);
         command.arg(role.command()).arg("--config").arg(config).env("CONSIGN__RELAY__NAME", &name);
         command.envs(crate::sqs::CLIENT_VARIABLES);
+        if let (Role::Relay, Some(url)) = (role, &self.paths.collector_url) {
+            command.env("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT", url);
+        }
         if let Some(point) = failpoint {
             command.env("CONSIGN_FAILPOINTS", point);
         }
         let started = Process::spawn(&mut command, log);
         let process = started.with_context(|| format!("cannot start {}", self.paths.program.display()))?;
         Ok(Slot { role, process, name })
+    }
+
+    pub fn paths(&self) -> &Paths {
+        &self.paths
+    }
+
+    /// Returns the output of the process in a slot so far.
+    pub fn log(&self, slot: usize) -> String {
+        self.slots[slot].process.log()
     }
 
     /// Returns the slots of the processes with this role.
@@ -149,13 +180,20 @@ impl Fleet {
         self.kills
     }
 
+    fn record_kill(&mut self, role: Role) {
+        self.kills += 1;
+        if role == Role::Relay {
+            self.relay_crashes.push(unix_time());
+        }
+    }
+
     /// Kills the process in a slot and starts a replacement, which aborts at `failpoint` if one is given.
     pub fn replace(&mut self, slot: usize, failpoint: Option<&str>) -> Result<()> {
         let role = self.slots[slot].role;
         let old = &mut self.slots[slot];
         let status = old.process.kill().context("cannot kill a process")?;
         if status.signal() == Some(Signal::KILL.as_raw()) {
-            self.kills += 1;
+            self.record_kill(role);
         } else {
             self.exits.push(old.describe_exit(status));
         }
@@ -165,7 +203,7 @@ impl Fleet {
 
     /// Returns whether the process in a slot logs that it is running before `deadline`.
     pub async fn came_up(&self, slot: usize, deadline: Duration) -> Result<bool> {
-        let running = async || self.slots[slot].process.log().contains(" running ").then_some(());
+        let running = async || self.log(slot).contains(" running ").then_some(());
         Ok(poll(deadline, 2 * QUICKLY, running).await.is_some())
     }
 
@@ -184,7 +222,7 @@ impl Fleet {
         if status.signal() != Some(Signal::ABORT.as_raw()) {
             bail!("the process exited without reaching its failpoint: {status}");
         }
-        self.kills += 1;
+        self.record_kill(self.slots[slot].role);
         self.restart(slot)?;
         Ok(true)
     }

@@ -97,6 +97,7 @@ impl Cluster {
                 marked: header("consign-repeat").is_some(),
                 partition,
                 resent,
+                outbox: None,
             })
         };
         let text = kcat(&self.addresses(), topic, &["-C", "-o", "beginning", "-e"]).await?;

@@ -5,7 +5,7 @@
 //! own, so the events of an aggregate commit in the order of their numbers.
 //!
 //! With a source table, the producers write Debezium's columns. Some of their transactions end late, and half of
-//! those use a two-phase commit (XA).
+//! those use a two-phase commit (XA). In tenants mode, each transaction writes to the table of a random tenant.
 
 use std::ops::Range;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -20,6 +20,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::database::Database;
 use crate::fleet::Mode;
+use crate::tenants::{self, Tenant};
 
 const WRITERS: u64 = 4;
 const AGGREGATES_PER_WRITER: u64 = 25;
@@ -49,6 +50,15 @@ struct Shared {
     unknown: AtomicU64,
     /// Event numbers that are known to be committed.
     committed: Mutex<Vec<u64>>,
+    /// The tenants whose tables exist. It is empty in the other modes.
+    tenants: Mutex<Vec<Tenant>>,
+}
+
+/// The aggregates and the table that a transaction writes to.
+#[derive(Clone, Copy)]
+struct Target {
+    writer: u64,
+    tenant: Option<Tenant>,
 }
 
 impl Load {
@@ -62,6 +72,7 @@ impl Load {
             rolled_back: AtomicU64::new(0),
             unknown: AtomicU64::new(0),
             committed: Mutex::default(),
+            tenants: Mutex::new(if mode == Mode::Tenants { tenants::INITIAL.into() } else { Vec::new() }),
         });
         let mut tasks = JoinSet::new();
         for writer in 0..WRITERS {
@@ -86,10 +97,35 @@ impl Load {
 
     /// Commits further events in one transaction, so that they appear as a backlog.
     pub async fn write_at_once(&self, events: u64, random: &mut Random) {
+        self.write_transaction(None, events, random).await;
+    }
+
+    /// Like [`Self::write_at_once`], in the table of a tenant. Returns the numbers of the events.
+    pub async fn write_to_tenant(&self, tenant: Tenant, events: u64, random: &mut Random) -> Range<u64> {
+        self.write_transaction(Some(tenant), events, random).await
+    }
+
+    async fn write_transaction(
+        &self,
+        tenant: Option<Tenant>,
+        events: u64,
+        random: &mut Random,
+    ) -> Range<u64> {
         self.shared.granted.fetch_add(events, Ordering::SeqCst);
         let numbers = self.shared.numbers(events);
-        self.shared.commit(WRITERS, numbers.clone(), random).await;
-        self.shared.committed().extend(numbers);
+        self.shared.commit(Target { writer: WRITERS, tenant }, numbers.clone(), random).await;
+        self.shared.committed().extend(numbers.clone());
+        numbers
+    }
+
+    /// Returns the tenants that the producers write to.
+    pub fn tenants(&self) -> Vec<Tenant> {
+        self.shared.tenants().clone()
+    }
+
+    /// Lets the producers write to the table of a new tenant, which must exist.
+    pub fn add_tenant(&self, tenant: Tenant) {
+        self.shared.tenants().push(tenant);
     }
 
     pub fn granted(&self) -> u64 {
@@ -137,6 +173,10 @@ impl Shared {
         self.committed.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    fn tenants(&self) -> std::sync::MutexGuard<'_, Vec<Tenant>> {
+        self.tenants.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     async fn write(self: Arc<Self>, writer: u64, mut random: Random) {
         loop {
             let mut events = 0;
@@ -149,16 +189,18 @@ impl Shared {
                 permit.forget();
                 events += 1;
             }
+            let tenant = (self.mode == Mode::Tenants).then(|| random.pick(&self.tenants()));
+            let target = Target { writer, tenant };
             let has_source_table = self.mode.has_source_table();
             if random.below(if has_source_table { LATE_ONE_IN } else { ROLLED_BACK_ONE_IN }) == 0 {
                 let numbers = self.numbers(events);
                 // An error also rolls the transaction back.
-                if self.insert(writer, numbers, false, &mut random).await.is_ok() {
+                if self.insert(target, numbers, false, &mut random).await.is_ok() {
                     self.rolled_back.fetch_add(events, Ordering::SeqCst);
                 }
             }
             let numbers = self.numbers(events);
-            self.commit(writer, numbers.clone(), &mut random).await;
+            self.commit(target, numbers.clone(), &mut random).await;
             self.committed().extend(numbers);
         }
     }
@@ -169,8 +211,8 @@ impl Shared {
     }
 
     /// Retries until the events are known to be committed.
-    async fn commit(&self, writer: u64, numbers: Range<u64>, random: &mut Random) {
-        while self.insert(writer, numbers.clone(), true, random).await.is_err() {
+    async fn commit(&self, target: Target, numbers: Range<u64>, random: &mut Random) {
+        while self.insert(target, numbers.clone(), true, random).await.is_err() {
             self.unknown.fetch_add(1, Ordering::SeqCst);
             sleep(PAUSE).await;
             let count = format!("SELECT COUNT(*) FROM ledger WHERE number = {}", numbers.start);
@@ -188,7 +230,7 @@ impl Shared {
 
     async fn insert(
         &self,
-        writer: u64,
+        Target { writer, tenant }: Target,
         numbers: Range<u64>,
         commit: bool,
         random: &mut Random,
@@ -199,10 +241,13 @@ impl Shared {
             |number: u64| format!("{:08x}-0000-4000-8000-{number:012}", number * 0x9e37_79b1 % (1 << 32));
         let id = |number| if has_source_table { uuid(number) } else { format!("e-{number:09}") };
         let (table, rest) = if has_source_table {
-            ("outboxevent (id, aggregateid, type, payload, aggregatetype)", "'Order'")
+            ("outboxevent (id, aggregateid, type, payload, aggregatetype)".into(), "'Order'")
         } else {
+            let table = tenant.map_or_else(|| "outbox_event".into(), tenants::table);
             (
-                "outbox_event (event_id, aggregate_id, event_type, payload, status, available_at, created_at)",
+                format!(
+                    "{table} (event_id, aggregate_id, event_type, payload, status, available_at, created_at)"
+                ),
                 "'NEW', CURRENT_TIMESTAMP(6), CURRENT_TIMESTAMP(6)",
             )
         };
@@ -215,7 +260,9 @@ impl Shared {
             let aggregate = format!("{writer}-{}", number % AGGREGATES_PER_WRITER);
             format!("'{}', '{aggregate}', 'OrderPaid', '{payload}', {rest}", id(number))
         });
-        let ledger = rows(&|number| format!("{number}, '{}'", id(number)));
+        // The ledger has the id of the message, which begins with the outbox's `id_prefix`.
+        let prefix = tenant.map(|tenant| format!("{tenant}-")).unwrap_or_default();
+        let ledger = rows(&|number| format!("{number}, '{prefix}{}'", id(number)));
         let sql = format!(
             "INSERT INTO purchase_order (number, user_id, amount) VALUES ({orders});
              INSERT INTO {table} VALUES ({events});

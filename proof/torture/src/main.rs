@@ -5,11 +5,13 @@
 //! - [`setup`]: the server setups; [`servers`]: starts and kills servers
 //! - [`database`]: the differences between MySQL and PostgreSQL; [`kafka`]: reads the cluster with `kcat`
 //! - [`load`]: the producers; [`fleet`]: the relay and consumer processes
-//! - [`audit`]: counts lost and duplicated events; [`random`]: seeded random choices
+//! - [`audit`]: counts lost and duplicated events; [`collector`]: records the relays' publish spans
+//! - [`tenants`]: the outboxes that a round adds and removes
 //!
 //! Run it with `cargo xtask torture`, which builds `consign` with failpoints.
 
 mod audit;
+mod collector;
 mod database;
 mod fault;
 mod fleet;
@@ -20,6 +22,7 @@ mod servers;
 mod setup;
 mod sqs;
 mod stage;
+mod tenants;
 
 use std::collections::BTreeMap;
 use std::fs::{File, TryLockError};
@@ -68,7 +71,7 @@ struct Arguments {
     /// The broker. Kafka runs as a cluster of three nodes, and SQS is an emulator.
     #[arg(long, value_enum, default_value = "rabbitmq")]
     broker: Broker,
-    /// Run only this relay mode. May be repeated [default: all for Kafka and SQS; all but ordered for RabbitMQ].
+    /// Run only this relay mode. May be repeated [default: all but tenants, and for RabbitMQ also without ordered].
     #[arg(long, value_enum)]
     mode: Vec<Mode>,
     /// Inject only the failpoints and a kill of each process and server.
@@ -277,6 +280,19 @@ mod tests {
 
         assert_eq!(names(&["storm"]), ["storm"]);
         assert_eq!(names(&[]).len(), FAULTS.len());
+    }
+
+    #[test]
+    fn outboxes_are_reloaded_only_in_tenants_mode_which_has_no_other_fault() {
+        let arguments =
+            Arguments::parse_from(["torture", "--consign=c", "--xtask=x", "--services=s", "--events=1000"]);
+        let names = |mode| -> Vec<&str> {
+            let plan = plan(&arguments, FAULTS, (Setup::Usual, mode), 1).unwrap();
+            plan.faults.iter().map(|entry| entry.name).collect()
+        };
+
+        assert_eq!(names(Mode::Tenants), ["reload-outboxes"]);
+        assert!(!names(Mode::Competing).contains(&"reload-outboxes"));
     }
 
     #[test]

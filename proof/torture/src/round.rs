@@ -4,10 +4,11 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Duration;
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
 use serde::Serialize;
 use tokio::time::{Instant, sleep, timeout};
 
+use crate::audit::source::Evidence;
 use crate::audit::{self, Findings};
 use crate::database::Kind;
 use crate::fault::{Entry, Setup};
@@ -125,6 +126,9 @@ async fn inject_faults(stage: &mut Stage, plan: &Plan) -> Result<Injected> {
     let (mut injected, mut recovery) = Injected::default();
     let total = plan.faults.len() as u64;
     for (index, entry) in plan.faults.iter().enumerate() {
+        if index > 0 {
+            stage.wait_for_spans().await;
+        }
         // Keep half of the events in reserve, for reaching failpoints and for the end of the round.
         let share = stage.spare() / (2 * (total - index as u64));
         stage.load.grant(share, spread(share));
@@ -160,6 +164,7 @@ async fn conclude(stage: &mut Stage) -> Result<Findings> {
     // An event that committed late may have been missed by the earlier checks.
     stage.finished = 1;
     stage.recovered().await?;
+    stage.wait_for_spans().await;
     stage.fleet.stop()?;
     let reading = async {
         match stage.broker {
@@ -170,9 +175,19 @@ async fn conclude(stage: &mut Stage) -> Result<Findings> {
     };
     let copies = timeout(READ_LIMIT, reading).await.context("timed out reading the messages")??;
     let mut findings = audit::audit(&stage.database, &copies, stage.mode, &acknowledged).await?;
-    // A standard queue of SQS keeps no order.
-    if stage.mode == Mode::SourceTable && stage.broker != Broker::Sqs {
-        findings.out_of_order = audit::count_overtaken(&stage.database).await?;
+    if let Some(collector) = &stage.collector {
+        let evidence = Evidence {
+            publishes: collector.take_publishes(),
+            crashes: std::mem::take(&mut stage.fleet.relay_crashes),
+            replays: std::mem::take(&mut stage.replays),
+        };
+        ensure!(
+            !evidence.publishes.is_empty(),
+            "the relays exported no spans: build consign with the feature otel"
+        );
+        // A standard queue of SQS keeps no order.
+        let keeps_order = stage.broker != Broker::Sqs;
+        audit::source::audit(&stage.database, &copies, &evidence, keeps_order, &mut findings).await?;
     }
     Ok(findings)
 }

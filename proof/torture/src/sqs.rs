@@ -98,8 +98,7 @@ async fn move_messages(
                 event_id: text("ce_id").context("a message has no attribute ce_id")?.into(),
                 body: message["Body"].as_str().context("a message has no body")?.into(),
                 marked: text("consign-headers").is_some_and(|json| json.contains("\"consign-repeat\"")),
-                partition: 0,
-                resent: false,
+                ..Received::default()
             });
             let mut send =
                 json!({ "Id": id, "MessageBody": message["Body"], "MessageAttributes": attributes });

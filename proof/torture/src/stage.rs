@@ -13,6 +13,7 @@ use consign_testkit::servers::{address, with_address, with_database};
 use tempfile::TempDir;
 use tokio::time::{Instant, sleep, timeout};
 
+use crate::collector::{Collector, TRACEPARENT};
 use crate::database::{Database, Kind};
 use crate::fault::Setup;
 use crate::fleet::{Fleet, Mode, Paths};
@@ -21,6 +22,7 @@ use crate::load::Load;
 use crate::round::Plan;
 use crate::servers::{Broker, Servers};
 use crate::sqs::{self, Tap};
+use crate::tenants;
 
 /// The time limit for one database query.
 pub const QUERY_TIMEOUT: Duration = Duration::from_secs(20);
@@ -48,15 +50,19 @@ CREATE INDEX idx_event ON copy (event_id);";
 pub fn source_tables(kind: Kind, mode: Mode) -> String {
     let [uuid, json, object] =
         kind.either(["CHAR(36)", "JSON", "JSON_OBJECT"], ["uuid", "jsonb", "jsonb_build_object"]);
-    let (sequence, index) = if mode == Mode::SourceTable {
-        (", seq SERIAL", "CREATE INDEX idx_unsent ON outboxevent (sent_at, seq, id);")
+    let (more_columns, index) = if mode == Mode::SourceTable {
+        let columns = format!(
+            ", seq SERIAL, inserted_at TIMESTAMP(6) NOT NULL DEFAULT CURRENT_TIMESTAMP(6),
+            traceparent VARCHAR(55) NOT NULL DEFAULT '{TRACEPARENT}'"
+        );
+        (columns, "CREATE INDEX idx_unsent ON outboxevent (sent_at, seq, id);")
     } else {
-        ("", "")
+        (String::new(), "")
     };
     format!(
         "CREATE TABLE outboxevent (id {uuid} PRIMARY KEY, aggregatetype VARCHAR(255) NOT NULL,
-            aggregateid VARCHAR(255) NOT NULL, type VARCHAR(255) NOT NULL, payload {json}, sent_at TIMESTAMP NULL
-            {sequence});
+            aggregateid VARCHAR(255) NOT NULL, type VARCHAR(255) NOT NULL, payload {json}, sent_at TIMESTAMP(6) NULL
+            {more_columns});
         {index}
         CREATE VIEW all_events AS
         SELECT ledger.event_id,
@@ -125,6 +131,10 @@ pub struct Stage {
     pub broker_url: String,
     /// On SQS, the task that records the messages for the audit.
     pub tap: Option<Tap>,
+    /// For a source table with a sequence, the server that records the relays' publishes for the audit.
+    pub collector: Option<Collector>,
+    /// The event id of each replay so far.
+    pub replays: Vec<String>,
     pub network: Network,
     pub fleet: Fleet,
     pub load: Load,
@@ -175,11 +185,13 @@ impl Stage {
             let text = config(&name, &store, &broker, plan);
             std::fs::write(&path, text).map(|()| path)
         };
+        let collector = if mode == Mode::SourceTable { Some(Collector::start().await?) } else { None };
         let paths = Paths {
             program: program.to_owned(),
             relay_config: config("relay.toml", &network.relays_store, &network.relays_broker)?,
             consumer_config: config("consumer.toml", &network.consumers_store, &network.consumers_broker)?,
             folder: folder.path().into(),
+            collector_url: collector.as_ref().map(Collector::url),
         };
         run(program, &["migrate"], &paths.relay_config).await?;
         if mode.has_source_table() {
@@ -203,6 +215,8 @@ impl Stage {
             broker: plan.broker,
             broker_url,
             tap,
+            collector,
+            replays: Vec::new(),
             network,
             fleet,
             load,
@@ -250,6 +264,19 @@ impl Stage {
         sleep(SETTLED.saturating_sub(self.declared.elapsed())).await;
     }
 
+    /// Runs a short command of the program with the relays' config.
+    pub async fn run_command(&self, words: &[&str]) -> Result<()> {
+        let paths = self.fleet.paths();
+        run(&paths.program, words, &paths.relay_config).await
+    }
+
+    /// Waits until the relays have exported their spans, if the round records them.
+    pub async fn wait_for_spans(&self) {
+        if let Some(collector) = &self.collector {
+            collector.wait_for_exports().await;
+        }
+    }
+
     /// Returns the slot of the current or most recent leader in exclusive mode.
     pub async fn owner(&self) -> Option<usize> {
         let leaders = timeout(QUERY_TIMEOUT, self.database.column(LEADER)).await.ok()?.ok()?;
@@ -281,6 +308,7 @@ async fn run(program: &Path, words: &[&str], config: &Path) -> Result<()> {
 }
 
 fn config(name: &str, store: &str, broker: &str, plan: &Plan) -> String {
+    let tenants = tenants::section();
     // Small limits make a backlog of a thousand events large enough for receipts.
     let (mode, limits, outbox) = match plan.mode {
         Mode::AppendOnly => (
@@ -292,9 +320,11 @@ fn config(name: &str, store: &str, broker: &str, plan: &Plan) -> String {
             "exclusive".into(),
             "batch_rows = 50\nheld_rows = 150",
             "[[outbox]]\n[outbox.source]\ntable = \"outboxevent\"\npending.sent_at = \"NULL\"\nsent.sent_at = \"NOW\"\n\
+             header_columns.traceparent = \"traceparent\"\n\
              columns = { aggregate_type = \"aggregatetype\", aggregate_id = \"aggregateid\", event_type = \"type\", \
              sequence = \"seq\" }",
         ),
+        Mode::Tenants => ("competing".into(), "batch_rows = 50", tenants.as_str()),
         mode => (format!("{mode:?}").to_lowercase(), "batch_rows = 200", ""),
     };
     let slowness = plan.broker.slowness();

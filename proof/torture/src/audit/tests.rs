@@ -6,7 +6,7 @@ use super::*;
 use crate::stage::{TABLES, source_tables};
 
 /// The parts of consign's tables that the audit reads.
-const PRODUCT: &str = "
+pub const PRODUCT: &str = "
 CREATE TABLE outbox_event (event_id VARCHAR(64) PRIMARY KEY, status VARCHAR(16) NOT NULL, payload JSON NOT NULL,
     aggregate_id VARCHAR(64) NOT NULL DEFAULT 'a');
 CREATE TABLE consumed_operation (consumer_name VARCHAR(64), business_key VARCHAR(128), PRIMARY KEY (consumer_name, business_key));
@@ -104,31 +104,16 @@ async fn append_only_mode_finds_rows_that_are_left_and_rows_that_were_deleted_wi
     assert_eq!((found.unfinished, found.sent_unseen), (1, 1));
 }
 
-#[tokio::test]
-#[ignore = "needs MySQL and PostgreSQL"]
-async fn only_an_event_that_failed_may_be_overtaken_in_a_source_table() {
-    let mysql = mysql::TestDatabase::new(mysql::Server::MySql).await;
-    let postgres = postgres::TestDatabase::new().await;
-    for database in [Database::Mysql(mysql.pool.clone()), Database::Postgres(postgres.pool.clone())] {
-        let overtaken_after = async |sql: &str| {
-            database
-                .run(&sql.replace("'e-", "'00000000-0000-4000-8000-00000000000"))
-                .await
-                .expect("valid SQL");
-            super::count_overtaken(&database).await.expect("the query succeeds")
-        };
-        let source = source_tables(database.kind(), Mode::SourceTable);
-        let rows = "INSERT INTO outboxevent (id, aggregatetype, aggregateid, type) VALUES
-            ('e-1', 'Order', '1', 'Paid'), ('e-2', 'Order', '1', 'Paid'), ('e-3', 'Order', '1', 'Paid')";
-        assert_eq!(overtaken_after(&format!("{TABLES} {PRODUCT} {source} {HEALTHY} {rows}")).await, 0);
+#[test]
+fn a_message_of_a_tenant_must_name_its_outbox() {
+    let copies = [Some("tenant-a"), Some("tenant-b"), None].map(|outbox| Received {
+        event_id: "a-e-000000001".into(),
+        outbox: outbox.map(str::to_owned),
+        ..Received::default()
+    });
 
-        assert_eq!(overtaken_after("UPDATE copy SET id = id + 9 WHERE event_id <> 'e-3'").await, 2);
-        assert_eq!(
-            overtaken_after("UPDATE consign_attempt SET outcome = 'retry' WHERE event_id = 'e-1'").await,
-            1
-        );
-        assert_eq!(overtaken_after("UPDATE outboxevent SET aggregateid = '2' WHERE id = 'e-3'").await, 0);
-    }
+    assert_eq!(count_misattributed(&copies[..1]), 0);
+    assert_eq!(count_misattributed(&copies), 2);
 }
 
 #[tokio::test]

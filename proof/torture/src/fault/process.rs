@@ -6,7 +6,7 @@ use anyhow::{Result, ensure};
 use consign_testkit::process::Signal;
 use tokio::time::{Instant, sleep};
 
-use crate::fleet::Role;
+use crate::fleet::{Mode, Role};
 use crate::stage::Stage;
 
 /// Time limit for a process to reach its failpoint or to shut down.
@@ -19,6 +19,8 @@ const BACKLOG: u64 = 600;
 const BACKLOG_INTERVAL: Duration = Duration::from_secs(4);
 /// Longer than the row lease (2 s) and the leader lease (3 s). Scaled for Kafka, it also outlasts a consumer's session.
 const FROZEN: Duration = Duration::from_millis(3500);
+/// The number of events that one attempt to leave claimed rows in a retry table replays.
+const REPLAYED: u64 = 10;
 const STORM_KILLS: u64 = 60;
 /// Maximum pause between the kills of a storm, in milliseconds.
 const STORM_PAUSE_MAX: u64 = 400;
@@ -56,6 +58,11 @@ pub async fn crash(stage: &mut Stage, point: &'static str) -> Result<()> {
     // Publish and consume failpoints are hit once per row, the others once per batch.
     let passes_max = if ["publish", "consume"].contains(&unit) { 20 } else { 3 };
     let nth = if unit == "sweep" { 1 } else { stage.random.between(1, passes_max) };
+    if unit == "sweep" && stage.mode == Mode::SourceTable {
+        // Only sent events can be replayed.
+        stage.load.write_at_once(REPLAYED, &mut stage.random).await;
+        stage.recovered().await?;
+    }
     let slot = victim(stage, role).await;
     stage.fleet.replace(slot, Some(&format!("{point}=abort@{nth}")))?;
     let reached = if unit == "sweep" {
@@ -77,16 +84,43 @@ async fn leave_rows_to_sweep(stage: &mut Stage, slot: usize) -> Result<bool> {
     let started = Instant::now();
     while started.elapsed() < EFFECT_LIMIT {
         for &other in &others {
-            let point = format!("publish.after_outcome=abort@{}", stage.random.between(1, 3));
+            let point = if stage.mode == Mode::SourceTable {
+                fill_retry_table(stage).await?;
+                // A new leader claims from the source table first, and then from the retry table.
+                "claim.after_commit=abort@2".into()
+            } else {
+                format!("publish.after_outcome=abort@{}", stage.random.between(1, 3))
+            };
             stage.fleet.replace(other, Some(&point))?;
             let aborted = feed_until_aborted(stage, other, EFFECT_LIMIT, false).await?;
-            ensure!(aborted, "the relay did not complete a publish within {EFFECT_LIMIT:?}");
+            ensure!(aborted, "the relay did not reach {point} within {EFFECT_LIMIT:?}");
         }
         if feed_until_aborted(stage, slot, SWEPT_WITHIN * stage.broker.slowness(), false).await? {
             return Ok(true);
         }
     }
     Ok(false)
+}
+
+/// Freezes all relays, and gives both the source table and its retry table pending events. A crashed leader leaves
+/// nothing to sweep in a source table with a sequence, so this replays sent events, which copies them to the retry table.
+async fn fill_retry_table(stage: &mut Stage) -> Result<()> {
+    for slot in stage.fleet.slots(Role::Relay) {
+        stage.fleet.signal(slot, Signal::STOP)?;
+    }
+    let sent = format!(
+        "SELECT CONCAT(id) FROM outboxevent
+        WHERE sent_at IS NOT NULL AND CONCAT(id) NOT IN (SELECT event_id FROM outbox_event) ORDER BY seq LIMIT {REPLAYED}"
+    );
+    let ids = stage.database.column(&sent).await?;
+    // Without an id, the command would have no filter.
+    if !ids.is_empty() {
+        let filters = ids.iter().flat_map(|id| ["--id", id]);
+        stage.run_command(&["replay"].into_iter().chain(filters).collect::<Vec<_>>()).await?;
+    }
+    stage.replays.extend(ids);
+    stage.load.write_at_once(EVENTS_PER_ATTEMPT, &mut stage.random).await;
+    Ok(())
 }
 
 /// Writes events until the process in `slot` aborts at its failpoint. Returns false on timeout.

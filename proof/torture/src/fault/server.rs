@@ -95,7 +95,7 @@ pub async fn locked_rows(stage: &mut Stage) -> Result<()> {
     let lock = match stage.mode {
         Mode::AppendOnly => "SELECT id FROM outboxevent LIMIT 200 FOR UPDATE",
         Mode::SourceTable => "SELECT id FROM outboxevent WHERE sent_at IS NULL LIMIT 200 FOR UPDATE",
-        Mode::Competing | Mode::Exclusive | Mode::Ordered => &lock,
+        Mode::Competing | Mode::Exclusive | Mode::Ordered | Mode::Tenants => &lock,
     };
     Ok(stage.database.transact(lock, FAULT_DURATION, false).await?)
 }
