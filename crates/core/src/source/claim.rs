@@ -434,7 +434,11 @@ impl SourceLeader {
         let term = self.term.as_mut()?;
         let has_horizon = term.pass.horizon.is_some();
         term.pass.rows += rows.len();
-        let keeps_order = table.sequence == Sequence::Absent || has_horizon || is_ordered;
+        let keeps_order = match table.sequence {
+            Sequence::Absent => true,
+            Sequence::Serial => has_horizon,
+            Sequence::PerAggregate => is_ordered,
+        };
         term.pass.advance(last, is_full, keeps_order || !SourceSafeguard::Horizon.is_enabled());
         term.recovery.to_inherit -= inherited;
         if has_enqueued || inherited > 0 && table.sequence != Sequence::Absent {
