@@ -1,4 +1,4 @@
-# Runs two relays for one outbox. Set both `image` lines to the image that you built and pushed, and edit the
+# Runs a migration and two relays. Set both `image` lines to the image that you built and pushed, and edit the
 # config. Then create the secret and apply this file:
 #
 #   kubectl create secret generic consign \
@@ -38,6 +38,67 @@ data:
       { name = "prometheus", role = "viewer", file = "/run/secrets/consign/metrics-token" },
     ]
 ---
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: consign-migrate
+spec:
+  backoffLimit: 3
+  ttlSecondsAfterFinished: 86400
+  template:
+    metadata:
+      # The Service and the disruption budget must not select this pod.
+      labels:
+        app.kubernetes.io/name: consign-migrate
+    spec:
+      restartPolicy: Never
+      automountServiceAccountToken: false
+      enableServiceLinks: false
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 10001
+        runAsGroup: 10001
+        fsGroup: 10001
+        seccompProfile: { type: RuntimeDefault }
+      containers:
+        # Both steps are safe to repeat. --online fails instead of blocking the producers' writes. The topology is
+        # applied even if the migration of one outbox has failed.
+        - name: migrate
+          image: consign:0.1.0
+          command: [sh, -c, "consign migrate --online; migrated=$?; consign topology apply && exit $migrated"]
+          env:
+            - name: DATABASE_URL
+              valueFrom:
+                secretKeyRef: { name: consign, key: database-url }
+            - name: AMQP_URL
+              valueFrom:
+                secretKeyRef: { name: consign, key: amqp-url }
+            - name: CONSIGN_LOG_FORMAT
+              value: json
+          volumeMounts:
+            - { name: config, mountPath: /etc/consign, readOnly: true }
+            - { name: token, mountPath: /run/secrets/consign, readOnly: true }
+            - { name: temporary, mountPath: /tmp }
+          resources:
+            requests: { cpu: 100m, memory: 128Mi }
+            limits: { memory: 512Mi }
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: { drop: [ALL] }
+      volumes:
+        - name: config
+          configMap: { name: consign }
+        - name: token
+          secret:
+            secretName: consign
+            defaultMode: 288 # 0440
+            items:
+              - { key: dashboard-token, path: dashboard-token }
+              - { key: metrics-token, path: metrics-token }
+        - name: temporary
+          emptyDir: { sizeLimit: 1Gi }
+---
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -72,12 +133,11 @@ spec:
             matchLabels: *labels
           matchLabelKeys: [pod-template-hash]
 
-      # Both steps are safe to repeat. --online fails instead of blocking the producers' writes.
-      initContainers:
-        - name: migrate
+      containers:
+        - name: consign
           image: consign:0.1.0
-          command: [sh, -c, consign migrate --online && consign topology apply]
-          env: &env
+          args: [run]
+          env:
             - name: DATABASE_URL
               valueFrom:
                 secretKeyRef: { name: consign, key: database-url }
@@ -86,26 +146,17 @@ spec:
                 secretKeyRef: { name: consign, key: amqp-url }
             - name: CONSIGN_LOG_FORMAT
               value: json
-          volumeMounts: &mounts
+          volumeMounts:
             - { name: config, mountPath: /etc/consign, readOnly: true }
             - { name: token, mountPath: /run/secrets/consign, readOnly: true }
             - { name: temporary, mountPath: /tmp }
-          resources: &resources
+          resources:
             requests: { cpu: 100m, memory: 128Mi }
             limits: { memory: 512Mi }
-          securityContext: &restricted
+          securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
             capabilities: { drop: [ALL] }
-
-      containers:
-        - name: consign
-          image: consign:0.1.0
-          args: [run]
-          env: *env
-          volumeMounts: *mounts
-          resources: *resources
-          securityContext: *restricted
           ports:
             - { name: http, containerPort: 9185 }
           startupProbe:

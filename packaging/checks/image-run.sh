@@ -59,7 +59,7 @@ manifest=$repository/packaging/kubernetes.yaml
 monitor=$repository/packaging/kubernetes-podmonitor.yaml
 sed -n '/^  consign.toml: |$/,/^---$/{/^    /p}' "$manifest" >"$root/etc/consign/consign.toml"
 mkdir -m 755 secrets
-sed -n 's/^ *- { key: \(.*\), path: \(.*\) }$/\1 \2/p' "$manifest" | while read -r key path; do
+sed -n 's/^ *- { key: \(.*\), path: \(.*\) }$/\1 \2/p' "$manifest" | sort -u | while read -r key path; do
     echo "0123456789abcdef-$key" | install -m 440 -g 10001 /dev/stdin "secrets/$path"
 done
 options=(--volume "$PWD/secrets:/run/secrets/consign:ro"

@@ -1,12 +1,11 @@
-//! Reloads routes, retry policies, relay limits and table schemas on SIGHUP, and the credentials of HTTP
-//! providers also when their files change.
+//! Reloads outboxes, routes, retry policies, relay limits and table schemas on SIGHUP, and the credentials of
+//! HTTP providers also when their files change.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, bail};
-use consign::reload::{Changes, ReloadTrigger};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::watch;
 
@@ -37,12 +36,8 @@ pub async fn reconfigure_dashboard(dashboard: Arc<Dashboard>, mut reloads: Reloa
     }
 }
 
-/// Spawns a task that reloads the config on SIGHUP and sends the changes to the relays.
-pub fn reload_on_sighup(
-    arguments: ConfigArguments,
-    running: &Config,
-    trigger: ReloadTrigger,
-) -> anyhow::Result<Reloads> {
+/// Spawns a task that reloads the config on SIGHUP.
+pub fn reload_on_sighup(arguments: ConfigArguments, running: &Config) -> anyhow::Result<Reloads> {
     let (reloaded, reloads) = watch::channel(None);
     let mut hangup = signal(SignalKind::hangup()).context("cannot watch for SIGHUP")?;
     let mut running = running.written.clone();
@@ -65,10 +60,6 @@ pub fn reload_on_sighup(
                         tracing::info!("reloaded: nothing changed");
                     } else {
                         tracing::info!("reloaded: {}", changes.join(", "));
-                        trigger.give(Changes {
-                            settings: config.relay.settings.clone(),
-                            routes: config.routes.clone(),
-                        });
                     }
                     running = config.written.clone();
                     secrets = SecretFiles::read(&arguments.config, &running);

@@ -51,6 +51,8 @@ pub struct Checker<'a> {
     owner: Owner,
     /// The syntax of the store's database, for declared statements.
     pub(crate) syntax: Syntax,
+    /// For each outbox, the index of the `[[outbox]]` entry that describes it.
+    pub(crate) outbox_entries: Vec<usize>,
 }
 
 /// Whose config is being validated.
@@ -79,6 +81,7 @@ impl<'a> Checker<'a> {
             inline_secret: None,
             owner,
             syntax: Syntax::Common,
+            outbox_entries: Vec::new(),
         }
     }
 
@@ -89,8 +92,18 @@ impl<'a> Checker<'a> {
 
     /// Records an error that prevents startup.
     pub fn reject(&mut self, key: &str, text: impl Display) {
-        let place = self.source.place(key);
-        self.problems.push(Problem { place, key: key.to_owned(), text: text.to_string() });
+        // An entry with `each` would otherwise have the same error for all of its values.
+        let is_repeated = key.split_once('.').is_some_and(|(entry, _)| self.has(&format!("{entry}.each")))
+            && self.problems.iter().any(|problem| problem.key == key);
+        if !is_repeated {
+            let place = self.source.place(key);
+            self.problems.push(Problem { place, key: key.to_owned(), text: text.to_string() });
+        }
+    }
+
+    /// Returns the key of the entry that describes the outbox with this index.
+    pub fn outbox_key(&self, index: usize) -> String {
+        format!("outbox[{}]", self.outbox_entries.get(index).copied().unwrap_or(index))
     }
 
     /// Returns the value of `result`, or records its error.
@@ -112,7 +125,9 @@ impl<'a> Checker<'a> {
     pub fn add_finding(&mut self, mut finding: Finding) {
         let place = self.source.place(&finding.subject);
         finding.subject = format!("{} ({place})", finding.subject);
-        self.findings.push(finding);
+        if !self.findings.contains(&finding) {
+            self.findings.push(finding);
+        }
     }
 
     /// Warns if the config file contains a secret and is world-readable.

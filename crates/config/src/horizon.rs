@@ -90,7 +90,7 @@ pub fn check_sent_retention(checker: &mut Checker<'_>, outboxes: &[OutboxConfig]
     for (index, outbox) in outboxes.iter().enumerate() {
         if let Some(retention) = outbox.retention.filter(|retention| *retention < inbox.replay_horizon) {
             checker.reject(
-                &format!("outbox[{index}].retention_days"),
+                &format!("{}.retention_days", checker.outbox_key(index)),
                 format!(
                     "{} is less than inbox.replay_horizon_days ({}), and purged events cannot be replayed: \
                      raise retention_days to at least {}, or lower replay_horizon_days",

@@ -1,5 +1,8 @@
 //! Plumbing between consign's own crates. It is not part of the API, and may change in any release.
 
+use std::collections::BTreeSet;
+use std::time::Duration;
+
 use consign_broker::internal::WireMessage;
 use consign_core::delivery::Message;
 use consign_core::event::Event;
@@ -7,7 +10,48 @@ use consign_core::route::Route;
 
 use crate::Config;
 use crate::broker::{At, DestinationConfig};
+pub use crate::parts::service::describe_relay;
+pub use crate::parts::store::connect::{OutboxReader, has_shards, open_store_for_outboxes, with_outboxes_of};
+pub use crate::parts::store::findings::{OutboxFinding, findings_by_outbox};
+pub use crate::parts::store::relayed::{check_relayed, first_usable_outbox, open_relayed};
+pub use crate::parts::store::schema::MigrationPlan;
+pub use crate::parts::store::servers::{DASHBOARD_CONNECTIONS, login_key};
+pub use crate::parts::store::{for_each_outbox, outboxes_by_database};
 pub use crate::reference::key_paths;
+
+/// From this number of outboxes on, they are polled together, and commands and pages show only the worst.
+pub const MANY_OUTBOXES: usize = 10;
+
+/// How the outboxes of a process share it.
+pub struct Sharing {
+    /// Whether messages get a header with the name of their outbox.
+    pub names_outboxes: bool,
+    /// The bound on the bytes that all relays hold, if their own limits add up to more.
+    pub held_bytes: Option<usize>,
+    /// If the outboxes are polled together: the longest interval at which a relay still polls for itself.
+    pub own_poll_max: Option<Duration>,
+}
+
+impl Sharing {
+    pub fn of(config: &Config) -> Self {
+        const HELD_BYTES: usize = 64 << 20;
+        let settings = config.settings();
+        let outboxes = config.outboxes.len();
+        let needs_bound =
+            !settings.sets_held_bytes && outboxes * config.relay.settings.held_bytes > HELD_BYTES;
+        let polls_together = !settings.sets_poll_max && outboxes >= MANY_OUTBOXES;
+        Self {
+            names_outboxes: settings.has_each || outboxes > 1,
+            held_bytes: needs_bound.then_some(HELD_BYTES),
+            own_poll_max: polls_together.then_some(Duration::from_secs(30)),
+        }
+    }
+}
+
+/// Returns the names of the outboxes that both configs describe in the same way.
+pub fn unchanged_outboxes(before: &Config, after: &Config) -> BTreeSet<String> {
+    before.written.outboxes_shared_with(&after.written)
+}
 
 /// Builds the message that the relay would publish on a route of this config, or says why it could not. Does not connect.
 pub fn preview(config: &Config, event: &Event, route: &Route) -> Result<WireMessage, String> {
@@ -22,4 +66,9 @@ pub async fn last_records(
     count: u16,
 ) -> anyhow::Result<Option<Vec<Message>>> {
     destination.previewer().last_records(topic, count).await
+}
+
+/// Like [`crate::setup::set_up`]. With several outboxes, returns the errors of single ones, and sets up the others.
+pub async fn set_up_outboxes(config: &Config) -> anyhow::Result<Vec<anyhow::Error>> {
+    crate::setup::set_up_outboxes(config).await
 }

@@ -181,7 +181,9 @@ impl Config {
     /// Returns the outbox that stores pushed messages, if a consumer has `push_to`.
     pub fn push_outbox(&self) -> Option<&OutboxConfig> {
         self.consumers.iter().find_map(ConsumerConfig::push_to)?;
-        self.outboxes.iter().find(|outbox| outbox.database.is_none())
+        let named = self.settings().push_outbox.as_ref();
+        let mut in_home = self.outboxes.iter().filter(|outbox| outbox.database.is_none());
+        in_home.find(|outbox| named.is_none_or(|name| *name == outbox.name))
     }
 
     /// Returns the consumers that consign runs, which excludes the external ones.
@@ -304,15 +306,19 @@ impl Config {
     /// Reports all errors to `checker`. Returns `None` if an invalid section has no stand-in value.
     fn check(checker: &mut Checker<'_>, mut raw: Raw) -> Option<Self> {
         // Adjust the defaults that depend on other sections, and then record the values for a later reload.
+        let has_each = raw.outbox.iter().any(|outbox| outbox.each.is_some());
+        raw.outbox = outbox::each::expand(checker, raw.outbox);
         relay::fit_window(checker, &mut raw);
         push::select_order(checker, &mut raw);
-        let written = Written::of(&raw);
+        let mut written = Written::of(&raw);
+        written.record_outbox_entries(checker, has_each);
         // The database and its tables.
         let store = store::read_store(checker, raw.store);
         if store.as_ref().is_some_and(|store| store.database.postgres_url().is_some()) {
             checker.syntax = consign_core::declared::Syntax::Postgres;
         }
         let outboxes = outbox::outboxes(checker, raw.outbox, store.as_ref());
+        push::check_outbox(checker, raw.inbox.push_outbox.as_deref(), &outboxes);
         let inbox = store::read_inbox(checker, raw.inbox);
         horizon::check_sent_retention(checker, &outboxes, &inbox);
         outbox::source::check(checker, &outboxes, &raw.relay.mode);

@@ -15,6 +15,7 @@ use super::raw::{RawOutbox, Word};
 use super::server::{inherit_from_store, server_url};
 use super::store::{DAYS_MAX, StoreConfig, columns, days, sqlite_file};
 
+pub mod each;
 pub mod source;
 mod time_value;
 
@@ -84,28 +85,23 @@ impl OutboxConfig {
     }
 }
 
-/// Validates `[[outbox]]`. Without any entry, there is one outbox with the standard names.
+/// Validates `[[outbox]]`, after [`each::expand`].
 pub fn outboxes(
     checker: &mut Checker<'_>,
     raw: Vec<RawOutbox>,
     store: Option<&StoreConfig>,
 ) -> Vec<OutboxConfig> {
-    let raw = if raw.is_empty() { vec![RawOutbox::default()] } else { raw };
-    let outboxes: Vec<OutboxConfig> = raw
-        .into_iter()
-        .enumerate()
-        .map(|(index, raw)| outbox(checker, &format!("outbox[{index}]"), raw, store))
-        .collect();
-    for (index, outbox) in outboxes.iter().enumerate() {
-        let key = format!("outbox[{index}]");
+    let keys: Vec<String> = (0..raw.len()).map(|index| checker.outbox_key(index)).collect();
+    let outboxes: Vec<OutboxConfig> =
+        raw.into_iter().zip(&keys).map(|(raw, key)| outbox(checker, key, raw, store)).collect();
+    let tables: Vec<_> = outboxes.iter().map(|outbox| Identifier::table(&outbox.table)).collect();
+    for (index, (outbox, key)) in outboxes.iter().zip(&keys).enumerate() {
         checker.name(&format!("{key}.name"), &outbox.name);
         checker.identifier(&format!("{key}.table"), &outbox.table, Named::Table);
-        columns(checker, &key, &outbox.columns, &OUTBOX_COLUMNS);
-        let same = |other: &OutboxConfig| {
-            Identifier::table(&other.table) == Identifier::table(&outbox.table)
-                && other.database == outbox.database
-        };
-        if outboxes[..index].iter().any(same) {
+        columns(checker, key, &outbox.columns, &OUTBOX_COLUMNS);
+        let same =
+            |other: usize| tables[other] == tables[index] && outboxes[other].database == outbox.database;
+        if (0..index).any(same) {
             let table = &outbox.table;
             checker.reject(
                 &format!("{key}.table"),
@@ -116,7 +112,7 @@ pub fn outboxes(
         }
     }
     let names: Vec<&str> = outboxes.iter().map(|outbox| outbox.name.as_str()).collect();
-    checker.unique(&names, |index| format!("outbox[{index}].name"));
+    checker.unique(&names, |index| format!("{}.name", keys[index]));
     different_prefixes(checker, &outboxes);
     outboxes
 }
@@ -186,7 +182,7 @@ fn different_prefixes(checker: &mut Checker<'_>, outboxes: &[OutboxConfig]) {
             let prefix = outbox.ids.prefix.as_deref().unwrap_or_default();
             let other = &other.name;
             checker.reject(
-                &format!("outbox[{index}].id_prefix"),
+                &format!("{}.id_prefix", checker.outbox_key(index)),
                 format!(
                     "outbox {other:?} also uses the prefix {prefix:?}, so event ids could collide: give \
                      each outbox its own prefix"

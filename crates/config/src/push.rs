@@ -14,7 +14,7 @@ use consign_store::introspection::{ColumnKind, TableShape};
 use crate::broker::{Destinations, http};
 use crate::checker::Checker;
 use crate::raw::{Raw, RawConsumer, RawDestination};
-use crate::{Config, ConsumerConfig};
+use crate::{Config, ConsumerConfig, OutboxConfig};
 
 type RawDestinations = BTreeMap<String, RawDestination>;
 
@@ -33,6 +33,20 @@ pub fn select_order(checker: &mut Checker<'_>, raw: &mut Raw) {
         } else {
             raw.relay.mode = "ordered".into();
         }
+    }
+}
+
+/// Validates `inbox.push_outbox`. A push is stored in the transaction of its marker, and so in the same database.
+pub fn check_outbox(checker: &mut Checker<'_>, name: Option<&str>, outboxes: &[OutboxConfig]) {
+    const KEY: &str = "inbox.push_outbox";
+    let Some(name) = name else { return };
+    let names: Vec<&str> = outboxes.iter().map(|outbox| outbox.name.as_str()).collect();
+    checker.known(KEY, name, &names, "add an [[outbox]] with this name");
+    if outboxes.iter().any(|outbox| outbox.name == name && outbox.database.is_some()) {
+        checker.reject(
+            KEY,
+            format!("outbox {name:?} has its own url: name an outbox in the database of [store]"),
+        );
     }
 }
 
@@ -158,7 +172,7 @@ impl Config {
         anyhow::ensure!(
             !is_ordered || shape.has("sequence") && takes_any_id,
             "a consumer with ordered = true needs the column sequence, and an aggregate_id of a text type, in {table}: \
-             list a new table as the first [[outbox]], and run `consign migrate`"
+             add an [[outbox]] with a new table, name it in inbox.push_outbox, and run `consign migrate`"
         );
         Ok(())
     }

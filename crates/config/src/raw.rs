@@ -67,6 +67,7 @@ macro_rules! sections {
 
 mod consumer;
 mod dashboard;
+mod each;
 mod fraction;
 mod reconcile;
 pub mod source;
@@ -76,6 +77,7 @@ pub use consumer::{
     RawBinding, RawCompare, RawConsumer, RawDeadLetter, RawGuard, RawHistory, RawStatement, RawTombstone,
 };
 pub use dashboard::{LISTEN, RawDashboard, RawProxy, RawToken};
+pub use each::Each;
 pub use fraction::Fraction;
 pub use reconcile::{RawCheck, RawDatabase, RawReconcile, RawSide};
 pub use source::RawSource;
@@ -157,13 +159,23 @@ sections! {
         pub tls_client_cert_file: Option<String>,
         /// The client's private key (PEM).
         pub tls_client_key_file: Option<String>,
-        /// Maximum number of connections, 1 to 1000.
+        /// Maximum number of connections to each database for consumers and commands, 1 to 1000. Relays have up to
+        /// nine more.
         pub connections: u64 = 8,
+        /// If outboxes have their own `url`: the [most connections](../operations/scale-out.md#connections) of a
+        /// process to one server, 2 to 10000. The transactions of consumers use `connections` in addition.
+        pub server_connections: u64 = 60,
     }
 
+    #[derive(Clone)]
     pub struct RawOutbox {
+        /// Makes this entry stand for [many outboxes](../operations/scale-out.md): a list such as `["eu", "us"]`, or
+        /// a range such as `"1..64"` or `"00..63"`, which includes both ends. Each value replaces `{each}` in `name`,
+        /// `url`, `password_file`, `table`, `id_prefix` and the source table's name. A value has up to 48 letters,
+        /// digits, hyphens and underscores. At most 1000 outboxes in all.
+        pub each: Option<Each>,
         /// The outbox's name in messages and logs. It is also part of the `webhook-id` of a
-        /// [push without a broker](../guides/own-consumers.md#without-a-broker).
+        /// [push without a broker](../guides/own-consumers.md#without-a-broker). With `each`, the default is `"{each}"`.
         pub name: String = consign_core::internal::DEFAULT_OUTBOX.into(),
         /// The outbox's database, if it is not that of `[store]`, as with a shard. It must be of the same
         /// kind. The time zone, certificate authorities and connection limit of `[store]` apply, and so do
@@ -203,6 +215,7 @@ sections! {
         pub append_only: Option<RawAppendOnly>,
     }
 
+    #[derive(Clone)]
     pub struct RawAppendOnly {
         /// The append-only table, as `table` or `schema.table`.
         pub table: String = "outboxevent".into(),
@@ -233,6 +246,9 @@ sections! {
         /// How far back operators may replay events or requeue dead letters. It must exceed the longest
         /// database or broker outage, because an outage uses up no attempts.
         pub replay_horizon_days: u64 = 7,
+        /// The name of the outbox that stores the messages of `push_to`. It must be in the database of `[store]`.
+        /// Default: the first such outbox.
+        pub push_outbox: Option<String>,
     }
 
     pub struct RawFilter {
@@ -283,7 +299,7 @@ sections! {
         /// always fit. Default: 1000, and up to 8000 as batches grow; 2000 in ordered mode.
         pub held_rows: Option<u64>,
         /// The relay stops claiming when it has this many payload bytes in memory. At least `batch_bytes` and
-        /// `window_bytes`.
+        /// `window_bytes`. It applies to each outbox. Unless you set it, all outboxes of a process also share 64 MiB.
         pub held_bytes: u64 = whole(RelaySettings::default().held_bytes),
         /// How long a claim is valid. At least `publish_deadline_seconds` + `margin_seconds`.
         pub lease_seconds: u64 = RelaySettings::default().lease.as_secs(),
@@ -294,7 +310,8 @@ sections! {
         /// The shortest delay after a claim that found less than a full batch.
         pub poll_min_milliseconds: u64 = milliseconds(RelaySettings::default().poll_min),
         /// The longest delay between [polls](../operations/performance.md#polling) while the outbox is idle.
-        /// Default: 90, or `poll_min_milliseconds` if that is longer.
+        /// Default: 90, or `poll_min_milliseconds` if that is longer. Unless you set it, ten or more outboxes
+        /// are [polled together](../operations/scale-out.md#idle-outboxes).
         pub poll_max_milliseconds: Option<u64>,
         /// How long the relay [collects successes](../operations/performance.md#batch-sizes) after it has
         /// recorded a batch of results, 0 to 1000. A result on which a delivery depends waits at most 5 ms.
@@ -313,7 +330,7 @@ sections! {
         /// `"unix:wakeup.sock"` or `"udp:127.0.0.1:7171"`. Default: polling only.
         pub wakeup: Option<String>,
         /// PostgreSQL: the relay listens on this channel, such as `"consign"`, and claims at once after each
-        /// `NOTIFY`. It uses one more connection per outbox, which cannot go through a pooler in transaction
+        /// `NOTIFY`. It uses one more connection per database, which cannot go through a pooler in transaction
         /// mode. Default: polling only.
         pub listen_channel: Option<String>,
         /// Which finished publish attempts are recorded in `consign_attempt`: `"all"`; `"inline"`, all except
@@ -417,7 +434,7 @@ sections! {
         /// Required. The name of a destination.
         pub destination: Option<String>,
         /// The routing key, or the topic for Kafka and RocketMQ. It can contain `{event_type}`,
-        /// `{aggregate_type}`, `{aggregate_id}` and `{business_key}`.
+        /// `{aggregate_type}`, `{aggregate_id}`, `{business_key}` and `{outbox}`.
         pub key: String = "{event_type}".into(),
         /// With `"optional"`, an event to which no queue subscribes is marked as sent, and no consumer ever gets
         /// it. With `"required"`, it waits. This matters for RabbitMQ, SNS and the embedded queue.

@@ -4,10 +4,11 @@ use std::path::Path;
 
 use anyhow::Context;
 use consign_core::ports::StoreError;
-use consign_store::postgres;
+use consign_store::{Rebuilds, postgres};
 use sqlx::Connection;
 use sqlx::mysql::MySqlConnection;
 
+use crate::internal::MigrationPlan;
 use crate::parts;
 use crate::{Config, ConnectionUrl, Database, Environment, text, topology};
 
@@ -20,15 +21,23 @@ pub async fn migrate(file: &Path) -> anyhow::Result<()> {
 
 /// Creates the database, the business tables of `setup.sql_file`, consign's tables and the topology.
 pub async fn set_up(config: &Config) -> anyhow::Result<()> {
+    set_up_outboxes(config).await?.into_iter().next().map_or(Ok(()), Err)
+}
+
+/// Like [`set_up`]. With several outboxes, returns the errors of single ones, and sets up the others.
+pub(crate) async fn set_up_outboxes(config: &Config) -> anyhow::Result<Vec<anyhow::Error>> {
+    let mut failures = Vec::new();
     if let Database::MySql { url, .. } = &config.store.database {
         create_database(url).await.context("cannot create the database of [store]")?;
     }
     for outbox in &config.outboxes {
         if let Some(Database::MySql { url, .. }) = &outbox.database {
             let name = &outbox.name;
-            create_database(url)
-                .await
-                .with_context(|| format!("cannot create the database of outbox {name:?}"))?;
+            let created = create_database(url).await;
+            match created.with_context(|| format!("cannot create the database of outbox {name:?}")) {
+                Err(error) if config.outboxes.len() > 1 => failures.push(error),
+                created => created?,
+            }
         }
     }
     let store = parts::open_store(config).await?;
@@ -37,8 +46,15 @@ pub async fn set_up(config: &Config) -> anyhow::Result<()> {
             .map_err(|problem| anyhow::anyhow!("{} {problem}", file.display()))?;
         store.home.run(&sql).await.with_context(|| format!("setup.sql_file {} failed", file.display()))?;
     }
-    store.migrate(config).await?;
-    topology::apply_reporting(config, |line| tracing::info!("{line}")).await
+    if config.outboxes.len() == 1 {
+        store.migrate(config).await?;
+    } else {
+        let mut plan = MigrationPlan::read(&store, config).await?;
+        failures.extend(plan.take_failures());
+        failures.extend(plan.apply(Rebuilds::Allowed, |_, _| ()).await.1);
+    }
+    topology::apply_reporting(config, |line| tracing::info!("{line}")).await?;
+    Ok(failures)
 }
 
 async fn create_database(url: &ConnectionUrl) -> anyhow::Result<()> {

@@ -75,6 +75,7 @@ pub fn read_store(checker: &mut Checker<'_>, raw: Option<RawStore>) -> Option<St
         return None;
     };
     let connections = checker.within("store.connections", raw.connections, 1..=1000);
+    checker.within::<u32>("store.server_connections", raw.server_connections, 2..=10_000);
     let url = checker.required("store.url", raw.url.take(), EXAMPLE)?;
     if let Some(path) = checker.sqlite_path(&url) {
         checker.forbid("store", &SERVER_KEYS, "does not apply to sqlite: remove it");

@@ -9,6 +9,7 @@ use super::*;
 
 mod aws;
 mod dashboard;
+mod each;
 mod editor;
 mod environment;
 mod errors;

@@ -7,7 +7,9 @@ use std::fmt;
 
 use serde_json::Value;
 
+use super::checker::Checker;
 use super::raw::Raw;
+use crate::push::direct::is_direct;
 use settings::Settings;
 
 /// A config as it is written, before validation.
@@ -16,7 +18,20 @@ pub struct Written {
     /// Maps each key's path, such as `route[0].key`, to its value in JSON, defaults and overrides included. Values may
     /// be secret. They are only compared and shown, and never parsed.
     values: BTreeMap<String, String>,
+    /// The outboxes in their order. Their keys are not among `values`, because an outbox may change its place.
+    outboxes: Vec<WrittenOutbox>,
+    /// The name of the outbox that stores the messages of `push_to`.
+    push_outbox: Option<String>,
     pub(crate) settings: Settings,
+}
+
+#[derive(Clone, PartialEq, Eq, Hash)]
+struct WrittenOutbox {
+    name: String,
+    /// The key of its entry, such as `outbox[0]`.
+    entry: String,
+    /// Like [`Written::values`], with paths that begin at the entry.
+    values: BTreeMap<String, String>,
 }
 
 /// The result of comparing a running relay's config with a new one.
@@ -48,10 +63,65 @@ const FIXED_IN_EXCLUSIVE_MODE: [&str; 2] = ["relay.batch_rows", "relay.held_rows
 impl Written {
     /// Flattens `raw` into key paths and values.
     pub fn of(raw: &Raw) -> Self {
-        let mut values = BTreeMap::new();
-        let value = serde_json::to_value(raw).expect("a config is made of plain values and text keys");
-        flatten(String::new(), &value, &mut values);
-        Self { values, settings: Settings::of(raw) }
+        let flat = |value: &Value| {
+            let mut values = BTreeMap::new();
+            flatten(String::new(), value, &mut values);
+            values
+        };
+        let mut value = serde_json::to_value(raw).expect("a config is made of plain values and text keys");
+        let entries = value["outbox"].take();
+        let outboxes = raw.outbox.iter().enumerate().map(|(index, outbox)| WrittenOutbox {
+            name: outbox.name.clone(),
+            entry: format!("outbox[{index}]"),
+            values: flat(&entries[index]),
+        });
+        let pushes = raw.consumer.iter().any(|consumer| consumer.push_to.is_some() && !is_direct(consumer));
+        let in_home = raw.outbox.iter().find(|outbox| outbox.url.is_none()).map(|outbox| outbox.name.clone());
+        let push_outbox = raw.inbox.push_outbox.clone().or(in_home).filter(|_| pushes);
+        Self { values: flat(&value), outboxes: outboxes.collect(), push_outbox, settings: Settings::of(raw) }
+    }
+
+    /// Records the facts that only the file's text has.
+    pub(crate) fn record_outbox_entries(&mut self, checker: &Checker<'_>, has_each: bool) {
+        self.settings.has_each = has_each;
+        self.settings.sets_held_bytes = checker.has("relay.held_bytes");
+        for (index, outbox) in self.outboxes.iter_mut().enumerate() {
+            outbox.entry = checker.outbox_key(index);
+        }
+    }
+
+    /// Returns the names of the outboxes that `other` describes in the same way.
+    pub(crate) fn outboxes_shared_with(&self, other: &Self) -> BTreeSet<String> {
+        let others: BTreeMap<_, _> = other.outboxes.iter().map(|it| (&it.name, &it.values)).collect();
+        let same = self.outboxes.iter().filter(|it| others.get(&it.name) == Some(&&it.values));
+        same.map(|outbox| outbox.name.clone()).collect()
+    }
+
+    /// Describes the outboxes that were added or removed, and lists the keys that have changed in the others.
+    fn compare_outboxes(&self, new: &Self) -> (Vec<String>, BTreeSet<String>) {
+        const NAMED_MAX: usize = 10;
+        let mut changed = Vec::new();
+        for (one, other, verb) in [(new, self, "added"), (self, new, "removed")] {
+            let known: BTreeSet<&String> = other.outboxes.iter().map(|outbox| &outbox.name).collect();
+            let names: Vec<_> =
+                one.outboxes.iter().map(|it| &it.name).filter(|it| !known.contains(it)).collect();
+            changed.extend(names.iter().take(NAMED_MAX).map(|name| format!("outbox {name:?} {verb}")));
+            if names.len() > NAMED_MAX {
+                changed.push(format!("{} more outboxes {verb}", names.len() - NAMED_MAX));
+            }
+        }
+        let before: BTreeMap<_, _> = self.outboxes.iter().map(|it| (&it.name, &it.values)).collect();
+        let mut need_restart = BTreeSet::new();
+        for WrittenOutbox { name, entry, values } in &new.outboxes {
+            let Some(before) = before.get(name) else { continue };
+            let differing =
+                values.keys().chain(before.keys()).filter(|key| values.get(*key) != before.get(*key));
+            need_restart.extend(differing.map(|key| format!("{entry}.{key}")));
+        }
+        if self.push_outbox.is_some() && new.push_outbox.is_some() && self.push_outbox != new.push_outbox {
+            need_restart.insert("inbox.push_outbox".into());
+        }
+        (changed, need_restart)
     }
 
     /// Returns the files with the credentials of HTTP providers, as they are written. These secrets belong to the
@@ -63,8 +133,7 @@ impl Written {
     /// Compares this config with `new`. Only reloadable values are shown, because the others may be secret.
     pub fn difference(&self, new: &Self) -> Difference {
         let keys: BTreeSet<&String> = self.values.keys().chain(new.values.keys()).collect();
-        let mut changed = Vec::new();
-        let mut need_restart = Vec::new();
+        let (mut changed, mut need_restart) = self.compare_outboxes(new);
         for key in keys {
             let shown = |written: &Self| written.values.get(key).map_or("none", String::as_str).to_owned();
             let before = shown(self);
@@ -78,13 +147,13 @@ impl Written {
             } else if is_reloadable(key) && !is_fixed {
                 changed.push(format!("{key} {before} -> {after}"));
             } else {
-                need_restart.push(key.clone());
+                need_restart.insert(key.clone());
             }
         }
         if need_restart.is_empty() {
             Difference::Changeable(changed)
         } else {
-            Difference::NeedsRestart(need_restart)
+            Difference::NeedsRestart(need_restart.into_iter().collect())
         }
     }
 }

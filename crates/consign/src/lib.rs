@@ -148,6 +148,7 @@ pub mod draw;
 pub mod effects;
 #[doc(hidden)]
 pub mod faults;
+mod group;
 pub mod idempotency;
 pub mod inbox;
 #[doc(hidden)]

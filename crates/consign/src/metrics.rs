@@ -187,6 +187,11 @@ impl Registry {
         histogram = Histogram;
     }
 
+    pub(crate) fn remove(&self, label: &str, value: &str) {
+        let mut all = self.instruments.lock().unwrap_or_else(PoisonError::into_inner);
+        all.retain(|(_, labels), _| !labels.iter().any(|(name, known)| *name == label && known == value));
+    }
+
     /// Returns the texts given to [`Gauge::explain`].
     pub fn causes(&self) -> Vec<((Metric, Labels), String)> {
         let all = self.instruments.lock().unwrap_or_else(PoisonError::into_inner);

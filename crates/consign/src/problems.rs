@@ -66,6 +66,6 @@ pub(crate) async fn report<F>(
 }
 
 /// Returns a random id for the entries that one task writes to `consign_process`.
-fn new_reporter() -> String {
+pub(crate) fn new_reporter() -> String {
     format!("{:032x}", u128::from_le_bytes(SystemDraw.bits()))
 }

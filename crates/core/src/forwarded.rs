@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::fmt::Write;
 
 use crate::event::Headers;
+use crate::internal::OUTBOX_HEADER;
 use crate::json::Json;
 
 /// Many servers reject a request whose headers exceed 8 KiB in all.
@@ -16,13 +17,14 @@ const JSON_BYTES_MAX: usize = 4096;
 const OMITTED_PREFIXES: [&str; 6] =
     ["consign-", "cloudEvents:", "ce_", "traceparent", "tracestate", "content-type"];
 
-/// Returns the application's headers, without the largest ones if not all fit. Of two with one name, the last counts.
+/// Returns the application's headers and the outbox's name, without the largest ones if not all fit. Of two with one name, the last counts.
 pub fn forwarded_headers(headers: &Headers) -> Headers {
     let is_forwarded = |(name, value): &&(String, String)| {
         let has_prefix =
             |prefix: &&str| name.get(..prefix.len()).is_some_and(|start| start.eq_ignore_ascii_case(prefix));
         // PostgreSQL cannot store NUL in JSON.
-        !OMITTED_PREFIXES.iter().any(has_prefix) && !name.contains('\0') && !value.contains('\0')
+        let is_omitted = OMITTED_PREFIXES.iter().any(has_prefix) && name != OUTBOX_HEADER;
+        !is_omitted && !name.contains('\0') && !value.contains('\0')
     };
     let distinct: BTreeMap<&String, &String> =
         headers.iter().filter(is_forwarded).map(|(name, value)| (name, value)).collect();

@@ -4,6 +4,7 @@ use crate::answer::uuid_of;
 use crate::declared::{DeclaredChange, DeclaredConsumer};
 use crate::delivery::Message;
 pub use crate::forwarded::forwarded_json;
+use crate::lease::{Claim, ClaimRequest};
 use crate::operation::Comparison;
 
 /// The code of an unroutable outcome if the exchange or topic exists, and no queue subscribes to the message. It is
@@ -24,6 +25,24 @@ pub const REPROCESSED_HEADER: &str = "consign-reprocessed";
 
 /// The name of an outbox that the config does not name.
 pub const DEFAULT_OUTBOX: &str = "outbox";
+
+/// The header with the name of the outbox that an event comes from.
+pub const OUTBOX_HEADER: &str = "consign-outbox";
+
+/// Gives the event the header [`OUTBOX_HEADER`], in place of any that its producer wrote. A push keeps the header of the
+/// message that it stands for.
+pub fn name_outbox(claim: &mut Claim, outbox: &str) {
+    if claim.event.pushed_by().is_none() {
+        let headers = &mut std::sync::Arc::make_mut(&mut claim.event).headers;
+        headers.retain(|(name, _)| !name.eq_ignore_ascii_case(OUTBOX_HEADER));
+        headers.push((OUTBOX_HEADER.into(), outbox.into()));
+    }
+}
+
+/// Returns the size of the events that the relay held when it made the request.
+pub const fn held_bytes(request: &ClaimRequest) -> usize {
+    request.held_bytes
+}
 
 /// Extends the fingerprint of a message's whole payload to its type.
 pub fn content_fingerprint(payload: &Comparison, message: &Message) -> Comparison {

@@ -29,6 +29,8 @@ pub struct ClaimRequest {
     pub(crate) rewinds: u64,
     /// The event types that the engine would only return to a source table.
     pub(crate) stalled_types: Vec<String>,
+    /// The size of the events that the engine already holds.
+    pub(crate) held_bytes: usize,
 }
 
 impl ClaimRequest {
@@ -41,7 +43,16 @@ impl ClaimRequest {
         asked_at: Monotonic,
     ) -> Self {
         let token = Arc::new(LeaseToken::new(random));
-        Self { limit, bytes_max, length, token, asked_at, rewinds: 0, stalled_types: Vec::new() }
+        Self {
+            limit,
+            bytes_max,
+            length,
+            token,
+            asked_at,
+            rewinds: 0,
+            stalled_types: Vec::new(),
+            held_bytes: 0,
+        }
     }
 
     /// Returns the token that the store writes to the claimed rows.

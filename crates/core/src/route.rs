@@ -179,6 +179,15 @@ impl RouteTable {
         self.rules.iter().find(|rule| rule.takes(&event.event_type)).filter(|_| event.destination.is_none())
     }
 
+    /// Returns the routes of one outbox, with its name in place of `{outbox}`.
+    #[must_use]
+    pub fn of_outbox(&self, name: &str) -> Self {
+        let mut routes = self.clone();
+        let parts = routes.rules.iter_mut().flat_map(|rule| &mut rule.key.0);
+        parts.filter(|part| **part == Part::Outbox).for_each(|part| *part = Part::Literal(name.into()));
+        routes
+    }
+
     /// Returns the rules in matching order.
     pub fn rules(&self) -> &[Rule] {
         &self.rules
@@ -231,8 +240,13 @@ impl RouteTable {
         }
     }
 
-    /// Finds the event's route.
+    /// Finds the event's route. `{outbox}` stands for the default name, unless [`Self::of_outbox`] has replaced it.
     pub fn resolve(&self, event: &Event) -> Result<Route, NoRoute> {
+        self.resolve_from(crate::internal::DEFAULT_OUTBOX, event)
+    }
+
+    /// Finds the route of an event of the outbox with this name.
+    pub fn resolve_from(&self, outbox: &str, event: &Event) -> Result<Route, NoRoute> {
         let rule = self.rules.iter().find(|rule| rule.takes(&event.event_type));
         let wanted = match (&event.destination, rule) {
             (Some(name), _) => name.as_str(),
@@ -243,14 +257,14 @@ impl RouteTable {
         let destination = known.ok_or_else(|| NoRoute::UnknownDestination { name: wanted.into() })?;
         let key = match (&event.route_key, rule) {
             (Some(key), _) => key.clone(),
-            (None, Some(rule)) => rule.key.render(event),
+            (None, Some(rule)) => rule.key.render(outbox, event),
             (None, None) => event.event_type.clone(),
         };
         Ok(Route { destination: destination.clone(), key })
     }
 }
 
-/// A route key with placeholders: `{event_type}`, `{aggregate_type}`, `{aggregate_id}`, `{business_key}`.
+/// A route key with placeholders: `{event_type}`, `{aggregate_type}`, `{aggregate_id}`, `{business_key}` and `{outbox}`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Template(Vec<Part>);
 
@@ -261,6 +275,8 @@ enum Part {
     AggregateType,
     AggregateId,
     BusinessKey,
+    /// See [`RouteTable::of_outbox`].
+    Outbox,
 }
 
 impl fmt::Display for Template {
@@ -277,6 +293,7 @@ impl fmt::Display for Part {
             Self::AggregateType => "{aggregate_type}",
             Self::AggregateId => "{aggregate_id}",
             Self::BusinessKey => "{business_key}",
+            Self::Outbox => "{outbox}",
         })
     }
 }
@@ -292,7 +309,7 @@ pub enum InvalidTemplate {
     },
     /// The placeholder is not one of the known ones.
     #[error(
-        "{template:?} uses unknown placeholder {name:?}: use event_type, aggregate_type, aggregate_id or business_key"
+        "{template:?} uses unknown placeholder {name:?}: use event_type, aggregate_type, aggregate_id, business_key or outbox"
     )]
     UnknownPlaceholder {
         /// The whole template.
@@ -319,6 +336,7 @@ impl Template {
                 "aggregate_type" => Part::AggregateType,
                 "aggregate_id" => Part::AggregateId,
                 "business_key" => Part::BusinessKey,
+                "outbox" => Part::Outbox,
                 name => {
                     return Err(InvalidTemplate::UnknownPlaceholder {
                         template: template.into(),
@@ -339,13 +357,14 @@ impl Template {
         self.0.contains(&Part::AggregateId)
     }
 
-    fn render<'a>(&'a self, event: &'a Event) -> String {
+    fn render<'a>(&'a self, outbox: &'a str, event: &'a Event) -> String {
         let text = |part: &'a Part| match part {
             Part::Literal(literal) => literal.as_str(),
             Part::EventType => &event.event_type,
             Part::AggregateType => event.aggregate.kind.as_deref().unwrap_or_default(),
             Part::AggregateId => event.aggregate.id.as_deref().unwrap_or_default(),
             Part::BusinessKey => event.business_key.as_deref().unwrap_or_default(),
+            Part::Outbox => outbox,
         };
         let mut key = String::with_capacity(self.0.iter().map(|part| text(part).len()).sum());
         key.extend(self.0.iter().map(text));

@@ -20,6 +20,8 @@ const FAILURE_SNAPSHOTS: usize = 30;
 const EXCHANGE_EVERY: Duration = Duration::from_secs(5);
 /// A process is removed from the list if it has not reported for this long.
 const REPORT_TTL: Duration = Duration::from_secs(20);
+/// A report with more rates than this, as with many outboxes, leaves out those that are zero.
+const RATES_MAX: usize = 1000;
 /// Maximum number of characters in the cause of an alert.
 const CAUSE_MAX: usize = 300;
 
@@ -32,6 +34,8 @@ pub struct Process {
     pub version: String,
     /// The reasons why the process is not ready.
     pub unready: Vec<String>,
+    /// The problems of the outboxes that the process cannot serve, although it is ready.
+    pub unserved: Vec<String>,
     /// Gauges and recent histogram means, keyed by the metric name and label values joined with spaces.
     levels: BTreeMap<String, f64>,
     /// Counter increases per second.
@@ -164,6 +168,7 @@ pub async fn count(dashboard: Arc<Dashboard>) {
         if let (Some((before, then)), Some((oldest, since))) = (recent.back(), recent.front()) {
             let mut own = lock(&board.own);
             own.update(before, &now, then.elapsed(), dashboard.health.unready());
+            own.unserved = dashboard.health.unserved();
             own.average_failures(oldest, &now, since.elapsed());
             let causes = dashboard.registry.causes().into_iter();
             own.causes =
@@ -221,9 +226,13 @@ pub async fn exchange_reports(dashboard: Arc<Dashboard>) {
 }
 
 async fn write_own_report_and_read_others(dashboard: &Dashboard) -> anyhow::Result<Vec<Process>> {
-    let home = &dashboard.store().await?.home;
+    let home = &dashboard.home().await?;
     let id = &dashboard.id;
-    let facts = serde_json::to_string(&*lock(&dashboard.board.own))?;
+    let mut own = lock(&dashboard.board.own).clone();
+    if own.rates.len() > RATES_MAX {
+        own.rates.retain(|_, rate| *rate > 0.0);
+    }
+    let facts = serde_json::to_string(&own)?;
     // A read-only account can still see the other processes.
     if let Err(error) = home.hold(id, id, &facts, REPORT_TTL).await {
         tracing::debug!(%error, "cannot write this process's report for other dashboards");
@@ -235,7 +244,7 @@ async fn write_own_report_and_read_others(dashboard: &Dashboard) -> anyhow::Resu
 /// Makes this process's report expire now. Does nothing unless the last exchange could read the table.
 pub async fn deregister_process(dashboard: &Dashboard) -> anyhow::Result<()> {
     if matches!(*lock(&dashboard.board.others), Some(Ok(_))) {
-        dashboard.store().await?.home.hold(&dashboard.id, &dashboard.id, "", Duration::ZERO).await?;
+        dashboard.home().await?.hold(&dashboard.id, &dashboard.id, "", Duration::ZERO).await?;
     }
     Ok(())
 }

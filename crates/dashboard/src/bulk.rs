@@ -69,7 +69,8 @@ impl Task {
 
     /// Handles the dead letters step by step, and returns why it ended.
     async fn process_batches(&self, dashboard: &Dashboard, audit: Audit) -> anyhow::Result<End> {
-        let decider = Decider { store: dashboard.store().await?, config: &dashboard.config, audit };
+        let deployment = dashboard.deployment();
+        let decider = Decider { store: deployment.store().await?, config: &deployment.config, audit };
         let inbox = decider.store.inbox(decider.config)?;
         let mut rest = self.letters.as_slice();
         let mut sizes = FIRST_STEPS.into_iter();

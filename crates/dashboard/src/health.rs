@@ -1,6 +1,6 @@
 //! Liveness and readiness. Liveness fails only for problems that a restart can fix.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::pin::pin;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -31,6 +31,27 @@ pub struct Health {
     relays: Mutex<BTreeMap<String, Arc<Stalls>>>,
     /// The parts whose problems do not count, and until when.
     excused: Mutex<BTreeMap<String, Instant>>,
+    outboxes: Mutex<Outboxes>,
+}
+
+/// The outboxes of the process. It is ready while it can serve one of them.
+#[derive(Default)]
+struct Outboxes {
+    /// The part name of each outbox's database, by the outbox's name.
+    databases: BTreeMap<String, String>,
+    /// The part name of a database that consumers need.
+    required: Option<&'static str>,
+}
+
+/// Removes the heartbeat of a task that ends or is aborted. That of a task that panics stays, and so expires.
+struct Heartbeat<'h>(&'h Health, String);
+
+impl Drop for Heartbeat<'_> {
+    fn drop(&mut self) {
+        if !std::thread::panicking() {
+            lock(&self.0.heartbeats).remove(&self.1);
+        }
+    }
 }
 
 impl Health {
@@ -43,6 +64,7 @@ impl Health {
             consumers: Mutex::default(),
             relays: Mutex::default(),
             excused: Mutex::default(),
+            outboxes: Mutex::default(),
         }
     }
 
@@ -75,22 +97,34 @@ impl Health {
         lock(&self.relays).insert(format!("relay of {outbox}"), stalls);
     }
 
+    pub(crate) fn set_outboxes(&self, databases: BTreeMap<String, String>, required: Option<&'static str>) {
+        let mut outboxes = lock(&self.outboxes);
+        let removed = outboxes.databases.keys().filter(|name| !databases.contains_key(*name));
+        removed.for_each(|name| self.forget_outbox(name));
+        *outboxes = Outboxes { databases, required };
+    }
+
+    pub(crate) fn forget_outbox(&self, outbox: &str) {
+        for part in parts_of(outbox) {
+            self.report(&part, None);
+            lock(&self.relays).remove(&part);
+        }
+    }
+
     pub fn has_started(&self) -> bool {
         !lock(&self.problems).contains_key(Self::PROCESS)
     }
 
     /// Runs `work` and records heartbeats for its task.
     pub async fn with_heartbeat<T>(&self, name: String, work: impl Future<Output = T>) -> T {
+        let heartbeat = Heartbeat(self, name);
         let mut work = pin!(work);
         let mut heartbeats = interval(HEARTBEAT);
         heartbeats.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             tokio::select! {
-                ended = &mut work => {
-                    lock(&self.heartbeats).remove(&name);
-                    return ended;
-                }
-                now = heartbeats.tick() => drop(lock(&self.heartbeats).insert(name.clone(), now)),
+                ended = &mut work => return ended,
+                now = heartbeats.tick() => drop(lock(&self.heartbeats).insert(heartbeat.1.clone(), now)),
             }
         }
     }
@@ -105,26 +139,55 @@ impl Health {
             .collect()
     }
 
+    /// Returns the problems of the parts, and separately those that only concern some of the outboxes.
+    fn split_problems(&self) -> (Vec<String>, Vec<String>) {
+        let counts = |part: &str| lock(&self.excused).get(part).is_none_or(|until| *until < Instant::now());
+        let mut problems: Vec<(String, String)> =
+            lock(&self.problems).iter().map(|(part, why)| (part.clone(), (*why).to_owned())).collect();
+        problems.retain(|(part, _)| counts(part));
+        problems
+            .extend(lock(&self.relays).iter().filter_map(|(part, it)| Some((part.clone(), it.current()?))));
+        let failing: BTreeSet<&str> = problems.iter().map(|(part, _)| part.as_str()).collect();
+        let Outboxes { databases, required } = &*lock(&self.outboxes);
+        let mut of_outboxes = BTreeSet::new();
+        let mut serves_some = false;
+        for (outbox, database) in databases {
+            let parts = parts_of(outbox).into_iter().chain([database.clone()]);
+            let parts: Vec<String> = parts.filter(|part| failing.contains(part.as_str())).collect();
+            serves_some |= parts.is_empty();
+            of_outboxes.extend(parts);
+        }
+        let is_contained =
+            |part: &String| serves_some && of_outboxes.contains(part) && Some(part.as_str()) != *required;
+        let lines = |contained: bool| {
+            let selected = problems.iter().filter(|(part, _)| is_contained(part) == contained);
+            selected.map(|(part, why)| format!("{part}: {why}")).collect()
+        };
+        (lines(false), lines(true))
+    }
+
+    /// Returns the problems of the outboxes that the process cannot serve, while it serves others.
+    pub(crate) fn unserved(&self) -> Vec<String> {
+        self.split_problems().1
+    }
+
     /// Returns the reasons why the process is not ready.
     pub fn unready(&self) -> Vec<String> {
-        let counts = |part: &str| lock(&self.excused).get(part).is_none_or(|until| *until < Instant::now());
-        let mut unready: Vec<String> = lock(&self.problems)
-            .iter()
-            .filter(|(part, _)| counts(part))
-            .map(|(part, why)| format!("{part}: {why}"))
-            .collect();
+        let mut unready = self.split_problems().0;
         if self.shutdown.clone().requested().now_or_never().is_some() {
             unready.push(format!("{}: draining", Self::PROCESS));
         }
         for (part, consumer) in lock(&self.consumers).iter() {
             unready.extend(consumer.stall().map(|why| format!("{part}: {why}")));
         }
-        for (part, stalls) in lock(&self.relays).iter() {
-            unready.extend(stalls.current().map(|why| format!("{part}: {why}")));
-        }
         unready.extend(self.stuck());
         unready
     }
+}
+
+/// Returns the part names of an outbox's table and of its relay.
+fn parts_of(outbox: &str) -> [String; 2] {
+    [format!("outbox {outbox}"), format!("relay of {outbox}")]
 }
 
 #[cfg(test)]
@@ -159,6 +222,24 @@ mod tests {
             "{:?}",
             health.stuck()
         );
+    }
+
+    #[test]
+    fn a_process_is_ready_while_it_serves_some_outbox() {
+        let (_trigger, shutdown) = shutdown();
+        let health = Health::new(shutdown);
+        health.report(Health::PROCESS, None);
+        let databases = [("a", "store"), ("b", "outbox.b")].map(|(name, store)| (name.into(), store.into()));
+        health.set_outboxes(databases.clone().into(), None);
+
+        health.report("store", Some("is unavailable"));
+        assert_eq!((health.unready(), health.unserved()), (vec![], vec!["store: is unavailable".into()]));
+        health.report("relay of b", Some("is starting"));
+        assert_eq!(health.unready(), ["relay of b: is starting", "store: is unavailable"]);
+
+        health.report("relay of b", None);
+        health.set_outboxes(databases.into(), Some("store"));
+        assert_eq!(health.unready(), ["store: is unavailable"], "consumers need this database");
     }
 
     #[test]

@@ -100,7 +100,7 @@ pub async fn flush(dashboard: &Dashboard) {
 
 /// Replaces the copy of the table. After an error, the old copy stays.
 async fn read(dashboard: &Dashboard) {
-    let read = async { anyhow::Ok(dashboard.store().await?.home.history().await?) }.await;
+    let read = async { anyhow::Ok(dashboard.home().await?.history().await?) }.await;
     lock(&dashboard.history.errors)[0] = read.as_ref().err().map(|error| format!("{error:#}"));
     if let Ok(mut slots) = read {
         slots.sort_by_key(|slot| slot.began);
@@ -136,7 +136,7 @@ impl Samples {
             return;
         }
         let aged: Vec<_> = self.unwritten.iter().map(|(taken, sample)| (taken.elapsed(), sample)).collect();
-        let written = async { anyhow::Ok(dashboard.store().await?.home.add_history(&aged).await?) }.await;
+        let written = async { anyhow::Ok(dashboard.home().await?.add_history(&aged).await?) }.await;
         let error = written.err();
         // Repeating a write that may have been committed would count its samples twice.
         if error.as_ref().is_none_or(|it| matches!(it.downcast_ref(), Some(StoreError::CommitUnknown(_)))) {

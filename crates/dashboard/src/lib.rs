@@ -8,15 +8,19 @@
 //! - Background work: `schedule` runs reconciliation, and `bulk` requeues dead letters in steps.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use consign::internal::remove_series;
 use consign::metrics::catalog::{BUILD_INFO, STORE_UP};
 use consign::metrics::{Gauge, Registry};
 use consign::shutdown::Shutdown;
+use consign_config::internal::{DASHBOARD_CONNECTIONS, has_shards};
 use consign_config::parts::{self, Reach, Store};
 use consign_config::{Config, OutboxConfig};
 use consign_operations::stuck::Groups;
+use consign_store::Database;
 use tokio::sync::OnceCell;
 use tokio::task::JoinSet;
 
@@ -25,6 +29,8 @@ mod board;
 mod bulk;
 pub mod health;
 mod history;
+#[doc(hidden)]
+pub mod internal;
 mod monitor;
 mod otlp;
 mod pages;
@@ -42,8 +48,6 @@ use schedule::Schedule;
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 /// The name under which the database of `[store]` is reported.
 const HOME: &str = "store";
-/// Size of the dashboard's pool per database, which is separate from the pools of relays and consumers.
-const CONNECTIONS: u32 = 2;
 /// Timeout for each of the final reports at shutdown.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -60,54 +64,101 @@ pub struct Part {
 pub struct Dashboard {
     pub registry: Registry,
     pub health: Health,
+    /// The config with which the process started.
     config: Arc<Config>,
-    /// The most recently loaded config, whose routes determine which events are unrouted.
-    latest: Mutex<Arc<Config>>,
+    deployment: Mutex<Arc<Deployment>>,
     watches_inbox: bool,
     /// A unique id for this run of the process.
     id: String,
     /// The availability gauge of each database that this process uses.
-    stores: BTreeMap<String, Arc<Gauge>>,
+    stores: Mutex<BTreeMap<String, Arc<Gauge>>>,
+    /// Whether every database has been polled once.
+    is_sampled: AtomicBool,
     /// The unavailable databases and brokers, with the Unix time at which each outage began.
     outages: Mutex<BTreeMap<String, Duration>>,
     /// For each database, the error of one of the sampler's queries that fail although it is available.
     failed_polls: Mutex<BTreeMap<String, Option<String>>>,
     /// The stuck events of each outbox, as the sampler last found them.
     stuck: Mutex<BTreeMap<String, Groups>>,
-    store: OnceCell<Store>,
     board: Board,
     history: History,
     schedule: Schedule,
     collector: OnceLock<otlp::Exporter>,
 }
 
+/// The most recently loaded config, with the dashboard's connections to its databases.
+struct Deployment {
+    config: Arc<Config>,
+    store: Arc<OnceCell<Store>>,
+}
+
+impl Deployment {
+    /// Returns the connections, opening them on first use. They are separate from those of relays and consumers, unless
+    /// [`internal::set_outboxes`] has supplied them.
+    async fn store(&self) -> anyhow::Result<&Store> {
+        let open = || async {
+            let mut config = Config::clone(&self.config);
+            config.store.connections = DASHBOARD_CONNECTIONS;
+            parts::open_store_to(&config, Reach::Nothing).await
+        };
+        Box::pin(self.store.get_or_try_init(open)).await
+    }
+
+    /// Returns these connections if they also serve `config`.
+    fn store_for(&self, config: &Config) -> Arc<OnceCell<Store>> {
+        if has_shards(&self.config) || has_shards(config) { Arc::default() } else { Arc::clone(&self.store) }
+    }
+}
+
 impl Dashboard {
     pub fn new(config: &Arc<Config>, part: Part, shutdown: Shutdown) -> Self {
         let registry = Registry::default();
         registry.gauge(BUILD_INFO, &[("version", VERSION)]).set(Some(1.0));
-        let relayed = config.outboxes.iter().filter(|_| part.watches_outboxes).map(store_of);
-        let stores = relayed.chain(part.watches_inbox.then(|| HOME.to_owned()));
-        let stores = stores.map(|store| {
-            let up = registry.gauge(STORE_UP, &[("store", &store)]);
-            (store, up)
-        });
-        Self {
-            stores: stores.collect(),
+        let home =
+            part.watches_inbox.then(|| (HOME.to_owned(), registry.gauge(STORE_UP, &[("store", HOME)])));
+        let dashboard = Self {
+            stores: Mutex::new(home.into_iter().collect()),
+            is_sampled: false.into(),
             registry,
             health: Health::new(shutdown),
             config: Arc::clone(config),
-            latest: Mutex::new(Arc::clone(config)),
+            deployment: Mutex::new(Arc::new(Deployment {
+                config: Arc::clone(config),
+                store: Arc::default(),
+            })),
             watches_inbox: part.watches_inbox,
             id: uuid::Uuid::new_v4().to_string(),
             outages: Mutex::default(),
             failed_polls: Mutex::default(),
             stuck: Mutex::default(),
-            store: OnceCell::new(),
             board: Board::new(&process_name(), part.command),
             history: History::default(),
             schedule: Schedule::default(),
             collector: OnceLock::new(),
+        };
+        if part.watches_outboxes {
+            dashboard.watch_outboxes(config);
         }
+        dashboard
+    }
+
+    /// Gives the database of each outbox a gauge and a part in the readiness, and forgets all other shards.
+    fn watch_outboxes(&self, config: &Config) {
+        let outboxes: BTreeMap<_, _> =
+            config.outboxes.iter().map(|it| (it.name.clone(), store_of(it))).collect();
+        let mut stores = lock(&self.stores);
+        let is_used =
+            |store: &String| store == HOME && self.watches_inbox || outboxes.values().any(|it| it == store);
+        for (store, _) in stores.extract_if(.., |store, _| !is_used(store)) {
+            remove_series(&self.registry, "store", &store);
+            lock(&self.outages).remove(&store);
+            lock(&self.failed_polls).remove(&store);
+            self.health.report(&store, None);
+        }
+        for store in outboxes.values() {
+            stores.entry(store.clone()).or_insert_with(|| self.registry.gauge(STORE_UP, &[("store", store)]));
+        }
+        self.health.set_outboxes(outboxes, self.watches_inbox.then_some(HOME));
     }
 
     /// Starts the HTTP server and the OTLP exporter, if configured. Fails if either address is unusable.
@@ -131,11 +182,17 @@ impl Dashboard {
 
     /// Stores a reloaded config, for the sampler and the doctor page.
     pub fn reloaded(&self, config: &Config) {
-        *lock(&self.latest) = Arc::new(config.clone());
+        let mut deployment = lock(&self.deployment);
+        let store = deployment.store_for(config);
+        *deployment = Arc::new(Deployment { config: Arc::new(config.clone()), store });
+    }
+
+    fn deployment(&self) -> Arc<Deployment> {
+        Arc::clone(&lock(&self.deployment))
     }
 
     fn latest_config(&self) -> Arc<Config> {
-        Arc::clone(&lock(&self.latest))
+        Arc::clone(&self.deployment().config)
     }
 
     /// Returns whether the sampler's results are exposed, over HTTP or OTLP.
@@ -162,17 +219,22 @@ impl Dashboard {
     }
 
     pub fn mark_stores_unavailable(&self) {
-        self.stores.keys().for_each(|store| self.set_available(store, false));
+        let stores: Vec<String> = lock(&self.stores).keys().cloned().collect();
+        for store in stores {
+            self.set_available(&store, false);
+        }
     }
 
     /// Returns whether every database has been polled once. Until then, the metrics are incomplete.
     fn is_sampled(&self) -> bool {
-        self.stores.values().all(|up| up.get().is_some())
+        // A database that a reload adds must not interrupt the metrics of the others.
+        let is_complete = lock(&self.stores).values().all(|up| up.get().is_some());
+        self.is_sampled.fetch_or(is_complete, Ordering::Relaxed) || is_complete
     }
 
     /// Records whether the database or broker `place` answered, in its gauge, the readiness and the outages.
     fn set_available(&self, place: &str, answered: bool) {
-        self.stores.get(place).iter().for_each(|up| up.set(Some(f64::from(answered))));
+        lock(&self.stores).get(place).iter().for_each(|up| up.set(Some(f64::from(answered))));
         self.health.report(place, (!answered).then_some("is unavailable"));
         if answered {
             lock(&self.outages).remove(place);
@@ -181,14 +243,9 @@ impl Dashboard {
         }
     }
 
-    /// Returns the dashboard's own database connections, opening them on first use.
-    async fn store(&self) -> anyhow::Result<&Store> {
-        let open = || async {
-            let mut config = Config::clone(&self.config);
-            config.store.connections = CONNECTIONS;
-            parts::open_store_to(&config, Reach::Nothing).await
-        };
-        Box::pin(self.store.get_or_try_init(open)).await
+    /// Returns the database of `[store]`.
+    async fn home(&self) -> anyhow::Result<Database> {
+        Ok(self.deployment().store().await?.home.clone())
     }
 }
 

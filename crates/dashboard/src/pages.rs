@@ -101,7 +101,8 @@ impl Site {
                 "unknown host name: set url in [dashboard] to this address",
             );
         }
-        let mut visit = Visit::new(self, peer, &head);
+        let deployment = self.dashboard.deployment();
+        let mut visit = Visit::new(self, &deployment, peer, &head);
         let reply = match head.method {
             Method::GET | Method::HEAD => self.show(&visit).await,
             Method::POST => {

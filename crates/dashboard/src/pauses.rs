@@ -18,9 +18,10 @@ impl Dashboard {
             (part.watches_outboxes, Pausable::Destination, DESTINATION_PAUSED),
             (part.watches_inbox, Pausable::Consumer, CONSUMER_PAUSED),
         ];
+        let config = self.latest_config();
         for (_, kind, metric) in kinds.into_iter().filter(|(is_watched, ..)| *is_watched) {
             // Each database that stores pauses of this kind has its own list.
-            let places = store.pause_places(&self.config, kind);
+            let places = store.pause_places(&config, kind);
             let places: Vec<_> = places.into_iter().map(|(outbox, _)| store.pauses(outbox)).collect();
             let dashboard = Arc::clone(self);
             tasks.spawn(async move {

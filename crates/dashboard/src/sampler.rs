@@ -23,6 +23,7 @@ use consign_operations::dead::dead_letter_queues;
 use consign_operations::external::{DeadQueue, dead_queues};
 use consign_operations::push;
 use consign_operations::stuck::{self, Cause, Group};
+use consign_store::internal::quiet_since;
 use consign_store::record::DeadFilter;
 use consign_store::status::{OpenDeliveries, UnsentRows};
 use consign_store::{Inbox, Intake, OrderedOutbox, Outbox, SourceTable};
@@ -37,6 +38,11 @@ use super::{Dashboard, HOME, lock, real, store_of};
 const DELAY: (Duration, u32) = (Duration::from_secs(5), 100);
 /// The shorter delay while a part is not ready, because a deployment may be waiting for readiness.
 const DELAY_UNREADY: (Duration, u32) = (Duration::from_secs(1), 1);
+
+/// While an outbox has no work and all of its numbers are zero, it is sampled at this interval for each outbox of the
+/// process, but at least once in `QUIET_DELAY_MAX`.
+const QUIET_DELAY_PER_OUTBOX: Duration = Duration::from_secs(1);
+const QUIET_DELAY_MAX: Duration = Duration::from_mins(5);
 
 /// Rows of each kind read to count stuck events. Commands read more, because they do not poll.
 const SAMPLED_MAX: u32 = 1_000;
@@ -57,6 +63,8 @@ struct Poll {
     pace: Pace,
     /// The error of the last query, unless it succeeded or the server was unavailable.
     failure: Option<String>,
+    /// When the last query began, if it has found only zeros.
+    zero_at: Option<Instant>,
 }
 
 /// The duration of the previous query.
@@ -109,7 +117,7 @@ impl From<StoreError> for QueryError {
     }
 }
 
-/// Spawns one polling task per database. `outboxes` are the open outboxes, in the order of the config.
+/// Spawns one polling task per database, and one for the inbox. `outboxes` are the open outboxes, in the order of the config.
 pub fn poll_stores(
     config: &Config,
     outboxes: &[(String, RelayOutbox)],
@@ -161,10 +169,10 @@ pub fn poll_stores(
         });
         let open = open.collect();
         let query = Query::Open(inbox.clone(), consumers, Arc::clone(&dashboard.config));
-        polls.entry(HOME.into()).or_default().push(Poll::new(query, open));
+        start(HOME.into(), "inbox", vec![Poll::new(query, open)], dashboard, tasks);
     }
     for (store, polls) in polls {
-        start(store, polls, dashboard, tasks);
+        start(store.clone(), &store, polls, dashboard, tasks);
     }
 }
 
@@ -194,7 +202,8 @@ pub fn poll_brokers(
         });
         let gauges = gauges.collect();
         let poll = Poll::new(Query::Queues(counter, queues), gauges);
-        start(format!("destination.{source}"), vec![poll], dashboard, tasks);
+        let place = format!("destination.{source}");
+        start(place.clone(), &place, vec![poll], dashboard, tasks);
     }
     Ok(())
 }
@@ -292,20 +301,33 @@ fn list_consumer_names(config: &Config) -> Vec<String> {
     names
 }
 
-/// Spawns the task that polls the database or broker named `place`.
-fn start(place: String, polls: Vec<Poll>, dashboard: &Arc<Dashboard>, tasks: &mut JoinSet<()>) {
+/// Spawns a task that polls the database or broker named `place`, for the numbers of `subject`.
+fn start(
+    place: String,
+    subject: &str,
+    polls: Vec<Poll>,
+    dashboard: &Arc<Dashboard>,
+    tasks: &mut JoinSet<()>,
+) {
     let dashboard = Arc::clone(dashboard);
+    let subject = subject.to_owned();
     tasks.spawn(async move {
-        let name = format!("sampler of {place}");
-        dashboard.health.with_heartbeat(name, poll_periodically(&place, polls, &dashboard)).await;
+        let polling = poll_periodically(&place, &subject, polls, &dashboard);
+        dashboard.health.with_heartbeat(format!("sampler of {subject}"), polling).await;
     });
 }
 
 /// Polls one database or broker, one query at a time.
-async fn poll_periodically(place: &str, mut polls: Vec<Poll>, dashboard: &Dashboard) {
+async fn poll_periodically(place: &str, subject: &str, mut polls: Vec<Poll>, dashboard: &Dashboard) {
     loop {
         let mut is_available = true;
+        let outboxes = u32::try_from(dashboard.latest_config().outboxes.len()).unwrap_or(u32::MAX);
+        let quiet_delay = (QUIET_DELAY_PER_OUTBOX * outboxes).min(QUIET_DELAY_MAX);
         for poll in polls.iter_mut().filter(|poll| poll.due <= Instant::now()) {
+            if poll.is_still_zero(quiet_delay) {
+                poll.due = Instant::now() + DELAY.0;
+                continue;
+            }
             is_available = poll.run(&dashboard.health).await;
             if !is_available {
                 break;
@@ -317,7 +339,7 @@ async fn poll_periodically(place: &str, mut polls: Vec<Poll>, dashboard: &Dashbo
         }
         dashboard.set_available(place, is_available);
         lock(&dashboard.failed_polls)
-            .insert(place.into(), polls.iter().find_map(|poll| poll.failure.clone()));
+            .insert(subject.into(), polls.iter().find_map(|poll| poll.failure.clone()));
         let due = polls.iter().map(|poll| poll.due).min();
         sleep_until(due.expect("every sampler has at least one query")).await;
     }
@@ -325,7 +347,20 @@ async fn poll_periodically(place: &str, mut polls: Vec<Poll>, dashboard: &Dashbo
 
 impl Poll {
     fn new(query: Query, gauges: Vec<Arc<Gauge>>) -> Self {
-        Self { query, gauges, due: Instant::now(), pace: Pace::default(), failure: None }
+        Self { query, gauges, due: Instant::now(), pace: Pace::default(), failure: None, zero_at: None }
+    }
+
+    /// Returns whether the outbox has had no work since a query found only zeros, less than `longest` ago.
+    fn is_still_zero(&self, longest: Duration) -> bool {
+        let outbox = match &self.query {
+            Query::OldestPending(outbox, _)
+            | Query::Unsent(outbox, ..)
+            | Query::Stuck(outbox, ..)
+            | Query::Effects(outbox, ..) => outbox,
+            Query::Order(_) | Query::Open(..) | Query::Queues(..) => return false,
+        };
+        let both = self.zero_at.zip(quiet_since(outbox));
+        both.is_some_and(|(zero_at, quiet)| quiet <= zero_at.into_std() && zero_at.elapsed() < longest)
     }
 
     /// Updates the gauges and schedules the next poll. Returns `false` if the server is unavailable.
@@ -340,12 +375,14 @@ impl Poll {
         let delay = if self.query.is_ready(&answer, health) { DELAY } else { DELAY_UNREADY };
         let numbers = answer.unwrap_or_default().into_iter().chain(std::iter::repeat(None));
         self.gauges.iter().zip(numbers).for_each(|(gauge, number)| gauge.set(number));
+        self.zero_at = self.gauges.iter().all(|gauge| gauge.get() == Some(0.0)).then_some(started);
         self.due = Instant::now() + self.pace.next_poll_delay(started.elapsed(), delay);
         true
     }
 
     fn clear(&mut self) {
         self.failure = None;
+        self.zero_at = None;
         self.gauges.iter().for_each(|gauge| gauge.set(None));
         self.due = Instant::now() + DELAY_UNREADY.0;
     }

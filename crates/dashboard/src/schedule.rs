@@ -56,7 +56,7 @@ impl Schedule {
 pub async fn run_periodically(dashboard: Arc<Dashboard>) {
     let schedule = &dashboard.schedule;
     let every = dashboard.config.reconcile.every;
-    let mut checks = reconcile::checks(&dashboard.config);
+    let mut checks = reconcile::checks(&dashboard.latest_config());
     // A run that cannot be recorded stays due, so `last_run` keeps it from being repeated immediately.
     let mut is_requested = false;
     let mut last_run = None::<Instant>;
@@ -64,7 +64,7 @@ pub async fn run_periodically(dashboard: Arc<Dashboard>) {
         let due = find_due_checks(&dashboard, &checks).await;
         let is_time = every.is_some_and(|every| last_run.is_none_or(|at| at.elapsed() >= every));
         if is_requested || is_time && !due.is_ok_and(|due| due.is_empty()) {
-            checks = reconcile::checks(&dashboard.config);
+            checks = reconcile::checks(&dashboard.latest_config());
             let state = match Box::pin(run_with_lease(&dashboard, &checks, is_requested, &mut last_run)).await
             {
                 Ok(()) => RunState::Idle,
@@ -83,7 +83,7 @@ pub async fn run_periodically(dashboard: Arc<Dashboard>) {
 
 /// Updates the metrics from the history, and returns the checks that are due.
 async fn find_due_checks(dashboard: &Dashboard, checks: &[String]) -> anyhow::Result<Vec<String>> {
-    let home = &dashboard.store().await?.home;
+    let home = &dashboard.home().await?;
     let every = dashboard.config.reconcile.every;
     let mut due = Vec::new();
     for name in checks {
@@ -117,7 +117,7 @@ async fn run_with_lease(
     is_requested: bool,
     last_run: &mut Option<Instant>,
 ) -> anyhow::Result<()> {
-    let home = &dashboard.store().await?.home;
+    let home = &dashboard.home().await?;
     if !home.hold(LEASE_SUBJECT, &dashboard.id, "", LEASE).await? {
         ensure!(!is_requested, "another process is reconciling; its results will appear here");
         return Ok(());
@@ -151,12 +151,9 @@ async fn renew_lease(dashboard: &Dashboard, home: &Database) {
 /// Runs the checks, records them in `home`, and logs their results.
 async fn run(dashboard: &Dashboard, home: &Database, checks: Vec<String>) -> anyhow::Result<()> {
     let on_progress = |line| *lock(&dashboard.schedule.state) = RunState::Running(line);
-    let reconciler = Reconciler::open(
-        &dashboard.config,
-        Options { checks, ..Options::of(&dashboard.config) },
-        &on_progress,
-    )
-    .await;
+    let config = dashboard.latest_config();
+    let reconciler =
+        Reconciler::open(&config, Options { checks, ..Options::of(&dashboard.config) }, &on_progress).await;
     for Checked { name: check, outcome } in reconciler.run(home).await? {
         match outcome.map(|outcome| outcome.counts) {
             Ok(counts) if counts.discrepancies() == 0 => {

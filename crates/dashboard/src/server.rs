@@ -80,7 +80,11 @@ async fn respond(site: &Site, peer: IpAddr, request: Request<Incoming>) -> Reply
             Reply::text(StatusCode::METHOD_NOT_ALLOWED, "use GET").with_header(ALLOW, "GET, HEAD")
         }
         "/healthz" => health_reply("alive", &dashboard.health.stuck()),
-        "/readyz" => health_reply("ready", &dashboard.health.unready()),
+        "/readyz" => {
+            let lines: Vec<String> =
+                std::iter::once("ready".into()).chain(dashboard.health.unserved()).collect();
+            health_reply(&lines.join("\n"), &dashboard.health.unready())
+        }
         "/metrics" => match site.gate.identify_visitor(peer, request.headers()) {
             Err(refusal) => {
                 Reply::refusal(refusal, "text/plain", "send the header Authorization: Bearer TOKEN\n")

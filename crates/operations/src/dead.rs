@@ -62,9 +62,16 @@ pub async fn too_old(
     let mut too_old = None;
     if ids.is_empty() {
         too_old = filters.with_minimum_age(horizon).letters(store, config, 1).await?.letters.pop();
-    } else if let Some(outbox) = config.outboxes.first() {
-        let horizon_start = store.outbox(outbox)?.moment(horizon).await?;
+    } else {
         for id in ids {
+            // The clock is that of the letter's own database, which may be the only one that is available.
+            let in_home = config.outboxes.iter().find(|outbox| outbox.database.is_none());
+            let outbox = match id {
+                LetterId::Event { outbox, .. } => Some(letter::outbox(config, outbox.as_deref())?),
+                LetterId::Delivery(_) => in_home.or(config.outboxes.first()),
+            };
+            let Some(outbox) = outbox else { continue };
+            let horizon_start = store.outbox(outbox)?.moment(horizon).await?;
             let letter = find(store, config, id).await?;
             // The database writes both timestamps in one format, so they compare as text.
             let letter = letter.filter(|letter| letter.is_dead() && letter.at() < horizon_start.as_str());

@@ -1,7 +1,7 @@
 //! The checks of `consign doctor`.
 
 use consign_config::parts::Store;
-use consign_config::{Config, Reads, parts, topology};
+use consign_config::{Config, OutboxConfig, Reads};
 use consign_core::failure::FailureReason;
 use consign_core::finding::Finding;
 use consign_core::ports::StoreError;
@@ -10,8 +10,16 @@ use consign_store::diagnostic::counted;
 use crate::internal::unfilled_marker_columns;
 use crate::stuck::{self, Cause, GRACE, Group, Groups, SAMPLED_MAX};
 
+pub(crate) mod by_outbox;
+
 /// Inspects the config and all its databases and brokers.
 pub async fn findings(config: &Config) -> anyhow::Result<Vec<Finding>> {
+    let found = by_outbox::findings_by_outbox(config, None).await?;
+    Ok(found.into_iter().map(|(_, finding)| finding).collect())
+}
+
+/// Returns the findings that need no server.
+fn config_findings(config: &Config) -> Vec<Finding> {
     let summary = [
         counted(config.outboxes.len(), "outbox"),
         counted(config.destinations.len(), "destination"),
@@ -20,30 +28,18 @@ pub async fn findings(config: &Config) -> anyhow::Result<Vec<Finding>> {
     let mut findings = vec![Finding::fine("config", "config", summary.join(", "))];
     findings.extend(config.findings.iter().cloned());
     findings.extend(colliding_ids_finding(config));
-    let mut failing = Vec::new();
-    match parts::open_store(config).await {
-        Ok(store) => {
-            findings.extend(store.findings(config).await?);
-            findings.extend(unfilled_marker_columns(config, &store).await?);
-            failing = stuck_events(config, &store, &mut findings).await?;
-            if config.consumes() {
-                let parked =
-                    ignore_reported_errors(stuck::messages(&store.inbox(config)?, SAMPLED_MAX).await)?;
-                findings.extend(
-                    parked.shown().iter().filter_map(|group| stuck_messages_finding(group, parked.truncated)),
-                );
-            }
-        }
-        Err(error) => findings.push(Finding::error(
-            "store-unavailable",
-            "store",
-            format!("{error:#}"),
-            "start the database, or correct [store] url and its secret",
-        )),
+    findings
+}
+
+/// Returns the findings about the consumers' marker columns and parked messages.
+async fn consumer_findings(config: &Config, store: &Store) -> anyhow::Result<Vec<Finding>> {
+    let mut findings = unfilled_marker_columns(config, store).await?;
+    if config.consumes() {
+        let parked = ignore_reported_errors(stuck::messages(&store.inbox(config)?, SAMPLED_MAX).await)?;
+        findings.extend(
+            parked.shown().iter().filter_map(|group| stuck_messages_finding(group, parked.truncated)),
+        );
     }
-    findings.extend(topology::check(config).await?);
-    // Drop the "fine" finding of a provider that accepts connections but fails requests.
-    findings.retain(|finding| finding.code != "provider" || !failing.contains(&finding.subject));
     Ok(findings)
 }
 
@@ -68,28 +64,19 @@ fn colliding_ids_finding(config: &Config) -> Option<Finding> {
     ))
 }
 
-/// Adds the findings about stuck events, and returns the destinations at which events fail.
+/// Returns the findings about an outbox's stuck events, and the destinations at which they fail.
 async fn stuck_events(
     config: &Config,
     store: &Store,
-    findings: &mut Vec<Finding>,
-) -> anyhow::Result<Vec<String>> {
-    let mut failing = Vec::new();
-    for outbox in &config.outboxes {
-        let mut stuck =
-            ignore_reported_errors(stuck::events(config, &store.outbox(outbox)?, SAMPLED_MAX).await)?;
-        // If this service only consumes, other problems in the outbox belong to another service's relay.
-        stuck.groups.retain(|group| config.produces() || group.cause == Cause::NoRoute);
-        findings.extend(
-            stuck
-                .shown()
-                .iter()
-                .map(|group| stuck_events_finding(config, &outbox.name, group, stuck.truncated)),
-        );
-        let failed = stuck.groups.into_iter().filter(|group| group.cause == Cause::Failed);
-        failing.extend(failed.filter_map(|group| group.target));
-    }
-    Ok(failing)
+    outbox: &OutboxConfig,
+) -> anyhow::Result<(Vec<Finding>, Vec<String>)> {
+    let mut stuck = ignore_reported_errors(stuck::events(config, &store.outbox(outbox)?, SAMPLED_MAX).await)?;
+    // If this service only consumes, other problems in the outbox belong to another service's relay.
+    stuck.groups.retain(|group| config.produces() || group.cause == Cause::NoRoute);
+    let finding = |group| stuck_events_finding(config, &outbox.name, group, stuck.truncated);
+    let findings = stuck.shown().iter().map(finding).collect();
+    let failed = stuck.groups.into_iter().filter(|group| group.cause == Cause::Failed);
+    Ok((findings, failed.filter_map(|group| group.target).collect()))
 }
 
 /// Ignores missing tables and unavailable databases, which other findings report.

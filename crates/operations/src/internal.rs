@@ -3,10 +3,12 @@
 use consign_config::Config;
 use consign_config::parts::Store;
 use consign_core::finding::Finding;
+use consign_core::ports::StoreError;
 pub use consign_failpoint::internal::with_read_fault;
 use consign_store::internal::{is_missing, unfilled_column_findings};
 
 pub use crate::dead::listing::list_letters;
+pub use crate::doctor::by_outbox::{Shown, findings_by_outbox, select_findings};
 use crate::places::QueryError;
 pub use crate::push_replay::{PushReplay, push_replay_commands};
 use crate::trace::report::{Gap, Reason};
@@ -36,4 +38,9 @@ pub const fn is_failed_lookup(gap: &Gap) -> bool {
 pub async fn unfilled_marker_columns(config: &Config, store: &Store) -> anyhow::Result<Vec<Finding>> {
     let consumers: Vec<_> = config.own_consumers().map(|it| &*it.consumer).collect();
     Ok(unfilled_column_findings(&store.inbox(config)?, &consumers).await?)
+}
+
+/// Returns whether the error's cause is a database that does not answer.
+pub fn is_unavailable(error: &anyhow::Error) -> bool {
+    error.chain().any(|cause| matches!(cause.downcast_ref(), Some(StoreError::Unavailable(_))))
 }

@@ -8,6 +8,7 @@ use consign_core::route::DestinationName;
 use consign_store::internal::is_missing;
 pub use consign_store::pause::{Pausable, Pause};
 use consign_store::record::Audit;
+use futures_util::future::join_all;
 
 /// Returns the names in the config that can be paused.
 pub fn names(config: &Config, kind: Pausable) -> Vec<&str> {
@@ -32,10 +33,12 @@ pub async fn list(config: &Config, store: &Store) -> Result<Option<Vec<Pause>>, 
     let mut all = Vec::<Pause>::new();
     let mut has_table = true;
     for &kind in Pausable::ALL {
-        for (outbox, database) in store.pause_places(config, kind) {
+        let places = store.pause_places(config, kind);
+        let answers = join_all(places.iter().map(|(_, database)| database.pauses())).await;
+        for ((outbox, _), answer) in places.into_iter().zip(answers) {
             let is_elsewhere =
                 config.outboxes.iter().any(|it| Some(&*it.name) == outbox && it.database.is_some());
-            match database.pauses().await {
+            match answer {
                 Ok(mut pauses) => {
                     pauses
                         .retain(|new| new.kind == kind && !all.iter().any(|known| known.is(kind, &new.name)));

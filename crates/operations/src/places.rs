@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use consign_broker::envelope;
 pub use consign_config::QueueInfo;
+use consign_config::internal::OutboxReader;
 use consign_config::{Config, ConnectionUrl, ConsumerConfig, Database, Environment, OutboxConfig, parts};
 use consign_core::declared::MessageFormat;
 use consign_core::delivery::{Message, Position};
@@ -88,9 +89,10 @@ impl Places {
         let neighbours = load_other_services(config);
         let others = neighbours.iter().filter_map(|(name, config)| Some((Some(name), config.as_ref().ok()?)));
         let services: Vec<_> = std::iter::once((None, config)).chain(others).collect();
+        let readers: Vec<_> = services.iter().map(|(_, config)| OutboxReader::new(config)).collect();
         let mut senders = Vec::new();
         let mut receivers = Vec::new();
-        for (neighbour, config) in services {
+        for (&(neighbour, config), reader) in services.iter().zip(&readers) {
             for outbox in config.outboxes.iter().filter(|_| neighbour.is_none() || config.produces()) {
                 senders.push(async move {
                     Sender {
@@ -98,7 +100,7 @@ impl Places {
                         neighbour: neighbour.cloned(),
                         config: Arc::clone(config),
                         outbox: outbox.clone(),
-                        store: query_within(timeout, parts::outbox_to_look(config, outbox)).await,
+                        store: query_within(timeout, reader.open(outbox)).await,
                     }
                 });
             }

@@ -186,7 +186,9 @@ fn find_pushes(
     events: &[Event],
 ) -> BTreeMap<String, (Message, Operation)> {
     let is_received = |event: &&Event| {
-        event.pushed_by().is_none() && reach::reaches_consumer(config, event, receiver) != Reach::Misses
+        let mut reaches =
+            config.outboxes.iter().map(|it| reach::reaches_consumer(config, &it.name, event, receiver));
+        event.pushed_by().is_none() && reaches.any(|reach| reach != Reach::Misses)
     };
     let pushes = events.iter().filter(is_received).filter_map(|event| {
         let (message, operation) = receiver.read(event);

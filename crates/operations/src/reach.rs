@@ -9,13 +9,13 @@ use consign_core::route::{DestinationName, NoRoute, Route};
 
 use crate::places::Receiver;
 
-/// Returns whether a consumer receives an event that is published with the routes of `producer`.
-pub(crate) fn reaches_consumer(producer: &Config, event: &Event, to: &Receiver) -> Reach {
+/// Returns whether a consumer receives an event of `outbox` that is published with the routes of `producer`.
+pub(crate) fn reaches_consumer(producer: &Config, outbox: &str, event: &Event, to: &Receiver) -> Reach {
     let consumer = &to.consumer;
     if !consumer.events.is_empty() && !consumer.events.contains(&event.event_type) {
         return Reach::Misses;
     }
-    match producer.routes.resolve(event) {
+    match producer.routes.resolve_from(outbox, event) {
         Ok(route) if is_source(producer, &route, to) => {
             let source = to.config.destinations.get(&consumer.source);
             source.map_or(Reach::Misses, |it| it.reach(&route.key, &event.event_type, &consumer.queue))

@@ -88,7 +88,8 @@ impl Tracer<'_> {
         let mut lines = Lines::of(event_id, report);
         judge::intent(&mut lines, &sender.name, traced);
         let attempts = query(store.attempts(&EventId::stored(event_id), ATTEMPTS_MAX)).await;
-        let route = traced.event.as_ref().ok().map(|event| config.routes.resolve(event));
+        let route =
+            traced.event.as_ref().ok().map(|event| config.routes.resolve_from(&sender.outbox.name, event));
         let destination = match &route {
             Some(Ok(route)) => route.destination.as_str(),
             Some(Err(_)) | None => "broker",
@@ -135,7 +136,7 @@ impl Tracer<'_> {
         for receiver in &self.places.receivers {
             let is_old = traced.age >= markers_kept(&receiver.config);
             let journey = Journey { event_id, copies, is_old, contents: self.contents };
-            match reach::reaches_consumer(config, event, receiver) {
+            match reach::reaches_consumer(config, &sender.outbox.name, event, receiver) {
                 Reach::Misses => {}
                 reach => consumer_traces.push(effect(self.places, receiver, reach, event, journey, position)),
             }

@@ -32,6 +32,7 @@ use futures_util::future::BoxFuture;
 use crate::driver::database::Purpose;
 use crate::driver::dialect::Dialect;
 use crate::driver::row::Row;
+use crate::driver::server_pool::{LoginKey, Servers};
 use crate::driver::session::{Dedicated, Live, Session};
 use crate::driver::unit::Work;
 use crate::driver::value::Bind;
@@ -45,6 +46,7 @@ pub(crate) mod dialect;
 mod encryption;
 pub(crate) mod failure;
 mod fast_pool;
+pub(crate) mod identity;
 #[cfg(feature = "mysql")]
 pub mod mysql;
 mod plain;
@@ -53,6 +55,7 @@ pub mod postgres;
 mod query;
 mod row;
 mod server;
+pub(crate) mod server_pool;
 pub(crate) mod session;
 #[cfg(feature = "sqlite")]
 pub mod sqlite;
@@ -170,6 +173,11 @@ pub(crate) trait Driver: Send + Sync {
     /// Returns a handle with a separate pool for idempotent API requests. A server ends a transaction that is
     /// idle for `silent`, which releases the locks of a hung process.
     fn for_requests(&self, connections: u32, silent: Duration) -> Database;
+
+    /// Returns a handle whose connections count towards the bound of their server. `None` if there is no server.
+    fn within_bound(&self, _servers: &Servers, _key: &LoginKey) -> Option<Database> {
+        None
+    }
 
     /// Runs the server checks of `consign doctor`. `process_micros` is this process's Unix time.
     fn findings(&self, process_micros: i64) -> BoxFuture<'_, Result<Vec<Finding>, StoreError>>;

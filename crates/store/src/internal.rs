@@ -1,6 +1,8 @@
 //! Plumbing between consign's own crates. It is not part of the API, and may change in any release.
 
 pub use crate::driver::failure::is_missing;
+pub use crate::driver::identity::ServerIdentity;
+pub use crate::driver::server_pool::{LoginKey, Servers};
 pub use crate::inbox::content::content_findings;
 pub use crate::inbox::skip::skip_parked;
 pub use crate::inbox::trace::{KeyRecords, is_provisional, read_key};
@@ -13,6 +15,8 @@ pub use crate::operators::source::sequence::{exact_sequence, sequence_finding};
 pub use crate::operators::source::spellings::{
     PENDING_VALUES, SENT_VALUES, TRUTHS, is_boolean, is_version, truth,
 };
+pub use crate::outbox::exclusive::{is_leader, yield_leadership};
+pub use crate::outbox::idle::{WatchedTable, quiet_since, record_activity, watch_idle_tables};
 pub use crate::outbox::source::latest::{LatestEvents, LatestRow, latest_events};
 pub use crate::outbox::source::listing::source_statements;
 pub use crate::outbox::source::trace::has_ignored_row;

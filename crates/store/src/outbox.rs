@@ -39,6 +39,7 @@ mod decide;
 pub(crate) mod duplicate_ids;
 pub(crate) mod exclusive;
 mod find;
+pub(crate) mod idle;
 mod leader_lease;
 mod leadership;
 mod list;
@@ -97,6 +98,7 @@ struct Shared {
     bookmark: Arc<Bookmark>,
     /// The number of consecutive claims that returned no row.
     empty_claims: AtomicU8,
+    activity: idle::Activity,
     /// Set after a claim's schema error, and cleared by `look_again`. Meanwhile, claims fetch payloads in a
     /// separate query on a database that would otherwise have to sort them.
     careful: AtomicBool,
@@ -164,6 +166,7 @@ impl<D: Backend> Outbox<D> {
             prepared: Cached::default(),
             bookmark: Arc::default(),
             empty_claims: AtomicU8::new(0),
+            activity: idle::Activity::default(),
             careful: AtomicBool::new(false),
             payload_bytes_max: AtomicU64::new(u64::MAX),
             labels_publications: AtomicBool::new(false),
@@ -324,6 +327,9 @@ impl<D: Backend> OutboxStore for Outbox<D> {
     }
 
     async fn sweep(&self, request: SweepRequest) -> Result<Swept, StoreError> {
+        if !self.shared.activity.needs_sweep() {
+            return Ok(Swept::default());
+        }
         let prepared = self.prepared().await?;
         // Only SQLite polls first. A server's sweep always locks, which is how an idle relay notices that the
         // server became read-only.

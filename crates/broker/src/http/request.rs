@@ -5,7 +5,7 @@ use std::time::UNIX_EPOCH;
 
 use bytes::Bytes;
 use consign_core::event::Event;
-use consign_core::internal::forwarded_json;
+use consign_core::internal::{OUTBOX_HEADER, forwarded_json};
 use consign_core::json::{Json, unmarked};
 use consign_core::route::DestinationName;
 use hyper::Method;
@@ -67,6 +67,14 @@ pub(super) fn post(options: &Options, name: &DestinationName, event: &Event) -> 
     let event_type = utf8_percent_encode(&event.event_type, TYPE_ESCAPES).to_string();
     if event_type.len() <= TYPE_BYTES_MAX {
         set(&mut request, "consign-event-type", &event_type)?;
+    }
+    let is_outbox = |(name, value): &&(String, String)| {
+        name == OUTBOX_HEADER
+            && value.len() <= TYPE_BYTES_MAX
+            && value.bytes().all(|byte| byte.is_ascii_graphic())
+    };
+    if let Some((name, outbox)) = event.headers.iter().rfind(is_outbox) {
+        set(&mut request, name, outbox)?;
     }
     for (name, value) in event.trace_context() {
         set(&mut request, name, value.trim())?;

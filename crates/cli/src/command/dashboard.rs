@@ -45,6 +45,9 @@ pub async fn serve(
         Part { command: "dashboard", watches_outboxes: config.produces(), watches_inbox: config.consumes() };
     let dashboard = Arc::new(Dashboard::new(&config, part, shutdown.clone()));
     let store = parts::open_store_to(&config, Reach::Nothing).await?;
+    if part.watches_outboxes {
+        consign_dashboard::internal::set_outboxes(&dashboard, &config, &store);
+    }
     let mut tasks = JoinSet::new();
     match listener {
         Some(listener) => dashboard.serve_on(listener, &mut tasks),

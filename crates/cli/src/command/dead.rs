@@ -1,7 +1,7 @@
 //! `consign dead list|show|requeue|resolve|discard`: dead letters of the outbox and of consumers.
 
 use anyhow::Context;
-use consign_config::parts;
+use consign_config::internal::open_store_for_outboxes;
 use consign_config::{Config, ConfigArguments};
 use consign_core::event::EventId;
 use consign_operations::dead::{
@@ -140,7 +140,7 @@ async fn list(config: &Config, filters: &Filters, limit: u32, form: Form) -> any
         output::print_error(usage_error);
         return Ok(Exit::Usage);
     }
-    let store = parts::open_store(config).await?;
+    let store = open_store_for_outboxes(config).await?;
     let (Listing { letters, mut notes, more }, are_tables_read) =
         list_letters(filters, &store, config, limit).await?;
     let (queues, are_queues_read) = queue::list(filters.queues(config), &mut notes).await;
@@ -188,7 +188,7 @@ fn table(config: &Config, letters: &[Letter]) -> Table {
 async fn show(config: &Config, id: &str, form: Form) -> anyhow::Result<Exit> {
     const ATTEMPTS_READ: u32 = 10;
     let id = LetterId::parse_for(config, id)?;
-    let store = parts::open_store(config).await?;
+    let store = open_store_for_outboxes(config).await?;
     let letter = find(&store, config, &id).await?.with_context(|| missing(&id))?;
     let mut facts = letter.facts_in(config);
     if let Letter::Event { outbox, event, .. } = &letter {
@@ -270,7 +270,7 @@ async fn decide(config: &Config, verb: Verb, selection: Selection) -> anyhow::Re
     }
     let form = Form::of(selection.json);
     let ids = parse(config, &selection.ids)?;
-    let store = parts::open_store(config).await?;
+    let store = open_store_for_outboxes(config).await?;
     let decider = Decider { store: &store, config, audit: selection.actor.audit() };
     let limit = selection.limit.unwrap_or(u64::MAX);
     // An external consumer's dead letters may be in a queue of the broker instead of a table.

@@ -3,10 +3,12 @@
 use std::io::{IsTerminal, stderr, stdin};
 
 use anyhow::{anyhow, ensure};
+use consign_config::internal::{MigrationPlan, open_store_for_outboxes};
 use consign_config::{Config, ConfigArguments, parts};
+use consign_core::finding::Finding;
 use consign_core::ports::StoreError;
 use consign_operations::internal::unfilled_marker_columns;
-use consign_operations::output::{self, Exit};
+use consign_operations::output::{self, Exit, Progress};
 use consign_store::diagnostic::counted;
 use consign_store::{Migration, Rebuilds};
 
@@ -54,10 +56,12 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
         );
         return Ok(Exit::Usage);
     }
-    let store = parts::open_store(&config).await?;
-    let migrations = store.migrations(&config).await?;
+    let store = open_store_for_outboxes(&config).await?;
+    let mut plan = MigrationPlan::read(&store, &config).await?;
+    let mut failures = plan.take_failures();
+    let migrations = plan.migrations();
     // A migration never changes a column of the application, so the user has to run these fixes.
-    let unfilled = unfilled_marker_columns(&config, &store).await?;
+    let unfilled = unless_reported(unfilled_marker_columns(&config, &store).await, &failures)?;
     if arguments.print {
         let triggers = triggers(&config, &store, arguments.copy_trigger).await?;
         for (elsewhere, migration) in &migrations {
@@ -70,7 +74,7 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
             ))?;
         }
         output::print(triggers)?;
-        return Ok(Exit::Fine);
+        return conclude(&config, failures);
     }
     let mut rebuilding = false;
     for migration in migrations.values() {
@@ -83,14 +87,40 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
         }
     }
     let rebuilds = decide(&arguments, rebuilding)?;
-    let statements = store.migrate_with(&config, rebuilds).await.map_err(reworded)?;
-    if unfilled.is_empty() || !statements.is_empty() {
+    let mut progress = Progress::start();
+    let show = |done, all| progress.update(|| format!("migrated {done} of {all} sets of tables"));
+    let (statements, failed) = plan.apply(rebuilds, show).await;
+    drop(progress);
+    failures.extend(failed.into_iter().map(reworded));
+    if !statements.is_empty() || unfilled.is_empty() && failures.is_empty() {
         report(&statements);
     }
-    for finding in unfilled.into_iter().chain(store.grant_findings(&config).await?) {
+    for finding in
+        unfilled.into_iter().chain(unless_reported(store.grant_findings(&config).await, &failures)?)
+    {
         eprint!("{}", doctor::lines(&finding));
     }
-    Ok(Exit::Fine)
+    conclude(&config, failures)
+}
+
+/// Ignores the error of a further check if the migration has one of its own.
+fn unless_reported(
+    found: anyhow::Result<Vec<Finding>>,
+    failures: &[anyhow::Error],
+) -> anyhow::Result<Vec<Finding>> {
+    if failures.is_empty() { found } else { Ok(found.unwrap_or_default()) }
+}
+
+/// Names the outboxes and databases that were left out.
+fn conclude(config: &Config, mut failures: Vec<anyhow::Error>) -> anyhow::Result<Exit> {
+    if config.outboxes.len() == 1 || failures.is_empty() {
+        return failures.pop().map_or(Ok(Exit::Fine), Err);
+    }
+    for failure in &failures {
+        output::print_error(format_args!("{failure:#}"));
+    }
+    eprintln!("migrate: the other outboxes are not affected; fix these errors, and run the command again");
+    Ok(Exit::Failed)
 }
 
 /// Prints SQL that any client can run. Notes and warnings become SQL comments.

@@ -1,6 +1,8 @@
 //! `consign run`, `consign relay` and `consign consume`: the commands that run until a signal stops them.
 
 mod opening;
+mod relays;
+mod shared_tasks;
 mod transactions;
 
 use std::sync::Arc;
@@ -11,8 +13,6 @@ use consign::consumer::ConsumerEnd;
 use consign::faults;
 use consign::metrics::counters;
 use consign::once::{self, Once};
-use consign::partitions::{Partitioned, RelayOutbox};
-use consign::reload::{Reload, reload};
 use consign::service::assembly::{Ended, Service};
 use consign::shutdown::{Shutdown, shutdown};
 use consign_core::finding::{Finding, Severity};
@@ -22,18 +22,20 @@ use tokio::task::JoinSet;
 
 use crate::reload::{Reloads, reconfigure_dashboard, rotate_credentials};
 use crate::{signals, supervisor};
+use consign_config::internal::has_shards;
 use consign_config::parts::{AnyFilter, Broker, running};
 use consign_config::{Config, ConfigArguments, TransactionConfig};
 use consign_dashboard::health::Health;
 use consign_dashboard::{Dashboard, Part, sampler};
 use consign_operations::output::Exit;
 use opening::Opened;
+use relays::Relays;
 
 #[derive(Debug, clap::Args)]
 #[command(
     after_help = "Examples:\n  consign run --config consign.toml\n  CONSIGN_CONFIG=consign.toml consign \
          relay\n\nSIGTERM or Ctrl-C starts a graceful shutdown, and a second signal exits immediately. \
-         Neither loses events.\nSIGHUP reloads routes, retry policies, relay limits and provider \
+         Neither loses events.\nSIGHUP reloads outboxes, routes, retry policies, relay limits and provider \
          credentials, and detects new table columns."
 )]
 pub struct Arguments {
@@ -76,10 +78,12 @@ pub async fn run(arguments: Arguments, role: Role) -> anyhow::Result<Exit> {
     log_findings(&config.findings);
     let (trigger, shutdown) = shutdown();
     signals::watch(trigger)?;
-    let (reload_trigger, reload) = reload();
-    let tables = crate::reload::reload_on_sighup(arguments.config, &config, reload_trigger)?;
-    let controls = Controls { shutdown, reload, tables };
-    let dashboard = Arc::new(Dashboard::new(&config, role.part(), controls.shutdown.clone()));
+    let reloads = crate::reload::reload_on_sighup(arguments.config, &config)?;
+    let controls = Controls { shutdown, reloads };
+    let mut part = role.part();
+    // Without consumers, a process whose outboxes are in several databases can serve some without that of `[store]`.
+    part.watches_inbox &= config.consumes() || !has_shards(&config);
+    let dashboard = Arc::new(Dashboard::new(&config, part, controls.shutdown.clone()));
     // These tasks stop when the set is dropped, so health checks and metrics stay available during shutdown.
     let mut monitoring = JoinSet::new();
     dashboard.listen(&mut monitoring).await?;
@@ -99,13 +103,17 @@ pub async fn run(arguments: Arguments, role: Role) -> anyhow::Result<Exit> {
     };
     let store = opened.store.clone();
     store.warn_of_exposure();
-    monitoring.spawn(rotate_credentials(broker.providers().clone(), controls.tables.clone()));
-    monitoring.spawn(reconfigure_dashboard(Arc::clone(&dashboard), controls.tables.clone()));
+    monitoring.spawn(rotate_credentials(broker.providers().clone(), controls.reloads.clone()));
+    if opened.outbox.is_none() {
+        // Otherwise the relays pass each config on.
+        monitoring.spawn(reconfigure_dashboard(Arc::clone(&dashboard), controls.reloads.clone()));
+    }
     dashboard.join_others(&mut monitoring);
-    // Poll for metrics and health only if something reads them.
-    if dashboard.is_exported() || supervisor::expects_notifications() {
-        dashboard.follow_pauses(&store, role.part(), &mut monitoring);
-        sampler::poll_stores(&config, &opened.outboxes, opened.inbox.as_ref(), &dashboard, &mut monitoring);
+    if needs_samples(&dashboard) {
+        // The relays start the tasks for their outboxes.
+        dashboard.follow_pauses(&store, Part { watches_outboxes: false, ..part }, &mut monitoring);
+        let inbox = opened.inbox.as_ref().filter(|_| part.watches_inbox);
+        sampler::poll_stores(&config, &[], inbox, &dashboard, &mut monitoring);
         if role.consumes() {
             sampler::poll_brokers(&config, &broker, &dashboard, &mut monitoring)?;
         }
@@ -125,13 +133,18 @@ pub async fn run(arguments: Arguments, role: Role) -> anyhow::Result<Exit> {
     } else {
         None
     };
-    let serving = serve(&config, opened, &broker, controls, &dashboard);
+    let serving = serve(&config, opened, &broker, controls, &dashboard, clock);
     let exit = transactions::run_alongside(checker, Box::pin(serving)).await?;
     if let Some(ended) = purging.join_next().await {
         ended.context("the background purge panicked")?;
     }
     dashboard.leave().await;
     Ok(exit)
+}
+
+/// Returns whether something reads the metrics or the health that need queries.
+fn needs_samples(dashboard: &Dashboard) -> bool {
+    dashboard.is_exported() || supervisor::expects_notifications()
 }
 
 fn check_role(config: &Config, role: Role) -> anyhow::Result<()> {
@@ -179,68 +192,62 @@ fn log_findings(findings: &[Finding]) {
 /// The operator's requests to running relays and consumers.
 struct Controls {
     shutdown: Shutdown,
-    reload: Reload,
-    /// Changes after every SIGHUP, so that table schemas are read again. It also carries the reloaded config.
-    tables: Reloads,
+    reloads: Reloads,
 }
 
 /// Runs one relay per outbox and every configured consumer, and waits for all of them.
 async fn serve(
-    config: &Config,
-    Opened { store, outboxes, inbox }: Opened,
+    config: &Arc<Config>,
+    Opened { store, outbox, inbox }: Opened,
     broker: &Broker,
-    Controls { shutdown, reload, tables }: Controls,
+    Controls { shutdown, reloads }: Controls,
     dashboard: &Arc<Dashboard>,
+    clock: ProcessClock,
 ) -> anyhow::Result<Exit> {
-    let relays = outboxes.len();
+    let relay_count = if outbox.is_some() { config.outboxes.len() } else { 0 };
     let consumers = if inbox.is_some() { config.own_consumers().count() } else { 0 };
     // These only read, and stop when the set is dropped.
     let mut checks = JoinSet::new();
-    for (_, outbox) in &outboxes {
-        checks.spawn(refresh_schema(outbox.clone(), tables.clone()));
-    }
     if let Some(inbox) = &inbox {
         check_statements(config, inbox, &shutdown, &mut checks);
     }
     let filter = Arc::new(AnyFilter::open(config)?);
     let monitor = Arc::clone(dashboard);
-    let mut spec = broker.describe_service(config, &store, outboxes, inbox, Arc::clone(&filter), monitor)?;
-    for relay in &mut spec.relays {
-        relay.reload = reload.clone();
-    }
-    let service = running::start_service(spec, shutdown).await?;
-    tracing::info!(relays, consumers, "running");
-    dashboard.health.report(Health::PROCESS, None);
+    let spec = broker.describe_service(config, &store, Vec::new(), inbox, Arc::clone(&filter), monitor)?;
+    let start = |checked| Relays::start(config, store, checked, broker, dashboard, clock);
+    let relays = outbox.as_ref().map(start).transpose()?;
+    let relaying = async {
+        match relays {
+            Some(relays) => relays.run(reloads, shutdown.clone()).await,
+            None => Ok(()),
+        }
+    };
+    let starting = async {
+        let service = running::start_service(spec, shutdown.clone()).await?;
+        tracing::info!(relays = relay_count, consumers, "running");
+        dashboard.health.report(Health::PROCESS, None);
+        Ok(service)
+    };
+    // The results of the consumers are read last, so that the process keeps publishing after one has failed.
+    let ((), service) = tokio::try_join!(Box::pin(relaying), starting)?;
     let exit = log_results(service).await?;
     filter.report();
     Ok(exit)
 }
 
-/// Waits for all tasks to end. The exit code is a failure if a conflict policy stopped a consumer.
+/// Waits for all consumers to end. The exit code is a failure if a conflict policy stopped one.
 async fn log_results(mut service: Service) -> anyhow::Result<Exit> {
     let mut exit = Exit::Fine;
     while let Some(ended) = service.join_next_in_order().await {
-        match ended? {
-            Ended::Relay(outbox, totals) => {
-                tracing::info!(outbox, totals = counters(&totals), "relay drained");
+        let Ended::Consumers(ends) = ended? else { continue };
+        for (consumer, ConsumerEnd { totals, halted }) in ends {
+            let totals = counters(&totals);
+            if let Some(reason) = halted {
+                tracing::error!(consumer, totals, reason, "consumer stopped because of its conflict policy");
+                exit = Exit::Failed;
+            } else {
+                tracing::info!(consumer, totals, "consumer drained");
             }
-            Ended::Consumers(ends) => {
-                for (consumer, ConsumerEnd { totals, halted }) in ends {
-                    let totals = counters(&totals);
-                    if let Some(reason) = halted {
-                        tracing::error!(
-                            consumer,
-                            totals,
-                            reason,
-                            "consumer stopped because of its conflict policy"
-                        );
-                        exit = Exit::Failed;
-                    } else {
-                        tracing::info!(consumer, totals, "consumer drained");
-                    }
-                }
-            }
-            _ => {}
         }
     }
     Ok(exit)
@@ -259,12 +266,5 @@ fn check_statements(config: &Config, inbox: &Inbox, shutdown: &Shutdown, checks:
             };
             faults::report_of_consumer(consumer.name(), check, stop).await;
         });
-    }
-}
-
-/// Makes the outbox read its table schema again after each SIGHUP.
-async fn refresh_schema(outbox: RelayOutbox, mut tables: Reloads) {
-    while tables.changed().await.is_ok() {
-        outbox.look_again();
     }
 }

@@ -6,12 +6,14 @@
 use consign_core::transaction::marker::MarkerStore;
 use std::time::Duration;
 
-use consign_config::parts::{self, Store};
+use consign_config::internal::{has_shards, open_store_for_outboxes};
+use consign_config::parts::Store;
 use consign_config::{At, Config, ConfigArguments, OutboxConfig};
 use consign_core::internal::SPACE_IN_ROUTE_KEY;
 use consign_core::ports::StoreError;
 use consign_core::problem::Problem;
 use consign_operations::effects::Open;
+use consign_operations::internal::is_unavailable;
 use consign_operations::output::{self, Exit, Style, Table};
 use consign_operations::pause::{self, Pause};
 use consign_operations::push;
@@ -25,14 +27,16 @@ use tokio::time::MissedTickBehavior;
 
 mod consumers;
 mod notes;
+mod outboxes;
 mod waiting;
 
 use notes::Notes;
+use outboxes::Outboxes;
 
 #[derive(Debug, clap::Args)]
 #[command(
     after_help = "Examples:\n  consign status --config consign.toml\n  consign status --json\n  consign status \
-         --watch\n\nExits with 1 if a lookup failed, and otherwise with 3 if a provider executed an HTTP call twice."
+         --watch\n  consign status --outbox tenant-7\n\nExits with 1 if a lookup failed, and otherwise with 3 if a provider executed an HTTP call twice."
 )]
 pub struct Arguments {
     #[command(flatten)]
@@ -43,17 +47,25 @@ pub struct Arguments {
     /// Print again every second until interrupted.
     #[arg(long)]
     watch: bool,
+    /// Show only this outbox. Without it, the tables show a total and the ten worst of many outboxes.
+    #[arg(long, value_name = "NAME")]
+    outbox: Option<String>,
 }
 
 pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
     const EVERY: Duration = Duration::from_secs(1);
     let config = arguments.config.load()?;
-    let store = parts::open_store(&config).await?;
+    let only = arguments.outbox.as_deref();
+    if let Some(Err(error)) = only.map(|name| consign_operations::dead::letter::outbox(&config, Some(name))) {
+        output::print_error(error);
+        return Ok(Exit::Usage);
+    }
+    let store = open_store_for_outboxes(&config).await?;
     let mut ticks = tokio::time::interval(EVERY);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         ticks.tick().await;
-        let document = document(&config, &store).await;
+        let document = document(&config, &store, only).await;
         let mut effects = document.iter().filter_map(|document| document["effects"].as_array()).flatten();
         let exit = if document.as_ref().is_ok_and(|document| document["complete"] == false) {
             Exit::Failed
@@ -64,7 +76,10 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
         };
         match document {
             Ok(document) if arguments.json => output::print_json(&document)?,
-            Ok(document) => print(&document)?,
+            Ok(mut document) => {
+                outboxes::summarize(&mut document);
+                print(&document)?;
+            }
             // With `--watch`, keep polling so that the operator sees the end of the outage.
             Err(error) if arguments.watch => {
                 eprintln!(
@@ -81,68 +96,38 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
 }
 
 /// Reads the status of the outboxes, the inbox and the brokers. A count that times out becomes a note.
-async fn document(config: &Config, store: &Store) -> anyhow::Result<Value> {
-    let mut outboxes = Vec::new();
-    let mut orders = Vec::new();
-    let mut notes = Notes::default();
-    let mut stuck = Vec::new();
-    let mut effects = Vec::new();
-    let mut waiting_events = Vec::new();
-    for outbox in &config.outboxes {
-        let name = &outbox.name;
-        let status = match store.outbox_status(config, outbox).await {
-            Ok(status) => status,
-            Err(error) if !config.produces() && parts::missing_schema(&error).is_some() => continue,
-            // Still report the outboxes whose databases are available.
-            Err(error) if outbox.database.is_some() && is_unavailable(&error) => {
-                notes.fail(format!("outbox {name:?}: its database is unavailable: {error:#}"));
-                outboxes.push(json!({ "name": name }));
-                continue;
-            }
-            Err(error) => return Err(error.context(format!("outbox {name:?}"))),
-        };
-        let owner = store.outbox(outbox)?.owner().await?;
-        notes.extend(leader_note(config.has_leader(outbox), name, owner.as_deref()));
-        let append_only = waiting::append_only(store, outbox, &mut notes).await?;
-        // `fenced` counts the results that relays could not record because they had lost the lease.
-        outboxes.push(json!({
-            "source": append_only, "append_only": append_only,
-            "name": name, "new": status.new, "sending": status.sending, "sent": status.sent,
-            "dead": status.dead, "discarded": status.discarded, "expired": status.expired,
-            "oldest_pending_seconds": status.oldest_pending.map(|age| age.as_secs_f64()),
-            "fenced": status.fenced, "owner": owner,
-            "untaken": status.untaken.iter().map(untaken_document).collect::<Vec<_>>(),
-        }));
-        effects.extend(effect_documents(config, store, outbox, &mut notes).await?);
-        stuck.extend(status.stuck.iter().map(|stuck| route_document(name, stuck)));
-        waiting_events.extend(waiting::events(config, store, outbox, &mut notes).await?);
-        notes.timed_out(&format!("outbox {name:?}"), &status.gave_up);
-        match store.order_status(config, outbox).await {
-            Ok(None) => {}
-            Ok(Some(order)) => {
-                if order.free > 0 {
-                    notes.push(format!(
-                        "outbox {name:?}: no relay holds {} of its partitions, so their events are not \
-                         being published",
-                        order.free
-                    ));
-                }
-                orders.push(order_document(name, &order));
-            }
-            Err(error) if is_contended(&error) => {
-                notes.timed_out(&format!("outbox {name:?}"), &["order"]);
-            }
-            Err(error) => return Err(error),
+async fn document(config: &Config, store: &Store, only: Option<&str>) -> anyhow::Result<Value> {
+    let Outboxes { outbox, order, stuck, effects, waiting_events, mut notes } =
+        outboxes::read(config, store, only).await?;
+    let mut document = json!({
+        "outbox": outbox, "order": order, "waiting_events": waiting_events, "stuck": stuck, "effects": effects,
+    });
+    match add_service(&mut document, config, store, &mut notes).await {
+        // The outboxes in other databases do not depend on that of `[store]`.
+        Err(error) if has_shards(config) && is_unavailable(&error) => {
+            notes.fail(format!("the database of [store] is unavailable: {error:#}"));
         }
+        added => added?,
     }
-    let inbox = inbox_status(config, store, &mut notes).await?;
+    document["complete"] = (!notes.has_failure).into();
+    document["notes"] = notes.texts.into();
+    Ok(document)
+}
+
+/// Adds everything that does not belong to one outbox.
+async fn add_service(
+    document: &mut Value,
+    config: &Config,
+    store: &Store,
+    notes: &mut Notes,
+) -> anyhow::Result<()> {
+    let inbox = inbox_status(config, store, notes).await?;
     notes.extend(inbox.held.iter().map(held_note));
     // Group the waiting messages by error only if there may be any. Messages that are older than a marker purge are
     // stored as dead deliveries.
     let may_wait = inbox.parked.is_some_and(|parked| parked > 0 || inbox.dead_deliveries != Some(0))
         || inbox.gave_up.contains(&"parked_deliveries");
-    let waiting_messages =
-        if may_wait { waiting::messages(config, store, &mut notes).await? } else { Vec::new() };
+    let waiting_messages = if may_wait { waiting::messages(config, store, notes).await? } else { Vec::new() };
     let held = inbox.held.iter().map(|held| {
         json!({
             "consumer": held.consumer, "deliveries": held.deliveries, "seconds": held.age.as_secs_f64(),
@@ -150,19 +135,14 @@ async fn document(config: &Config, store: &Store) -> anyhow::Result<Value> {
         })
     });
     let transactions = transaction_documents(config, store).await?;
-    let queues = queue_documents(config, &mut notes).await?;
-    let groups = group_documents(config, &mut notes).await?;
+    let queues = queue_documents(config, notes).await?;
+    let groups = group_documents(config, notes).await?;
     let pauses = notes.unless_failed("the pauses", pause::list(config, store).await).unwrap_or_default();
     let problems = notes.unless_failed("the problems of running processes", problems(config, store).await);
-    let document = json!({
+    let service = json!({
         "problems": problems.iter().map(problem_document).collect::<Vec<_>>(),
-        "pauses": pauses.iter().map(|pause| pause_document(config, pause, &mut notes)).collect::<Vec<_>>(),
-        "outbox": outboxes,
-        "order": orders,
-        "waiting_events": waiting_events,
+        "pauses": pauses.iter().map(|pause| pause_document(config, pause, notes)).collect::<Vec<_>>(),
         "waiting_messages": waiting_messages,
-        "stuck": stuck,
-        "effects": effects,
         "inbox": {
             "markers": inbox.markers, "conflicts": inbox.conflicts,
             "dead_deliveries": inbox.dead_deliveries, "parked_deliveries": inbox.parked,
@@ -172,6 +152,9 @@ async fn document(config: &Config, store: &Store) -> anyhow::Result<Value> {
         "queues": queues,
         "groups": groups,
     });
+    for (key, value) in service.as_object().into_iter().flatten() {
+        document[key] = value.clone();
+    }
     consumers::complete(document, notes, config, store).await
 }
 
@@ -323,10 +306,6 @@ fn held_note(held: &HeldDeliveries) -> String {
 
 fn is_contended(error: &anyhow::Error) -> bool {
     error.chain().any(|cause| matches!(cause.downcast_ref(), Some(StoreError::Contended(_))))
-}
-
-fn is_unavailable(error: &anyhow::Error) -> bool {
-    error.chain().any(|cause| matches!(cause.downcast_ref(), Some(StoreError::Unavailable(_))))
 }
 
 /// Describes rows that relays cannot claim. The count is capped, so there may be more.

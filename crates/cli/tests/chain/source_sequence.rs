@@ -144,3 +144,34 @@ async fn a_time_as_the_sequence_is_reported_on_servers() {
     a_time_is_reported_until_the_suggested_column_is_mapped(Database::MySql).await;
     a_time_is_reported_until_the_suggested_column_is_mapped(Database::Postgres).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL"]
+async fn ids_that_start_again_after_a_truncate_are_reported() {
+    let deployment = Deployment::new(Database::MySql, Broker::Embedded).await;
+    let config = &deployment.config;
+    deployment
+        .run("CREATE TABLE outbox (id BIGINT AUTO_INCREMENT PRIMARY KEY, type VARCHAR(9), payload TEXT, sent_at TIMESTAMP NULL)")
+        .await;
+    let store = deployment.store_url();
+    let broker = deployment.broker.url();
+    run_command(&["init", "--database", &store, "--broker", &broker, "--yes", "--table", "outbox"], config)
+        .assert_success();
+    set_up(config);
+    let publish = async |rows: usize| {
+        let values = vec!["('Paid', '{}')"; rows].join(", ");
+        deployment.run(&format!("INSERT INTO outbox (type, payload) VALUES {values}")).await;
+        let relay = Child::start("relay", config, &[]);
+        deployment.until(WAIT_LIMIT, "SELECT COUNT(*) FROM outbox WHERE sent_at IS NULL", 0).await;
+        drain(relay).await;
+        doctor_finding(config, "source-ids-reused")
+    };
+    assert_eq!(publish(20).await, None);
+
+    deployment.run("TRUNCATE outbox").await;
+    let finding = publish(2).await.expect("the ids 1 and 2 were published twice");
+    assert_contains(finding["fix"].as_str().unwrap(), &["at least 23"]);
+
+    deployment.run("ALTER TABLE outbox AUTO_INCREMENT = 23").await;
+    assert_eq!(publish(1).await, None);
+}

@@ -257,10 +257,12 @@ fn add_header(checker: &mut Checker<'_>, key: &str, table: &mut SourceTable, hea
 /// Checks each source table against the rest of the config. Ordered mode needs a table with an order, `on_sent` must
 /// not contradict `sent`, and no other outbox may use the table.
 pub fn check(checker: &mut Checker<'_>, outboxes: &[OutboxConfig], mode: &str) {
+    let retry_tables: Vec<_> = outboxes.iter().map(|outbox| Identifier::table(&outbox.table)).collect();
     for (index, outbox) in outboxes.iter().enumerate() {
+        let entry = checker.outbox_key(index);
         let Some(source @ SourceTable { table, .. }) = &outbox.append_only else { continue };
-        let section = if checker.has(&format!("outbox[{index}].source")) { "source" } else { "append_only" };
-        let key = format!("outbox[{index}].{section}");
+        let section = if checker.has(&format!("{entry}.source")) { "source" } else { "append_only" };
+        let key = format!("{entry}.{section}");
         if mode == "ordered" && !source.has_order() {
             let text = if source.expression("aggregate_id").is_some() {
                 format!(
@@ -283,11 +285,11 @@ pub fn check(checker: &mut Checker<'_>, outboxes: &[OutboxConfig], mode: &str) {
         if source.keeps_rows() && outbox.on_sent == OnSent::Delete {
             let text =
                 "has no effect on a source table: remove it, and write sent = \"delete\" to delete its rows";
-            checker.reject(&format!("outbox[{index}].on_sent"), text);
+            checker.reject(&format!("{entry}.on_sent"), text);
         }
         let is_taken = |(at, other): (usize, &OutboxConfig)| {
             other.database == outbox.database
-                && (Identifier::table(&other.table).as_ref() == Ok(table)
+                && (retry_tables[at].as_ref() == Ok(table)
                     || at < index && other.append_only.as_ref().is_some_and(|other| other.table == *table))
         };
         if outboxes.iter().enumerate().any(is_taken) {

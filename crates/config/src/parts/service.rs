@@ -32,20 +32,8 @@ impl Broker {
     ) -> anyhow::Result<ServiceSpec> {
         let mut spec = ServiceSpec::new(self.clock, monitor);
         spec.wakeup_address.clone_from(&config.relay.wakeup);
-        for (outbox_config, (name, outbox)) in config.outboxes.iter().zip(outboxes) {
-            let options = relay_options(config, outbox_config);
-            let mut destinations = self.destinations_of(outbox.table());
-            for (consumer, to) in config.direct_consumers() {
-                if let Some(AnyDestination::Http(calls)) = destinations.get(to).map(Arc::as_ref) {
-                    let pushes = AnyDestination::Http(calls.clone().pushing(consumer, &name));
-                    destinations.insert(to.clone(), Arc::new(pushes));
-                }
-            }
-            let pauses = store.pauses(Some(&name));
-            let mut relay = RelaySpec::new(options, outbox, destinations, config.routes.clone(), pauses);
-            relay.home = store.home.clone();
-            relay.listen_channel = config.listen_channel();
-            spec.relays.push(relay);
+        for (outbox_config, (_, outbox)) in config.outboxes.iter().zip(outboxes) {
+            spec.relays.push(describe_relay(self, config, store, outbox_config, outbox));
         }
         if let Some(inbox) = inbox {
             let consumers = config.own_consumers().map(|consumer| self.describe_consumer(config, consumer));
@@ -74,6 +62,32 @@ impl Broker {
             .with_context(|| format!("dead_letter names unknown destination {:?}", route.destination))?;
         Ok(DeadLetters::Destination(Arc::clone(destination), route.clone()))
     }
+}
+
+/// Describes the relay of one outbox.
+pub fn describe_relay(
+    broker: &Broker,
+    config: &Config,
+    store: &Store,
+    outbox: &OutboxConfig,
+    opened: RelayOutbox,
+) -> RelaySpec {
+    let mut destinations = broker.destinations_of(opened.table());
+    for (consumer, to) in config.direct_consumers() {
+        if let Some(AnyDestination::Http(calls)) = destinations.get(to).map(Arc::as_ref) {
+            let pushes = AnyDestination::Http(calls.clone().pushing(consumer, &outbox.name));
+            destinations.insert(to.clone(), Arc::new(pushes));
+        }
+    }
+    let pauses = store.pauses(Some(&outbox.name));
+    let mut relay =
+        RelaySpec::new(relay_options(config, outbox), opened, destinations, config.routes.clone(), pauses);
+    relay.home = store.home.clone();
+    relay.listen_channel = config.listen_channel();
+    if outbox.database.is_some() {
+        consign::internal::mark_as_shard(&mut relay);
+    }
+    relay
 }
 
 /// Returns the resolved settings of the relay of `outbox`.

@@ -2,7 +2,7 @@
 //!
 //! There are four ways to open an outbox:
 //!
-//! - `Store::outboxes`: for the relay, which claims and settles rows.
+//! - `open_relayed` and `Store::outboxes`: for the relay, which claims and settles rows.
 //! - `Store::outbox`: for operator commands, which inspect and repair rows.
 //! - `outbox_to_look`: for commands that only read. It needs no `Store`, and so no other database.
 //! - `outbox_as_relayed`: for `consign sql`, which prints the statements that the relay would run.
@@ -11,34 +11,40 @@
 //! deletes sent rows and which attempts it logs.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, OnceLock};
 
 use anyhow::Context;
-use consign::partitions::RelayOutbox;
+use consign::internal::shard_subject;
 use consign::pause::Pauses;
-use consign_core::finding::{Finding, Severity};
 use consign_core::ports::StoreError;
 use consign_core::problem::{Problem, ProblemKind};
 use consign_core::relay::Order;
-use consign_core::transaction::marker::MarkerStore;
+use consign_store::internal::Servers;
 use consign_store::mapping::{Identifier, MarkerMapping, OutboxMapping};
 use consign_store::order::{OrderSettings, OrderStatus};
 use consign_store::retention::Keeping;
 use consign_store::status::OutboxStatus;
 use consign_store::transaction::MarkerKeeping;
 use consign_store::{Database, Inbox, Outbox, TransactionMarkers};
+use futures_util::{StreamExt, stream};
 
 use super::relay_options;
 use crate::{Config, InboxConfig, OutboxConfig, TransactionConfig};
 
-mod connect;
+pub(crate) mod connect;
 mod debezium;
 mod effects;
+pub(crate) mod findings;
 mod pauses;
-mod schema;
+pub(crate) mod relayed;
+pub(crate) mod schema;
+pub(crate) mod servers;
 mod transactions;
 
 pub use connect::{Reach, open_store, open_store_to, open_to_look};
+
+/// The most outboxes that a command reads at a time.
+const CONCURRENT_OUTBOXES: usize = 32;
 
 /// The relay name used for operator commands, which never act as a relay.
 const OPERATOR: &str = "operator";
@@ -48,10 +54,51 @@ const OPERATOR: &str = "operator";
 pub struct Store {
     /// The database in `[store]`.
     pub home: Database,
-    /// The databases of outboxes that have their own `url`, by outbox name.
-    elsewhere: BTreeMap<String, Database>,
-    /// The running checks for pauses, by the keys of `elsewhere`, and `None` for `home`.
-    pauses: Arc<Mutex<BTreeMap<Option<String>, Pauses>>>,
+    /// The running check for the pauses in `home`.
+    home_pauses: Arc<OnceLock<Pauses>>,
+    /// The databases of outboxes that have their own `url`, by outbox name. Outboxes with the same `url` share one.
+    shards: BTreeMap<String, Arc<Shard>>,
+    servers: Arc<Servers>,
+    /// Whether `home` shares the bound of its server, as the shards always do.
+    is_bounded: bool,
+}
+
+#[derive(Debug)]
+struct Shard {
+    database: Database,
+    /// The running check for its pauses.
+    pauses: OnceLock<Pauses>,
+}
+
+/// Runs `read` for several outboxes at a time, so that one that hangs does not delay the others. The results are in the
+/// order of the outboxes.
+pub async fn for_each_outbox<'c, T, F: Future<Output = T>>(
+    outboxes: impl IntoIterator<Item = &'c OutboxConfig>,
+    read: impl Fn(&'c OutboxConfig) -> F,
+) -> Vec<(&'c OutboxConfig, T)> {
+    let mut reads = Vec::new();
+    for (place, outbox) in outboxes.into_iter().enumerate() {
+        let reading = read(outbox);
+        reads.push(Box::pin(async move { (place, outbox, reading.await) }));
+    }
+    let mut results: Vec<_> = stream::iter(reads).buffer_unordered(CONCURRENT_OUTBOXES).collect().await;
+    results.sort_by_key(|(place, ..)| *place);
+    results.into_iter().map(|(_, outbox, result)| (outbox, result)).collect()
+}
+
+/// Returns each database that holds outboxes, with those outboxes.
+pub fn outboxes_by_database<'c>(store: &Store, config: &'c Config) -> Vec<(Database, Vec<&'c OutboxConfig>)> {
+    let mut groups: Vec<(Database, Vec<&OutboxConfig>)> = Vec::new();
+    let mut places = BTreeMap::new();
+    for outbox in &config.outboxes {
+        let shard = store.shards.get(&outbox.name).map(|shard| Arc::as_ptr(shard).addr());
+        let place = *places.entry(shard).or_insert(groups.len());
+        if place == groups.len() {
+            groups.push((store.database_of(outbox), Vec::new()));
+        }
+        groups[place].1.push(outbox);
+    }
+    groups
 }
 
 /// Opens one outbox read-only, without connecting to any other database.
@@ -128,109 +175,12 @@ impl Store {
         config.check_push_order(&outbox.table, &shape)
     }
 
-    /// Opens every outbox for the relay and queries each once, so that a wrong schema fails at startup.
-    ///
-    /// Fails if all outbox databases are unavailable. Otherwise the unavailable ones are relayed once they
-    /// recover.
-    pub async fn outboxes(&self, config: &Config) -> anyhow::Result<Vec<(String, RelayOutbox)>> {
-        let mut outboxes = Vec::new();
-        let mut unavailable = Vec::new();
-        for outbox in &config.outboxes {
-            let opened =
-                relay_options(config, outbox).open_outbox(self.database_of(outbox), outbox_mapping(outbox)?);
-            let checking = async {
-                // This query fails if the tables of HTTP calls are missing. Its counts are not needed.
-                effects::open(config, opened.table()).await?;
-                if let Some(table) = &outbox.append_only {
-                    for Finding { subject, text, fix, .. } in
-                        debezium::findings(config, opened.table().database(), table).await?
-                    {
-                        tracing::warn!(outbox = outbox.name, subject, fix, "{text}");
-                    }
-                }
-                opened.clone().check_schema().await
-            };
-            let opened = match checking.await {
-                Ok(opened) => opened,
-                Err(error @ (StoreError::Unavailable(_) | StoreError::Contended(_))) => {
-                    unavailable.push((&outbox.name, error));
-                    opened
-                }
-                Err(error) => return Err(error).with_context(|| format!("outbox {:?}", outbox.name)),
-            };
-            outboxes.push((outbox.name.clone(), opened));
-        }
-        if unavailable.len() == outboxes.len()
-            && let Some((outbox, error)) = unavailable.pop()
-        {
-            return Err(error).with_context(|| format!("outbox {outbox:?}"));
-        }
-        for (outbox, error) in unavailable {
-            tracing::warn!(
-                outbox, %error,
-                "the outbox's database is unavailable; its events will wait while the other outboxes are \
-                 relayed"
-            );
-        }
-        Ok(outboxes)
-    }
-
     /// Logs a warning for each database whose connections could be read or modified in transit.
     pub fn warn_of_exposure(&self) {
-        std::iter::once(&self.home).chain(self.elsewhere.values()).for_each(Database::warn_of_exposure);
-    }
-
-    /// Returns the `doctor` findings for the databases and tables.
-    pub async fn findings(&self, config: &Config) -> anyhow::Result<Vec<Finding>> {
-        let mut findings = self.home.findings(process_micros()).await?;
-        if config.produces() && !config.destinations.is_empty() {
-            for outbox in &config.outboxes {
-                match self.outbox_findings(config, outbox).await {
-                    Ok(found) => findings.extend(found),
-                    Err(error) if outbox.database.is_some() => {
-                        findings.push(unreadable_finding(outbox, &error));
-                    }
-                    Err(error) => return Err(error),
-                }
-            }
-        }
-        if config.needs_markers() {
-            let inbox = self.inbox(config)?;
-            findings.extend(inbox.findings().await?);
-            for consumer in config.own_consumers() {
-                findings.extend(inbox.all_statement_findings(&consumer.consumer).await?);
-                findings.extend(consign_store::internal::content_findings(&inbox, &consumer.consumer).await?);
-            }
-        }
-        findings.extend(self.grant_findings(config).await?);
-        findings.extend(self.problems(config).await.iter().map(Problem::finding));
-        // The tables of an idempotent API and of RocketMQ transactions, each with its backlog.
-        if let Some(settings) = config.api {
-            findings.extend(self.home.storage_findings(&Identifier::table("consign_idempotency")?).await?);
-            findings.push(effects::of_api(&self.home, settings).await?);
-        }
-        if let Some(transaction) = &config.transaction {
-            findings.extend(self.home.storage_findings(&Identifier::table("consign_transaction")?).await?);
-            let unconfirmed = self.transaction_markers(transaction).standing().await;
-            findings.push(transactions::judge(transaction, unconfirmed));
-        }
-        Ok(findings)
-    }
-
-    /// Warns of tables that everyone, or the role of a public API, may read or change.
-    pub async fn grant_findings(&self, config: &Config) -> anyhow::Result<Vec<Finding>> {
-        let mut in_home = vec![Identifier::table(&config.inbox.table)?];
-        let mut findings = Vec::new();
-        for outbox in &config.outboxes {
-            let table = Identifier::table(&outbox.table)?;
-            match self.elsewhere.get(&outbox.name) {
-                // Another finding reports a shard that is unavailable.
-                Some(shard) => findings.extend(shard.grant_findings(vec![table]).await.unwrap_or_default()),
-                None => in_home.push(table),
-            }
-        }
-        findings.extend(self.home.grant_findings(in_home).await?);
-        Ok(findings)
+        self.home.warn_of_exposure();
+        let distinct: BTreeMap<_, _> =
+            self.shards.values().map(|it| (Arc::as_ptr(it), &it.database)).collect();
+        distinct.into_values().for_each(Database::warn_of_exposure);
     }
 
     /// Returns the problems that the running relays and consumers of this config report. There are none if the
@@ -238,9 +188,12 @@ impl Store {
     pub async fn problems(&self, config: &Config) -> Vec<Problem> {
         let concerns_config = |problem: &Problem| {
             if problem.kind.is_of_outbox() {
-                let mut tables =
-                    config.outboxes.iter().filter_map(|outbox| Identifier::table(&outbox.table).ok());
-                tables.any(|table| table.as_str() == problem.subject)
+                config.outboxes.iter().any(|outbox| {
+                    Identifier::table(&outbox.table).is_ok_and(|table| {
+                        problem.subject == table.as_str()
+                            || problem.subject == shard_subject(table.as_str(), &outbox.name)
+                    })
+                })
             } else if problem.kind == ProblemKind::UnboundQueue {
                 config.destinations.keys().any(|name| name.as_str() == problem.subject)
             } else {
@@ -280,58 +233,7 @@ impl Store {
 
     /// Returns the database that holds `outbox`.
     fn database_of(&self, outbox: &OutboxConfig) -> Database {
-        self.elsewhere.get(&outbox.name).unwrap_or(&self.home).clone()
-    }
-
-    /// Returns the `doctor` findings for one outbox: its database, tables, leader, HTTP calls and order.
-    async fn outbox_findings(&self, config: &Config, outbox: &OutboxConfig) -> anyhow::Result<Vec<Finding>> {
-        let mut findings = Vec::new();
-        if let Some(database) = self.elsewhere.get(&outbox.name) {
-            findings = database.findings(process_micros()).await?;
-        }
-        let store = self.outbox(outbox)?;
-        findings.extend(store.findings().await?);
-        if let Some(table) = &outbox.append_only {
-            findings.extend(store.append_only_findings(table).await?);
-            // The rows cannot be read while the config does not fit the table.
-            if findings.iter().all(|finding| finding.code != "append-only-table") {
-                findings
-                    .extend(consign_store::internal::contradiction_findings(store.database(), table).await?);
-                findings.extend(consign_store::internal::sequence_finding(store.database(), table).await?);
-            }
-            if config.destinations.values().any(|destination| destination.imitates_debezium()) {
-                findings.extend(debezium::findings(config, store.database(), table).await?);
-            }
-        }
-        if let Ok(Some(owner)) = store.owner().await {
-            let text = format!("{owner} is the leader of this outbox in exclusive mode");
-            findings.push(if config.has_leader(outbox) {
-                Finding::fine("owner", &outbox.table, text)
-            } else {
-                Finding::warning(
-                    "mode-differs",
-                    &outbox.table,
-                    format!("{text}, so relays with this config stay on standby"),
-                    "set the same relay.mode for all relays of this outbox",
-                )
-            });
-        }
-        findings.extend(effects::findings(config, &store).await?);
-        if let Some(settings) = order_settings(config) {
-            let mut ordered = store.ordered(settings).ordered_findings().await?;
-            if outbox.append_only.is_some() {
-                // The source table's sequence defines the order, so only problems of the retry table's matter.
-                ordered.retain(|it| it.code != "outbox-order-sequence" || it.severity != Severity::Fine);
-            }
-            findings.extend(ordered);
-        }
-        if outbox.database.is_some() {
-            // Table names may repeat across databases.
-            for finding in &mut findings {
-                finding.subject = format!("outbox {:?}: {}", outbox.name, finding.subject);
-            }
-        }
-        Ok(findings)
+        self.shards.get(&outbox.name).map_or(&self.home, |shard| &shard.database).clone()
     }
 }
 
@@ -375,24 +277,4 @@ fn marker_mapping(inbox: &InboxConfig) -> anyhow::Result<MarkerMapping> {
         mapping = mapping.with_column(column, Identifier::column(actual)?)?;
     }
     Ok(mapping)
-}
-
-/// Returns the finding for an outbox whose separate database cannot be read.
-fn unreadable_finding(outbox: &OutboxConfig, error: &anyhow::Error) -> Finding {
-    Finding::error(
-        "store-unavailable",
-        format!("outbox {:?}", outbox.name),
-        format!("{error:#}"),
-        "start the outbox's database, or correct its url and password",
-    )
-}
-
-/// Returns the wall-clock time, used only by the finding about clock skew.
-#[expect(
-    clippy::disallowed_methods,
-    reason = "doctor only reports the skew between this clock and the database's"
-)]
-fn process_micros() -> i64 {
-    let since_epoch = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap_or_default();
-    i64::try_from(since_epoch.as_micros()).unwrap_or(i64::MAX)
 }

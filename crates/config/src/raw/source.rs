@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use toml::Value;
 
 sections! {
+    #[derive(Clone)]
     pub struct RawSource {
         /// Required. Your table, as `table` or `schema.table`.
         pub table: Option<String>,

@@ -7,6 +7,7 @@ use serde::{Serialize, Serializer};
 
 use crate::shape::{Shape, Shaped};
 
+#[derive(Clone)]
 pub struct Word(pub String);
 
 impl Shaped for Word {

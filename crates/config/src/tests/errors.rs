@@ -315,7 +315,7 @@ fn invalid_routes_are_rejected() {
         (
             "event_type = \"*\"",
             "event_type = \"*\"\nkey = \"{event}\"",
-            "16: route[0].key: \"{event}\" uses unknown placeholder \"event\": use event_type, aggregate_type, aggregate_id or business_key",
+            "16: route[0].key: \"{event}\" uses unknown placeholder \"event\": use event_type, aggregate_type, aggregate_id, business_key or outbox",
         ),
         (
             "\n[[consumer]]\nname",

@@ -45,7 +45,7 @@ fn everything_else_needs_a_restart_and_its_values_are_not_shown() {
         ("s3cr3t@mq", "n3w@mq", "destination.points.url"),
         ("[[route]]\n", "[relay]\nname = \"other\"\n\n[[route]]\n", "relay.name"),
         ("[[route]]\n", "[relay]\nmode = \"ordered\"\n\n[[route]]\n", "relay.mode"),
-        ("[[route]]\n", "[[outbox]]\n\n[[route]]\n", "outbox[0].name"),
+        ("[[route]]\n", "[[outbox]]\ntable = \"other\"\n\n[[route]]\n", "outbox[0].table"),
         ("compare = [", "prefetch = 7\nbatch = 7\ncompare = [", "consumer[0].prefetch"),
         (
             "[[route]]\n",

@@ -12,7 +12,18 @@ use crate::raw::Raw;
 use crate::{Config, push};
 
 #[derive(Clone, Default, PartialEq, Eq, Hash)]
+#[expect(clippy::struct_excessive_bools, reason = "independent facts about the config")]
 pub struct Settings {
+    /// `store.server_connections`.
+    pub server_connections: u32,
+    /// `inbox.push_outbox`.
+    pub push_outbox: Option<String>,
+    /// Whether an `[[outbox]]` entry has `each`.
+    pub has_each: bool,
+    /// Whether the config sets `relay.held_bytes`.
+    pub sets_held_bytes: bool,
+    /// Whether the config sets `relay.poll_max_milliseconds`.
+    pub sets_poll_max: bool,
     /// `relay.listen_channel`.
     pub listen_channel: Option<String>,
     /// Whether the mode is exclusive or an outbox has a source table, which always has a leader.
@@ -39,6 +50,12 @@ impl Settings {
         let url_consumers = raw.consumer.iter().filter(|it| it.push_to.as_deref().is_some_and(push::is_url));
         let direct = raw.consumer.iter().filter(|consumer| is_direct(consumer));
         let mut settings = Self {
+            server_connections: raw
+                .store
+                .as_ref()
+                .map_or(0, |store| store.server_connections.try_into().unwrap_or(u32::MAX)),
+            push_outbox: raw.inbox.push_outbox.clone(),
+            sets_poll_max: raw.relay.poll_max_milliseconds.is_some(),
             listen_channel: raw.relay.listen_channel.clone(),
             has_leader: raw.relay.mode == "exclusive" || has_source_table,
             text_outboxes: text_outboxes.map(|outbox| outbox.name.clone()).collect(),
@@ -51,8 +68,7 @@ impl Settings {
                 .iter()
                 .any(|consumer| consumer.ordered && !is_direct(consumer)),
             provider_secret_files: raw.consumer.iter().flat_map(|it| it.signing_files.clone()).collect(),
-            content_types: BTreeMap::new(),
-            route_keys: BTreeMap::new(),
+            ..Self::default()
         };
         for (name, destination) in &raw.destination {
             let Some(broker) = &destination.broker else { continue };

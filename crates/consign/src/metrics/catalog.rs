@@ -17,7 +17,7 @@ catalog! {
     STORE_UP = "consign_store_up" "1 if the database answered the last query, else 0.";
     OLDEST_PENDING = "consign_outbox_oldest_pending_seconds" "Age of the oldest event that is due but not yet sent; 0 if there is none.";
     EVENTS = "consign_outbox_events" "Events in the outbox table, by status.";
-    APPEND_ONLY_ROWS = "consign_append_only_rows" "Rows of a source table that wait, are not adopted, are passed by, or were deleted by other programs.";
+    APPEND_ONLY_ROWS = "consign_append_only_rows" "Rows of a source table that wait, are not adopted, are skipped, or were deleted by other programs.";
     FAILING_EVENTS = "consign_outbox_failing_events" "Pending events whose last publish attempt failed.";
     UNROUTED_EVENTS = "consign_outbox_unrouted_events" "Pending events that match no route.";
     FREE_PARTITIONS = "consign_order_free_partitions" "Partitions that no relay holds; their events are not being published.";

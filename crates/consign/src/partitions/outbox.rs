@@ -130,6 +130,17 @@ impl<D: Backend> RelayOutbox<D> {
         let write = |reporter: String, problem, duration| async move {
             home.report_problem(&reporter, &problem, duration).await
         };
+        self.report_problems_with(write, stop).await;
+    }
+
+    /// Like [`Self::report_problems`]. `write` stores a problem; see [`problems::report`].
+    pub(crate) async fn report_problems_with<F>(
+        &self,
+        write: impl Fn(String, Problem, Duration) -> F,
+        stop: Shutdown,
+    ) where
+        F: Future<Output = Result<(), StoreError>>,
+    {
         let hidden_rows = watch::Sender::new(None);
         let current = || {
             let waiting = self.source_outbox().and_then(waiting_rows);

@@ -10,10 +10,11 @@ use consign_core::ports::{Claimed, OutboxStore, StoreError};
 use consign_core::settle::{SettleBatch, Settled, SweepRequest, Swept};
 use consign_core::systemic::{SystemicFailure, SystemicFailureNote};
 use consign_store::Backend;
-use consign_store::internal::take_marking_failure;
+use consign_store::internal::{record_activity, take_marking_failure};
 use tokio::time::Instant;
 
 use crate::consumer::progress::one_line;
+use crate::group::Member;
 use crate::partitions::RelayOutbox;
 
 /// Work that has failed for this long is stalled.
@@ -124,21 +125,23 @@ impl State {
     }
 }
 
-/// An outbox that records the results of its claims and settles in [`Stalls`].
+/// An outbox that claims within the limits of its process, and records the results of its claims and settles in
+/// [`Stalls`].
 pub(crate) struct WatchedOutbox<B> {
     outbox: RelayOutbox<B>,
     stalls: Arc<Stalls>,
+    member: Member,
 }
 
 impl<B> WatchedOutbox<B> {
-    pub(crate) const fn new(outbox: RelayOutbox<B>, stalls: Arc<Stalls>) -> Self {
-        Self { outbox, stalls }
+    pub(crate) const fn new(outbox: RelayOutbox<B>, stalls: Arc<Stalls>, member: Member) -> Self {
+        Self { outbox, stalls, member }
     }
 }
 
 impl<B: Backend> OutboxStore for WatchedOutbox<B> {
     async fn claim(&self, request: ClaimRequest) -> Result<Claimed, StoreError> {
-        let result = self.outbox.claim(request).await;
+        let result = self.member.claim(request, |request| self.outbox.claim(request)).await;
         self.stalls.record_claim(result.as_ref().err());
         if let Ok(claimed) = &result {
             let skipped_rows = self.outbox.table().rejected_rows().map(|problem| problem.detail);
@@ -149,6 +152,8 @@ impl<B: Backend> OutboxStore for WatchedOutbox<B> {
 
     async fn settle(&self, batch: &SettleBatch) -> Result<Vec<Settled>, StoreError> {
         let result = self.outbox.settle(batch).await;
+        record_activity(self.outbox.table());
+        self.member.record_settle();
         let statuses = batch.settlements.iter().map(|settlement| settlement.to().status());
         let marking_failure = self.outbox.source_outbox().and_then(take_marking_failure);
         match (&result, marking_failure) {

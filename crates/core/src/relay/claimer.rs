@@ -28,8 +28,7 @@ const MUTANT_TOKEN: [u8; 16] = [7; 16];
 impl<D: RandomSource> Relay<D> {
     /// Returns whether the relay may claim, and has room for a full batch in both rows and bytes.
     pub(super) fn has_capacity(&self) -> bool {
-        let held_bytes = self.destinations.values().map(DestinationState::held_weight).sum::<usize>()
-            + self.chains.weight();
+        let held_bytes = self.held_bytes();
         let RelaySettings { batch_bytes, held_bytes: held_bytes_max, .. } = self.settings;
         // A suspected poison message is published while the relay holds no other row.
         let has_suspect = self.alone.is_some() || self.alone_publish.is_some();
@@ -45,6 +44,10 @@ impl<D: RandomSource> Relay<D> {
             && (self.has_room_for_batch(self.held()) || !is_enabled(Safeguard::RoomBeforeClaim))
             // A relay that holds nothing can always claim.
             && held_bytes + batch_bytes <= held_bytes_max.max(batch_bytes)
+    }
+
+    fn held_bytes(&self) -> usize {
+        self.destinations.values().map(DestinationState::held_weight).sum::<usize>() + self.chains.weight()
     }
 
     /// Returns whether a relay that holds `rows` rows may claim another batch.
@@ -87,6 +90,7 @@ impl<D: RandomSource> Relay<D> {
         let mut request = ClaimRequest::new(limit, self.settings.batch_bytes, self.settings.lease, bits, now);
         request.rewinds = self.rewind.count;
         request.stalled_types = self.stalled_types();
+        request.held_bytes = self.held_bytes();
         self.claiming = true;
         self.commands.push_back(Command::Claim(request));
     }

@@ -8,7 +8,8 @@
 //! - Without a sequence there is no order to keep.
 //! - A serial sequence gets a *horizon*: its highest value before the pass. A row up to the horizon was numbered before
 //!   the pass began, so the earlier rows of its aggregate had committed by then, and the cursor has not missed them.
-//! - Otherwise, ordered mode searches for earlier rows after each read, and the default mode ends the pass.
+//!   A pass without a horizon ends after its first read, and the next one gets a horizon if that read was full.
+//! - With any other sequence, ordered mode searches for earlier rows after each read, and the default mode ends the pass.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,6 +1,6 @@
 //! The overview's list of what is wrong, each with its cause and a link to the affected records.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use consign::metrics::Metric;
 use consign::metrics::catalog::{
@@ -9,10 +9,12 @@ use consign::metrics::catalog::{
     OLDEST_PENDING, OTHER_QUEUE_MESSAGES, PUBLISHES, QUEUE_CONSUMERS, QUEUE_MESSAGES, QUEUE_PARTITIONS,
     UNROUTED_EVENTS,
 };
+use consign_config::internal::MANY_OUTBOXES;
 use consign_operations::dead::dead_letter_queues;
 use consign_operations::output::printable;
 use maud::{Markup, html};
 
+use super::overview::WORST_SHOWN;
 use super::parts::Level::{self, Bad, Warning};
 use super::parts::{format_duration, format_number};
 use super::visit::Visit;
@@ -45,7 +47,7 @@ const RULES: [Rule; 24] = [
     (Bad, (FAILING_EVENTS, &[], if_positive), FAILING, ["failing events: ", "Their last publish attempt failed."], ["发送失败的事件：", "最近一次发送失败。"]),
     (Bad, (UNROUTED_EVENTS, &[], if_positive), WAITING, ["events without a route: ", "No [[route]] matches their type."], ["没有路由的事件：", "没有匹配其类型的 [[route]]。"]),
     (Bad, (APPEND_ONLY_ROWS, &["*", "not_adopted"], if_positive), ("doctor", None), ["rows that wait for a choice: ", "They may already be published. Run consign adopt."], ["等待选择的行：", "它们可能已经发布过。请运行 consign adopt。"]),
-    (Bad, (APPEND_ONLY_ROWS, &["*", "passed_by"], if_positive), ("doctor", None), ["rows that the relay passes by: ", "They cannot be read, moved or deleted."], ["被 relay 跳过的行：", "无法读取、移动或删除这些行。"]),
+    (Bad, (APPEND_ONLY_ROWS, &["*", "passed_by"], if_positive), ("doctor", None), ["rows that the relay skips: ", "They cannot be read, moved or deleted."], ["被 relay 跳过的行：", "无法读取、移动或删除这些行。"]),
     (Bad, (APPEND_ONLY_ROWS, &["*", "deleted_by_others"], if_positive), ("doctor", None), ["rows deleted by another program: ", "Their events may be lost."], ["被其他程序删除的行：", "对应的事件可能已丢失。"]),
     (Bad, (QUEUE_CONSUMERS, &[], if_zero), ("flow", None), ["no consumer is connected to its queue", "The consumer is not running, or cannot reach the broker."], ["队列没有消费者", "消费者未运行，或无法连接中间件。"]),
     (Bad, (FREE_PARTITIONS, &[], if_positive), ("flow", None), ["partitions without a relay: ", "Their events wait until a running relay takes them over."], ["没有 relay 的分区：", "其中的事件要等到有 relay 接管。"]),
@@ -91,6 +93,10 @@ fn is_external(visit: &Visit<'_>, consumer: &str) -> bool {
     visit.config.consumers.iter().any(|it| it.is_external() && it.consumer.name() == consumer)
 }
 
+fn and_more(visit: &Visit<'_>, count: usize) -> String {
+    visit.say(format!("and {count} more with the same problem"), format!("另有 {count} 项存在相同问题"))
+}
+
 /// Returns a warning if a pause may have no effect on this consumer.
 pub fn external_pause(visit: &Visit<'_>, consumer: &str) -> Option<&'static str> {
     is_external(visit, consumer).then(|| {
@@ -126,8 +132,15 @@ pub fn render_alerts(visit: &Visit<'_>, figures: &Figures) -> Vec<Markup> {
         });
         // A backlog is an alert only for an external consumer.
         sums.retain(|name, _| metric != QUEUE_MESSAGES || is_external(visit, name));
-        for (name, number) in sums.into_iter().filter_map(|(name, sum)| Some((name, judge(sum)?))) {
-            let [headline, usual] = visit.say(english, chinese);
+        let mut raised: Vec<_> =
+            sums.into_iter().filter_map(|(name, sum)| Some((name, sum, judge(sum)?))).collect();
+        let [headline, usual] = visit.say(english, chinese);
+        let mut hidden = 0;
+        if raised.len() > MANY_OUTBOXES {
+            raised.sort_by(|(_, one, _), (_, other, _)| other.total_cmp(one));
+            hidden = raised.split_off(WORST_SHOWN).len();
+        }
+        for (name, _, number) in raised {
             let usual = external_pause(visit, name).filter(|_| metric == CONSUMER_PAUSED).unwrap_or(usual);
             let own: Vec<&str> = std::iter::once(name).chain(labels.iter().skip(1).copied()).collect();
             // An open circuit has no error of its own; the failures that opened it have.
@@ -139,6 +152,9 @@ pub fn render_alerts(visit: &Visit<'_>, figures: &Figures) -> Vec<Markup> {
             let link = visit.link(page, &fields);
             let line = format!("{name} · {headline}{number}");
             raise(level, format!("need {rule} {name}"), link, line, cause.as_deref().unwrap_or(usual));
+        }
+        if hidden > 0 {
+            raise(level, format!("need {rule}"), visit.link("doctor", &[]), and_more(visit, hidden), usual);
         }
     }
     // One alert per non-empty queue to which consumers route their dead letters, naming these consumers.
@@ -172,10 +188,22 @@ pub fn render_alerts(visit: &Visit<'_>, figures: &Figures) -> Vec<Markup> {
         let line = format!("{name} · {}", visit.say("not ready", "未就绪"));
         raise(Bad, format!("unready {name}"), visit.link("flow", &[]), line, &process.unready.join("; "));
     }
+    // One alert per outbox that a ready process cannot serve.
+    let processes = visit.site.dashboard.board.processes();
+    let unserved: BTreeSet<&String> = processes.iter().flat_map(|process| &process.unserved).collect();
+    let cause = visit
+        .say("Its events wait. The other outboxes are not affected.", "其事件将等待，其他发件箱不受影响。");
+    for line in unserved.iter().take(WORST_SHOWN) {
+        raise(Bad, format!("unserved {line}"), visit.link("doctor", &[]), (*line).clone(), cause);
+    }
+    if let hidden @ 1.. = unserved.len().saturating_sub(WORST_SHOWN) {
+        raise(Bad, "unserved".into(), visit.link("doctor", &[]), and_more(visit, hidden), cause);
+    }
     // The rules above cannot judge a number that could not be read.
     let failed_polls = crate::lock(&visit.site.dashboard.failed_polls).clone();
-    for (place, failure) in failed_polls {
-        let Some(failure) = failure else { continue };
+    for (place, failure) in
+        failed_polls.into_iter().filter_map(|(place, it)| Some((place, it?))).take(WORST_SHOWN)
+    {
         let line = format!("{place} · {}", visit.say("some numbers cannot be read", "部分数据无法读取"));
         raise(Warning, format!("unread {place}"), visit.link("doctor", &[]), line, &failure);
     }

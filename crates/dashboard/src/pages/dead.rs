@@ -3,14 +3,15 @@
 use std::collections::BTreeMap;
 
 use consign::metrics::catalog::DEAD_QUEUE_MESSAGES;
-use consign_config::Config;
+use consign_config::internal::for_each_outbox;
 use consign_config::parts::missing_schema;
+use consign_config::{Config, OutboxConfig};
 use consign_core::ports::StoreError;
 use consign_operations::dead::{Letter, LetterId, Verb, find, notes_on_queues};
 use consign_operations::dry_run::{Outcome, try_message};
 use consign_operations::external::dead_queues;
 use consign_operations::internal::of_half;
-use consign_store::criteria::{Count, FoundEvent};
+use consign_store::criteria::{Count, FoundEvent, Page, Position};
 use hyper::StatusCode;
 use maud::{Markup, html};
 use percent_encoding::{AsciiSet, CONTROLS, percent_decode_str, utf8_percent_encode};
@@ -48,11 +49,8 @@ async fn render_list(visit: &Visit<'_>, notice_on_top: &Markup) -> Answer {
     let after = visit.field("after").and_then(|id| id.parse().ok());
     let link = |more: &[(&str, &str)]| visit.link("dead", &[&*fields, more].concat());
     let reads_outbox = |name: &str| visit.field("outbox").is_none_or(|only| only == name) && after.is_none();
-    for outbox in config.outboxes.iter().filter(|outbox| reads_outbox(&outbox.name)) {
-        let criteria = filter::read_criteria(visit, Some(outbox), "DEAD").await?;
-        let page =
-            visit.store(None).await?.outbox(outbox)?.find(&criteria, false, position.as_ref(), SHOWN).await;
-        let page = note_missing_table(config.produces(), page, &mut failures)?;
+    let selected = config.outboxes.iter().filter(|outbox| reads_outbox(&outbox.name)).collect();
+    for (outbox, page) in read_outboxes(visit, selected, position.as_ref(), &mut failures).await? {
         further.extend(page.next.map(|next| {
             let link = link(&[("outbox", &outbox.name), ("due", &next.due_at), ("id", &next.event_id)]);
             filter::next(visit, &link, page.is_cut.then(|| date(&*next.due_at)))
@@ -145,6 +143,34 @@ fn render_queue_notices(visit: &Visit<'_>) -> Vec<Markup> {
         Some(Level::Bad.notice(text(line.as_str())))
     });
     notices.collect()
+}
+
+/// Reads a page of DEAD events from each outbox. Of several outboxes, one that cannot be read gets a note.
+async fn read_outboxes<'c>(
+    visit: &Visit<'_>,
+    outboxes: Vec<&'c OutboxConfig>,
+    start: Option<&Position>,
+    notes: &mut Vec<String>,
+) -> Result<Vec<(&'c OutboxConfig, Page<FoundEvent, Position>)>, Failure> {
+    let is_one_of_several = visit.config.outboxes.len() > 1;
+    let read = |outbox| async move {
+        let criteria = filter::read_criteria(visit, Some(outbox), "DEAD").await?;
+        let store = visit.store(Some(outbox)).await?.outbox(outbox)?;
+        Ok::<_, Failure>(store.find(&criteria, false, start, SHOWN).await)
+    };
+    let mut pages = Vec::new();
+    for (outbox, page) in for_each_outbox(outboxes, read).await {
+        let named = |note| if is_one_of_several { format!("outbox {:?}: {note}", outbox.name) } else { note };
+        let mut missing = Vec::new();
+        match page.and_then(|page| note_missing_table(visit.config.produces(), page, &mut missing)) {
+            Err(failure) if is_one_of_several && failure.status.is_server_error() => {
+                missing.push(format!("its dead letters are not listed: {}", failure.text));
+            }
+            page => pages.push((outbox, page?)),
+        }
+        notes.extend(missing.into_iter().map(named));
+    }
+    Ok(pages)
 }
 
 /// Turns a missing or forbidden table into a note, so that the other tables are still listed.

@@ -4,8 +4,9 @@
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use consign_core::finding::{Finding, Severity};
-use consign_operations::doctor::findings;
+use consign_config::internal::{OutboxFinding, has_shards};
+use consign_core::finding::Severity;
+use consign_operations::internal::{Shown, findings_by_outbox, select_findings};
 use hyper::header::REFRESH;
 use maud::{Markup, html};
 use tokio::time::Instant;
@@ -22,7 +23,7 @@ const FRESH: Duration = Duration::from_mins(1);
 pub struct Inspection {
     is_running: bool,
     /// The end time and result of the last inspection.
-    last: Option<(Instant, Result<Vec<Finding>, String>)>,
+    last: Option<(Instant, Result<Vec<OutboxFinding>, String>)>,
 }
 
 pub fn show(visit: &Visit<'_>) -> Reply {
@@ -33,7 +34,7 @@ pub fn show(visit: &Visit<'_>) -> Reply {
             @let age = format_duration(ended.elapsed().as_secs_f64());
             p.quiet { (visit.say(format!("Checked {age} ago."), format!("{age} 前的结果。"))) }
             @match found {
-                Ok(found) => (list(visit, found)),
+                Ok(found) => (list(visit, &found)),
                 Err(why) => (Level::Bad.notice(prose_with_links(visit, why.as_str()))),
             }
         }
@@ -48,17 +49,21 @@ fn refresh_inspection(visit: &Visit<'_>, shared: &Arc<Mutex<Inspection>>) -> Ins
     let mut inspection = lock(shared);
     if !inspection.is_running && inspection.last.as_ref().is_none_or(|(ended, _)| ended.elapsed() >= FRESH) {
         inspection.is_running = true;
-        let config = visit.site.dashboard.latest_config();
+        let deployment = visit.site.dashboard.deployment();
         let shared = Arc::clone(shared);
         tokio::spawn(async move {
-            let found = findings(&config).await.map_err(|error| format!("{error:#}"));
+            // Connections to several databases count towards the bound of each server.
+            let store = if has_shards(&deployment.config) { deployment.store().await.ok() } else { None };
+            let found =
+                findings_by_outbox(&deployment.config, store).await.map_err(|error| format!("{error:#}"));
             *lock(&shared) = Inspection { is_running: false, last: Some((Instant::now(), found)) };
         });
     }
     inspection.clone()
 }
 
-fn list(visit: &Visit<'_>, mut found: Vec<Finding>) -> Markup {
+fn list(visit: &Visit<'_>, all: &[OutboxFinding]) -> Markup {
+    let Shown { findings: mut found, total } = select_findings(all);
     found.sort_by_key(|finding| std::cmp::Reverse(finding.severity));
     let rows = found.iter().map(|finding| {
         let severity = match finding.severity {
@@ -70,5 +75,6 @@ fn list(visit: &Visit<'_>, mut found: Vec<Finding>) -> Markup {
             html! { (prose_with_links(visit, finding.text.as_str())) " " code.quiet { (finding.code) } };
         [severity, text(finding.subject.as_str()), what, prose_with_links(visit, finding.fix.as_str())]
     });
-    table(visit.say(["Severity", "Subject", "Finding", "Fix"], ["级别", "对象", "发现", "解决办法"]), rows)
+    let headings = visit.say(["Severity", "Subject", "Finding", "Fix"], ["级别", "对象", "发现", "解决办法"]);
+    html! { @if let Some(total) = total { p { (total) } } (table(headings, rows)) }
 }

@@ -59,7 +59,7 @@ pub async fn replay(visit: &Visit<'_>) -> Answer {
     let config = visit.config;
     let store = visit.store(Some(outbox)).await?;
     let outbox = store.outbox(outbox)?;
-    let mut pushes = PushReplay::open(&visit.site.dashboard.config, store).await?;
+    let mut pushes = PushReplay::open(&visit.site.dashboard.latest_config(), store).await?;
     let replayed = horizon::replay(config, config.inbox.replay_horizon, &outbox, id, &visit.audit()).await?;
     // The trace on the next page shows a push that could not be replayed.
     pushes.replay(&outbox, &[replayed], Some(&visit.audit())).await?;
@@ -75,7 +75,7 @@ pub async fn open_places(visit: &Visit<'_>) -> Arc<Places> {
     if let Some(places) = lock(&visit.site.places).clone() {
         return places;
     }
-    let places = Arc::new(Places::open(&visit.site.dashboard.config, TIMEOUT).await);
+    let places = Arc::new(Places::open(&visit.site.dashboard.latest_config(), TIMEOUT).await);
     *lock(&visit.site.places) = places.are_open().then(|| Arc::clone(&places));
     places
 }

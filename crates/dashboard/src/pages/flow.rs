@@ -5,11 +5,12 @@ use consign::metrics::catalog::{
     QUEUE_MESSAGES,
 };
 use consign_config::OutboxConfig;
+use consign_config::internal::MANY_OUTBOXES;
 use consign_core::relay::Order;
 use maud::{Markup, html};
 
 use super::frame;
-use super::parts::{Level, equivalent_command, format_number, prose_with_links, table, text};
+use super::parts::{Level, equivalent_command, format_number, prose_with_links, table, tabs, text};
 use super::visit::{Answer, Failure, Visit};
 use crate::board::Figures;
 use crate::sampler;
@@ -18,7 +19,16 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
     let config = visit.config;
     let mut partition_tables = Vec::new();
     if config.relay.settings.order != Order::Competing {
-        for outbox in &config.outboxes {
+        let mut shown = &config.outboxes[..];
+        if shown.len() > MANY_OUTBOXES
+            && let Ok(chosen) = visit.outbox()
+        {
+            let link = |name| visit.link("flow", &[("outbox", name)]);
+            partition_tables
+                .push(tabs(shown.iter().map(|it| (&*it.name, link(&it.name), it.name == chosen.name))));
+            shown = std::slice::from_ref(chosen);
+        }
+        for outbox in shown {
             partition_tables.push(
                 render_partitions(visit, outbox).await.unwrap_or_else(|failure| {
                     Level::Bad.notice(prose_with_links(visit, failure.text.as_str()))

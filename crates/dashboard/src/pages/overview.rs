@@ -1,9 +1,12 @@
 //! Current problems, history and the numbers of each step, served from memory.
 
+use std::collections::BTreeMap;
+
 use consign::metrics::catalog::{
     DELIVERIES, DELIVERY_DELAY, EVENTS, INBOX_OPEN, OLDEST_PENDING, PUBLISH_DURATION, PUBLISHES,
     QUEUE_MESSAGES,
 };
+use consign_config::internal::MANY_OUTBOXES;
 use hyper::StatusCode;
 use maud::{Markup, html};
 use serde_json::json;
@@ -14,6 +17,10 @@ use super::{alerts, charts, flow, frame};
 use crate::board::Figures;
 use crate::lock;
 use crate::reply::Reply;
+
+/// With many outboxes, the overview shows their total, and this many of those whose oldest event has waited so long.
+pub const WORST_SHOWN: usize = 5;
+const WORTH_SHOWING_SECONDS: f64 = 5.0;
 
 pub fn show(visit: &Visit<'_>) -> Reply {
     let dashboard = &visit.site.dashboard;
@@ -43,16 +50,29 @@ pub fn serve_live_values(visit: &Visit<'_>) -> Reply {
 }
 
 fn render_outboxes(visit: &Visit<'_>, figures: &Figures) -> Markup {
-    let outboxes = visit.config.outboxes.iter().filter(|_| visit.config.produces()).map(|outbox| {
-        let name = outbox.name.as_str();
+    let row = |name: &str, oldest: Option<f64>| {
         let events = |status| figures.sum(EVENTS, &[name, status]).map(format_number);
-        (name, [events("new"), events("sending"), figures.sum(OLDEST_PENDING, &[name]).map(format_duration)])
-    });
+        [events("new"), events("sending"), oldest.map(format_duration)]
+    };
+    let names = visit.config.outboxes.iter().filter(|_| visit.config.produces()).map(|it| it.name.as_str());
+    let ages: BTreeMap<&str, f64> = figures.list_series(OLDEST_PENDING, &[]).collect();
+    let mut shown: Vec<(&str, Option<f64>)> = names.map(|name| (name, ages.get(name).copied())).collect();
+    let count = shown.len();
+    let total = visit.say(format!("All {count} outboxes"), format!("全部 {count} 个发件箱"));
+    let mut outboxes = Vec::new();
+    if count > MANY_OUTBOXES {
+        outboxes.push((total.as_str(), row("*", ages.values().copied().reduce(f64::max))));
+        // An outbox that cannot be read comes first. Waits below a few seconds would only make the list flicker.
+        shown.retain(|(_, age)| age.is_none_or(|age| age >= WORTH_SHOWING_SECONDS));
+        shown.sort_by(|(_, one), (_, other)| other.unwrap_or(f64::MAX).total_cmp(&one.unwrap_or(f64::MAX)));
+        shown.truncate(WORST_SHOWN);
+    }
+    outboxes.extend(shown.into_iter().map(|(name, age)| (name, row(name, age))));
     let words = visit.say(
         ["Outboxes", "Events committed by your service.", "waiting", "sending", "oldest"],
         ["发件箱", "事件行已提交。", "等待中", "发送中", "最早"],
     );
-    render_card(visit, 0, words, outboxes)
+    render_card(visit, 0, words, outboxes.into_iter())
 }
 
 fn render_destinations(visit: &Visit<'_>, figures: &Figures) -> Markup {

@@ -147,7 +147,14 @@ pub fn table<const N: usize>(headings: [&str; N], rows: impl IntoIterator<Item =
 
 /// Renders links as tabs. The flag marks the current tab.
 pub fn tabs<'t>(links: impl IntoIterator<Item = (&'t str, String, bool)>) -> Markup {
-    html! { div.tabs { @for (name, link, is_here) in links { a href=(link) aria-current=[is_here.then_some("true")] { (name) } } } }
+    const TABS_MAX: usize = 12;
+    let links: Vec<_> = links.into_iter().collect();
+    let row = html! { div.tabs { @for (name, link, is_here) in &links { a href=(link) aria-current=[is_here.then_some("true")] { (name) } } } };
+    if links.len() <= TABS_MAX {
+        return row;
+    }
+    let current = links.iter().find(|(.., is_here)| *is_here).map_or("…", |(name, ..)| name);
+    html! { details.choices { summary { (current) " (" (links.len()) ")" } (row) } }
 }
 
 /// Renders the equivalent `consign` command, with each argument quoted for the shell.

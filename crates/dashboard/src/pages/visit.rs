@@ -20,7 +20,7 @@ use percent_encoding::percent_decode_str;
 use super::Site;
 use crate::access::{AuthMethod, Refusal, Visitor, find_cookies};
 use crate::reply::Reply;
-use crate::{HOME, lock, store_of};
+use crate::{Deployment, HOME, lock, store_of};
 
 /// The name and allowed values of a preference, which a link sets and a cookie stores.
 type Choice = (&'static str, &'static [&'static str]);
@@ -41,6 +41,7 @@ pub struct Failure {
 pub struct Visit<'v> {
     pub site: &'v Site,
     pub config: &'v Config,
+    deployment: &'v Deployment,
     pub peer: IpAddr,
     pub visitor: Result<Visitor, Refusal>,
     /// The first path segment. `subject` is the rest of the path.
@@ -56,7 +57,7 @@ pub struct Visit<'v> {
 }
 
 impl<'v> Visit<'v> {
-    pub fn new(site: &'v Site, peer: IpAddr, head: &'v Parts) -> Self {
+    pub fn new(site: &'v Site, deployment: &'v Deployment, peer: IpAddr, head: &'v Parts) -> Self {
         let path = site.path(&head.uri).trim_start_matches('/');
         let (page, rest) = path.split_once('/').unwrap_or((path, ""));
         let preferred = head
@@ -68,7 +69,8 @@ impl<'v> Visit<'v> {
             preferred.split(',').find_map(|tag| find_allowed_value(LANGUAGE, tag.trim().get(..2)?));
         let mut visit = Self {
             site,
-            config: &site.dashboard.config,
+            config: &deployment.config,
+            deployment,
             peer,
             visitor: site.gate.identify_visitor(peer, &head.headers),
             page,
@@ -217,7 +219,7 @@ impl<'v> Visit<'v> {
                 "此页面需要访问数据库。",
             ));
         }
-        Ok(dashboard.store().await?)
+        Ok(self.deployment.store().await?)
     }
 
     pub fn failure(&self, status: StatusCode, english: &str, chinese: &str) -> Failure {

@@ -5,6 +5,7 @@ use std::str::FromStr;
 
 use crate::output::Payload;
 use anyhow::{Context, bail};
+use consign_config::internal::MANY_OUTBOXES;
 use consign_config::{Config, OutboxConfig};
 use consign_core::delivery::Message;
 use consign_core::event::EventId;
@@ -47,7 +48,11 @@ impl LetterId {
 
 /// Returns the outbox with this name, or the only outbox if `name` is `None`.
 pub fn outbox<'a>(config: &'a Config, name: Option<&str>) -> anyhow::Result<&'a OutboxConfig> {
-    let names = || config.outboxes.iter().map(|outbox| outbox.name.as_str()).collect::<Vec<_>>().join(", ");
+    let names = || {
+        let first = config.outboxes.iter().take(MANY_OUTBOXES).map(|outbox| outbox.name.as_str());
+        let more = (config.outboxes.len() > MANY_OUTBOXES).then_some("and more");
+        first.chain(more).collect::<Vec<_>>().join(", ")
+    };
     match (name, config.outboxes.as_slice()) {
         (None, [only]) => Ok(only),
         (None, _) => bail!("there are several outboxes: write outbox/NAME:EVENT_ID with one of {}", names()),

@@ -2,16 +2,17 @@
 
 use std::time::Duration;
 
+use consign_config::internal::{for_each_outbox, has_shards};
 use consign_config::parts::{Store, missing_schema};
 use consign_config::{Config, ConsumerConfig};
 use consign_store::destination::DestinationFilter;
 use consign_store::record::DeadFilter;
 
 use super::elsewhere;
-use super::letter::{Letter, LetterId};
+use super::letter::{self, Letter, LetterId};
 use crate::age;
 use crate::external::{DeadQueue, dead_queues};
-use crate::internal::of_half;
+use crate::internal::{is_unavailable, of_half};
 
 /// Maximum number of dead letters that a dry run counts.
 pub const COUNTED_MAX: u32 = 100_000;
@@ -22,6 +23,9 @@ pub struct Filters {
     /// Only dead letters of the outbox, or only those of consumers.
     #[arg(long, value_enum)]
     side: Option<Side>,
+    /// Only events of this outbox.
+    #[arg(long, value_name = "NAME", conflicts_with = "consumer")]
+    outbox: Option<String>,
     /// Only this event or message type.
     #[arg(long = "type", value_name = "TYPE")]
     letter_type: Option<String>,
@@ -72,6 +76,7 @@ impl Filters {
     /// Returns whether any filter is set.
     pub const fn any(&self) -> bool {
         self.side.is_some()
+            || self.outbox.is_some()
             || self.letter_type.is_some()
             || self.destination.is_some()
             || self.consumer.is_some()
@@ -93,6 +98,9 @@ impl Filters {
     /// Returns an error message if the filters contradict each other.
     pub fn usage_error(&self) -> Option<String> {
         match (&self.destination, &self.consumer, self.side) {
+            (None, None, Some(Side::Inbox)) if self.outbox.is_some() => {
+                Some("--outbox is for events, and --side inbox has none: remove one of them".into())
+            }
             (Some(_), Some(_), _) => {
                 Some("--destination is for events and --consumer is for deliveries: give one of them".into())
             }
@@ -120,17 +128,19 @@ impl Filters {
         let mut listing = Listing::default();
         let mut failed = None;
         let mut answered = false;
+        let mut unread = Vec::new();
         for side in self.sides() {
             // `of_half` turns a missing table into an empty list, unless the user selected that side or the
             // config uses it.
             let is_selected = self.only_side().is_some();
             let letters = match side {
-                Side::Outbox => {
-                    of_half(is_selected || config.produces(), self.list_events(store, config, limit).await)
-                }
+                Side::Outbox => of_half(
+                    is_selected || config.produces(),
+                    self.list_events(store, config, limit, &mut unread).await,
+                ),
                 Side::Inbox => of_half(
                     is_selected || config.consumes(),
-                    self.list_deliveries(store, config, limit).await,
+                    self.list_deliveries(store, config, limit, &mut unread).await,
                 ),
             };
             match letters {
@@ -139,14 +149,17 @@ impl Filters {
                     listing.letters.extend(letters);
                 }
                 Err(error) => {
-                    let missing = missing_schema(&error).filter(|_| self.only_side().is_none());
+                    // The outboxes in other databases can be listed without that of `[store]`.
+                    let outage = (has_shards(config) && is_unavailable(&error)).then(|| format!("{error:#}"));
+                    let missing = missing_schema(&error).or(outage).filter(|_| self.only_side().is_none());
                     let Some(missing) = missing else { return Err(error) };
                     listing.notes.push(format!("{} is not listed: {missing}", side.words()));
                     failed = Some(error);
                 }
             }
         }
-        let is_complete = failed.is_none();
+        let is_complete = failed.is_none() && unread.is_empty();
+        listing.notes.append(&mut unread);
         // Notes are enough only if one side could be listed.
         if let (Some(error), false) = (failed, answered) {
             return Err(error);
@@ -162,13 +175,33 @@ impl Filters {
         Ok((listing, is_complete))
     }
 
-    async fn list_events(&self, store: &Store, config: &Config, limit: u32) -> anyhow::Result<Vec<Letter>> {
+    /// Lists the outboxes' dead letters. With several outboxes, adds a note to `unread` for each that cannot be read.
+    async fn list_events(
+        &self,
+        store: &Store,
+        config: &Config,
+        limit: u32,
+        unread: &mut Vec<String>,
+    ) -> anyhow::Result<Vec<Letter>> {
+        let outboxes = match &self.outbox {
+            Some(name) => std::slice::from_ref(letter::outbox(config, Some(name))?),
+            None => &config.outboxes,
+        };
         let destination = self.destination.as_ref();
         let destination = destination.map(|name| DestinationFilter::new(name.as_str(), &config.routes));
         let filter = DeadFilter { destination, ..self.to_store_filter(limit) };
         let mut letters = Vec::new();
-        for outbox in &config.outboxes {
-            for event in store.outbox(outbox)?.dead(&filter).await? {
+        let filter = &filter;
+        let read = |outbox| async move { anyhow::Ok(store.outbox(outbox)?.dead(filter).await?) };
+        for (outbox, events) in for_each_outbox(outboxes, read).await {
+            let events = match events {
+                Err(error) if outboxes.len() > 1 && config.produces() => {
+                    unread.push(format!("outbox {:?} is not listed: {error:#}", outbox.name));
+                    continue;
+                }
+                events => events?,
+            };
+            for event in events {
                 let id = LetterId::of_event(config, outbox, &event.event_id);
                 letters.push(Letter::of_event(config, id, outbox, event));
             }
@@ -182,6 +215,7 @@ impl Filters {
         store: &Store,
         config: &Config,
         limit: u32,
+        unread: &mut Vec<String>,
     ) -> anyhow::Result<Vec<Letter>> {
         let filter = DeadFilter {
             consumer: self.consumer.clone(),
@@ -195,7 +229,7 @@ impl Filters {
             config.direct_consumers().filter(|(name, _)| self.only_side().is_some() && self.includes(name))
         {
             let of_destination = Self { destination: Some(to.to_string()), ..self.clone() };
-            letters.extend(of_destination.list_events(store, config, limit).await?);
+            letters.extend(of_destination.list_events(store, config, limit, unread).await?);
         }
         if let Some(outbox) = config.push_outbox().filter(|_| self.only_side().is_some()) {
             for consumer in
@@ -250,7 +284,7 @@ impl Filters {
 
     /// Returns the side that `--side`, `--destination` or `--consumer` selects.
     fn only_side(&self) -> Option<Side> {
-        let by_destination = self.destination.is_some().then_some(Side::Outbox);
+        let by_destination = (self.destination.is_some() || self.outbox.is_some()).then_some(Side::Outbox);
         let by_consumer = self.consumer.is_some().then_some(Side::Inbox);
         self.side.or(by_destination).or(by_consumer)
     }

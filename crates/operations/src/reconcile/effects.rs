@@ -143,10 +143,11 @@ fn events(
 ) -> anyhow::Result<Segment> {
     let outbox = sender.store.clone().with_context(|| format!("outbox {}", sender.name))?;
     let producer = Arc::clone(&sender.config);
+    let outbox_name = sender.outbox.name.clone();
     let receiver = receiver.clone();
     let entry = move |OutboxRow { walked, .. }| {
         let event = &walked.event;
-        let at_most = match reach::reaches_consumer(&producer, event, &receiver) {
+        let at_most = match reach::reaches_consumer(&producer, &outbox_name, event, &receiver) {
             Reach::Misses => return None,
             _ if !walked.is_sent => Weight::Unsent,
             _ if event.created_at_micros < since => Weight::Excused,

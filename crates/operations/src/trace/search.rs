@@ -160,7 +160,7 @@ async fn by_waiting_row(tracer: Tracer<'_>, report: &mut Report, failures: &mut 
                 let why = "the row is not pending, so relays ignore it: give it a value of `pending` in [outbox.source]";
                 return Ok::<_, StoreError>(has_ignored_row(&intake, id).await?.then(|| why.to_owned()));
             }
-            // The relay skips ("passes by") a row that it cannot read, move or delete.
+            // The relay skips a row that it cannot read, move or delete.
             Ok(Some(match intake.passed_by(Some(id), 1).await?.pop() {
                 Some(row) => {
                     format!("the relay passes the row by: {}", row.reason)

@@ -4,6 +4,7 @@
 //! - [`Connector`] opens connections, and decides whether an existing one is still usable.
 //! - [`Pools`] runs a piece of [`Work`] on a pooled connection, with a time limit. Polls, claims and settles
 //!   each have a small [`FastPool`]. All other work uses the *general pool*, which is an ordinary sqlx pool.
+//!   Within the bound of a server (`server_pool.rs`), that pool serves only the transactions of handlers.
 //!
 //! A connection must never return to a pool with its transaction open. So callers run transactions in tasks
 //! that are never aborted, and the connection of a transaction that times out is closed.
@@ -22,7 +23,8 @@ use tokio::time::timeout;
 use crate::driver::database::Purpose;
 use crate::driver::encryption;
 use crate::driver::failure::store_error;
-use crate::driver::fast_pool::{Borrowed, FastPool};
+use crate::driver::fast_pool::{Borrowed, CONNECTIONS, FastPool};
+use crate::driver::server_pool::Login;
 use crate::driver::session::Session;
 use crate::driver::unit::{UnitError, Work};
 
@@ -54,6 +56,11 @@ pub(super) trait Server: Send + Sync + 'static {
     /// Configures a new connection. `fast` is set for the pools of claims and settles, where all work ends
     /// with COMMIT or ROLLBACK, so that a driver may turn autocommit off and skip BEGIN.
     fn prepare<'c>(&'c self, connection: &'c mut Link<Self>, fast: bool) -> BoxFuture<'c, sqlx::Result<()>>;
+
+    /// Returns the script that changes what [`Self::prepare`] has done for `fast`; `None` if that makes no difference.
+    fn set_transacts(_transacts: bool) -> Option<&'static str> {
+        None
+    }
 
     /// Returns the script that begins a transaction, or `None` if no script is needed. `purpose` is `None`
     /// for read-only work.
@@ -118,7 +125,7 @@ impl<S: Server> Connector<S> {
         idle < IDLE_CHECK_AFTER || matches!(timeout(CLEANUP_LIMIT, connection.ping()).await, Ok(Ok(())))
     }
 
-    async fn run(&self, connection: &mut Link<S>, script: &str) -> sqlx::Result<()> {
+    pub(super) async fn run(&self, connection: &mut Link<S>, script: &str) -> sqlx::Result<()> {
         self.server.session(connection, false).run(script).await
     }
 
@@ -164,6 +171,8 @@ pub(super) struct Pools<S: Server> {
     claims: Arc<FastPool<S>>,
     settles: Arc<FastPool<S>>,
     general: Pool<S::Sqlx>,
+    /// Within the bound of a server, this takes the work of the general pool.
+    pub(super) bounded: Option<FastPool<S>>,
     /// Time limit for the statements of one transaction, and separately for its COMMIT.
     pub(super) unit_timeout: Duration,
 }
@@ -180,25 +189,37 @@ impl<S: Server> Pools<S> {
         let password = password.map(Password::new).map(Arc::new);
         let connector =
             Arc::new(Connector { server, address, password, connect_timeout, retired_at: Arc::default() });
-        let fast_pool = |transacts| Arc::new(FastPool::new(Arc::clone(&connector), transacts));
-        // A poll may run outside a transaction. Claims and settles never do.
-        let polls = fast_pool(false);
-        let claims = fast_pool(true);
-        let settles = fast_pool(true);
-        Self { general: connector.general_pool(connections), connector, polls, claims, settles, unit_timeout }
+        let [polls, claims, settles] = fast_pools(&connector, || Login::private(CONNECTIONS as usize));
+        let general = connector.general_pool(connections);
+        Self { general, bounded: None, connector, polls, claims, settles, unit_timeout }
     }
 
     /// Returns the same pools, except for a new general pool with the settings of `server`.
     pub(super) fn with_general(&self, server: S, connections: u32) -> Self {
-        let connector = Arc::new(Connector {
+        let connector = self.connector_for(server);
+        let [polls, claims, settles] = [&self.polls, &self.claims, &self.settles].map(Arc::clone);
+        let general = connector.general_pool(connections);
+        Self { general, bounded: None, connector, polls, claims, settles, ..*self }
+    }
+
+    /// Returns new pools of the same sizes, with the settings of `server`, whose connections belong to `login`.
+    pub(super) fn within_bound(&self, server: S, login: &Arc<Login<S>>) -> Self {
+        let connector = self.connector_for(server);
+        let connections = self.general.options().get_max_connections();
+        let [polls, claims, settles] = fast_pools(&connector, || Arc::clone(login));
+        let bounded = Some(FastPool::new(Arc::clone(&connector), false, connections, Arc::clone(login)));
+        let general = connector.general_pool(connections);
+        Self { connector, polls, claims, settles, general, bounded, ..*self }
+    }
+
+    fn connector_for(&self, server: S) -> Arc<Connector<S>> {
+        Arc::new(Connector {
             server,
             address: self.connector.address.clone(),
             password: self.connector.password.clone(),
             connect_timeout: self.connector.connect_timeout,
             retired_at: Arc::clone(&self.connector.retired_at),
-        });
-        let [polls, claims, settles] = [&self.polls, &self.claims, &self.settles].map(Arc::clone);
-        Self { general: connector.general_pool(connections), connector, polls, claims, settles, ..*self }
+        })
     }
 
     /// Returns the general pool. sqlx has no hook before it connects, so this passes on a rotated password.
@@ -217,6 +238,9 @@ impl<S: Server> Pools<S> {
         self.polls.close().await;
         self.claims.close().await;
         self.settles.close().await;
+        if let Some(bounded) = &self.bounded {
+            bounded.close().await;
+        }
         self.general.close().await;
     }
 
@@ -268,6 +292,8 @@ impl<S: Server> Pools<S> {
         let connection = self.begin_and_run(None, work).await?;
         if self.server().begin(None).is_some() {
             self.roll_back(connection).await;
+        } else {
+            connection.give_back();
         }
         Ok(())
     }
@@ -311,7 +337,10 @@ impl<S: Server> Pools<S> {
             Some(Purpose::Poll) => self.polls.acquire().await.map(PooledConnection::Fast),
             Some(Purpose::Claim) => self.claims.acquire().await.map(PooledConnection::Fast),
             Some(Purpose::Settle) => self.settles.acquire().await.map(PooledConnection::Fast),
-            Some(Purpose::General) | None => self.general().acquire().await.map(PooledConnection::General),
+            Some(Purpose::General) | None => match &self.bounded {
+                Some(bounded) => bounded.acquire().await.map(PooledConnection::Fast),
+                None => self.general().acquire().await.map(PooledConnection::General),
+            },
         };
         let mut connection = acquired.map_err(|error| self.connect_error(&error))?;
         let body = async {
@@ -344,6 +373,15 @@ impl<S: Server> Pools<S> {
             _ => connection.discard(),
         }
     }
+}
+
+/// Returns the pools of polls, claims and settles. A poll may run outside a transaction. Claims and settles never do.
+fn fast_pools<S: Server>(
+    connector: &Arc<Connector<S>>,
+    login: impl Fn() -> Arc<Login<S>>,
+) -> [Arc<FastPool<S>>; 3] {
+    [false, true, true]
+        .map(|transacts| Arc::new(FastPool::new(Arc::clone(connector), transacts, CONNECTIONS, login())))
 }
 
 /// A connection borrowed from either kind of pool.

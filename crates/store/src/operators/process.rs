@@ -17,8 +17,9 @@ use crate::outbox::settling::micros;
 use crate::sql::{PROCESS_FORGET, PROCESS_INSERT, PROCESS_RENEW, PROCESS_SELECT};
 use crate::statement::rendered::Sql;
 
-/// Maximum number of subjects read, well above the number of processes that share a database.
-const SUBJECTS_MAX: u32 = 500;
+/// Maximum number of subjects read, well above what the processes that share a database hold. A relay holds one for each
+/// source table.
+const SUBJECTS_MAX: u32 = 10_000;
 /// Starts the subject of a [`Problem`]. The code of its kind and its reporter follow.
 const PROBLEM: &str = "problem ";
 

@@ -20,7 +20,7 @@ use crate::table::headers;
 use crate::table::ids::UuidBytes;
 use crate::table::introspection::{ColumnKind, catalog};
 use crate::table::mapping::{Identifier, OutboxMapping};
-use crate::{Backend, Outbox, SourceTable};
+use crate::{Backend, Intake, Outbox, SourceTable};
 
 pub(crate) mod contradictions;
 mod deletes;
@@ -68,10 +68,11 @@ impl<D: Backend> Outbox<D> {
             let rows = counted(status.passed_by, "row");
             let id = row.event_id;
             let reason = row.reason;
-            let text = format!("the relay passes by {rows}, such as {id:?}: {reason}");
+            let text = format!("the relay skips {rows}, such as {id:?}: {reason}");
             let fix = "remove that cause; the relay tries again by itself";
             findings.push(Finding::error("append-only-passed-by", name, text, fix));
         }
+        findings.extend(reused_ids_finding(&source, table, status.rows_met).await?);
         let outdated = match source.outdated_copies().await {
             // The findings above report a missing table.
             Err(error) if is_missing(&error) => Vec::new(),
@@ -301,4 +302,34 @@ impl<D: Backend> Outbox<D> {
             .replace("{quote}", "'\"'")
             .replace("{zone}", &zone))
     }
+}
+
+/// Warns if the relays have published far more rows than the table has numbered. After a TRUNCATE that restarts the
+/// numbers, that holds for as long as the new rows get ids of old ones.
+async fn reused_ids_finding(
+    source: &Intake,
+    table: &SourceTable,
+    published: u64,
+) -> Result<Option<Finding>, StoreError> {
+    /// The count is inexact after a crash, and includes the rows that the application has made pending again.
+    const TOLERANCE: u64 = 10;
+    if published < TOLERANCE {
+        return Ok(None);
+    }
+    let highest = source.highest_sent_id().await?;
+    Ok(highest.filter(|highest| published >= highest.saturating_mul(2).max(highest.saturating_add(TOLERANCE))).map(|highest| {
+        Finding::warning(
+            "source-ids-reused",
+            format!("{}.{}", table.table, table.event_id),
+            format!(
+                "relays have published {published} rows, but the highest sent id is {highest}, so ids are being reused, \
+                 as after a TRUNCATE; a consumer that deduplicates by id drops these events"
+            ),
+            format!(
+                "make the column's next value higher than every id that it has had, at least {}; then send the events \
+                 with reused ids again, as new rows",
+                published + 1
+            ),
+        )
+    }))
 }

@@ -245,3 +245,13 @@ impl<D: Backend> ExclusiveOutbox<D> {
         Ok(Arc::clone(cached().insert(Arc::new(table))))
     }
 }
+
+/// Returns whether this relay is the outbox's leader, and is not about to resign.
+pub fn is_leader<D: Backend>(outbox: &ExclusiveOutbox<D>) -> bool {
+    outbox.leadership.token().is_some() && !outbox.leadership.is_standing_by()
+}
+
+/// Makes the leader finish its events and resign. It tries to become the leader again after `duration`.
+pub fn yield_leadership<D: Backend>(outbox: &ExclusiveOutbox<D>, duration: Duration) {
+    outbox.leadership.yield_for(duration);
+}

@@ -37,6 +37,8 @@ pub(super) struct Leadership {
     is_leaving: tokio::sync::Mutex<bool>,
     /// Whether this relay yields to one that has a route which this one lacks.
     is_standing_by: AtomicBool,
+    /// Until when this relay yields to one that leads fewer outboxes.
+    yields_until: Mutex<Monotonic>,
 }
 
 /// The right to claim. Only one exists at a time.
@@ -55,6 +57,7 @@ impl Leadership {
             leader: Leader::new(held_max).into(),
             is_leaving: false.into(),
             is_standing_by: false.into(),
+            yields_until: Mutex::default(),
         }
     }
 
@@ -125,6 +128,13 @@ impl Leadership {
 
     pub(super) fn is_standing_by(&self) -> bool {
         self.is_standing_by.load(Ordering::Relaxed)
+            || self.now() < *self.yields_until.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Resigns at the next renewal, and leaves the lease to other relays for `duration` from now.
+    pub(super) fn yield_for(&self, duration: Duration) {
+        *self.yields_until.lock().unwrap_or_else(PoisonError::into_inner) = self.now().plus(duration);
+        self.outbox.shared.empty_claims.store(0, Ordering::Relaxed);
     }
 
     pub(super) fn stand_by(&self, standing_by: bool) {

@@ -43,6 +43,7 @@ pub(crate) struct Prepared {
     /// Payloads above this size are not read.
     pub(crate) payload_bytes_max: u64,
     pub(crate) idle_poll: Sql,
+    pub(crate) expired_poll: Sql,
     pub(crate) claim_select: Sql,
     /// Like `claim_select`, but starts at a bookmark.
     pub(crate) claim_resume: Sql,
@@ -178,6 +179,7 @@ impl Prepared {
             payload_bytes_max: u64::MAX,
             optional,
             idle_poll: text(sql::IDLE_POLL),
+            expired_poll: text(sql::EXPIRED_POLL),
             claim_select: text(sql::CLAIM_SELECT),
             claim_resume: text(sql::CLAIM_RESUME),
             claims_whole: whole,

@@ -4,6 +4,7 @@ use std::collections::HashSet;
 
 use consign_core::ports::StoreError;
 use consign_operations::dead::{COUNTED_MAX, Decider, Filters, Letter, LetterId, Verb, batches};
+use consign_operations::internal::list_letters;
 use consign_operations::output::{self, Decisions, Exit, Form, Progress};
 use consign_store::diagnostic::counted;
 use serde_json::{Map, Value};
@@ -60,10 +61,12 @@ pub async fn decide_all(
     let mut progress = Progress::start();
     let mut seen: HashSet<LetterId> = HashSet::new();
     let mut printed_notes = false;
+    let mut is_complete = true;
     // Always read the first page, because changed dead letters leave the list. `seen` keeps those that stay or return
     // from being changed twice.
     let end = 'pages: loop {
-        let page = filters.letters(decider.store, decider.config, PAGE).await?;
+        let (page, is_page_complete) = list_letters(filters, decider.store, decider.config, PAGE).await?;
+        is_complete &= is_page_complete;
         if !std::mem::replace(&mut printed_notes, true) {
             print_notes(&page.notes);
         }
@@ -89,7 +92,8 @@ pub async fn decide_all(
             progress.update(|| format!("{} {} so far", verb.done(), decisions.count()));
         }
     };
-    finish(verb, decisions, &end)
+    let exit = finish(verb, decisions, &end)?;
+    Ok(if is_complete { exit } else { Exit::Failed })
 }
 
 /// Prints how many dead letters would be changed.
@@ -101,7 +105,7 @@ pub async fn plan(
     form: Form,
 ) -> anyhow::Result<Exit> {
     let most = u32::try_from(limit).unwrap_or(u32::MAX).min(COUNTED_MAX);
-    let listing = filters.letters(decider.store, decider.config, most).await?;
+    let (listing, is_complete) = list_letters(filters, decider.store, decider.config, most).await?;
     let count = counted(listing.letters.len(), "dead letter");
     let more = if listing.more && u64::from(most) < limit { "more than " } else { "" };
     let done = verb.done();
@@ -113,7 +117,7 @@ pub async fn plan(
             done: [], "failed": [], "planned": ids, "more": !more.is_empty(), "notes": listing.notes,
         }))?;
     }
-    Ok(Exit::Fine)
+    Ok(if is_complete { Exit::Fine } else { Exit::Failed })
 }
 
 /// Changes dead letters of one table in one transaction. Returns `false` if the database is unavailable,

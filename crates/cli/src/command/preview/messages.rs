@@ -146,7 +146,8 @@ impl Previewed {
     fn new(config: &Config, outbox: &str, LatestRow { id, event }: LatestRow) -> Self {
         let mut found_route = None;
         let message = event.as_ref().map_err(String::clone).and_then(|event| {
-            let route = found_route.insert(config.routes.resolve(event).map_err(|error| error.to_string())?);
+            let route = found_route
+                .insert(config.routes.resolve_from(outbox, event).map_err(|error| error.to_string())?);
             consign_config::internal::preview(config, event, route)
         });
         let (event_type, own_key) =

@@ -6,19 +6,21 @@ use consign::shutdown::Shutdown;
 use consign_store::Inbox;
 
 use super::Role;
+use consign_config::Config;
+use consign_config::internal::{first_usable_outbox, set_up_outboxes};
 use consign_config::parts::{self, Reach, Store};
-use consign_config::{Config, setup};
 use consign_dashboard::Dashboard;
 
 pub struct Opened {
     pub store: Store,
-    pub outboxes: Vec<(String, RelayOutbox)>,
+    /// The first outbox that has passed its check. `None` if the process relays nothing.
+    pub outbox: Option<(String, RelayOutbox)>,
     pub inbox: Option<Inbox>,
 }
 
 /// Opens the store, runs the configured setup and inspects the tables. Waits while the database is
 /// unavailable, and returns `None` if `stop` fires first. Fails on permanent errors, such as an incompatible
-/// table.
+/// table. Of several outboxes, one must be usable.
 pub async fn open(
     config: &Config,
     role: Role,
@@ -37,20 +39,24 @@ pub async fn open(
 
 async fn prepare(config: &Config, role: Role) -> anyhow::Result<Opened> {
     if config.setup.on_start {
-        setup::set_up(config).await?;
+        for error in set_up_outboxes(config).await? {
+            tracing::error!(error = %format_args!("{error:#}"), "the setup failed for one outbox");
+        }
     }
-    // A relay for several outboxes can start with any one database. Other roles need the one in `[store]`.
-    let only_relays = !role.consumes() && config.transaction.is_none();
+    // A relay for several outboxes can start with any one database. Consumers need the one in `[store]`.
+    let only_relays = !(role.consumes() && config.consumes()) && config.transaction.is_none();
     let reach = if only_relays && config.outboxes.len() > 1 { Reach::Nothing } else { Reach::Home };
     let store = parts::open_store_to(config, reach).await?;
     // `migrate` creates no outbox for a config that only consumes. If one exists, its rows may still name a destination.
     let has_one_outbox = matches!(&config.outboxes[..], [only] if only.database.is_none());
     let needs_outbox = role == Role::Relay || config.produces() || !has_one_outbox;
-    let outboxes =
-        if role.relays() { parts::of_half(needs_outbox, store.outboxes(config).await)? } else { Vec::new() };
+    let mut outbox = None;
+    if role.relays() {
+        outbox = parts::of_half(needs_outbox, first_usable_outbox(&store, config).await.map(Some))?;
+    }
     if role.consumes() {
         store.check_pushes(config).await?;
     }
     let inbox = if role.consumes() { Some(store.inbox(config)?) } else { None };
-    Ok(Opened { store, outboxes, inbox })
+    Ok(Opened { store, outbox, inbox })
 }

@@ -23,18 +23,18 @@ const STATUSES: [(&str, &str, &str); 5] = [
     ("DISCARDED", "discarded", "discarded"),
 ];
 
-/// Adds the keys `consumers`, `pushes`, `external`, `notes` and `complete`.
+/// Adds the keys `consumers`, `pushes` and `external`.
 pub async fn complete(
-    mut document: Value,
-    mut notes: Notes,
+    document: &mut Value,
+    notes: &mut Notes,
     config: &Config,
     store: &Store,
-) -> anyhow::Result<Value> {
+) -> anyhow::Result<()> {
     let consumers = config.consumers.iter().map(|ConsumerConfig { consumer, queue, .. }| {
         json!({ "consumer": consumer.name(), "queue": queue, "handling": consumer.handling().to_string() })
     });
     document["consumers"] = consumers.collect();
-    document["pushes"] = move_pushes(&mut document, config, store, &mut notes).await?.into();
+    document["pushes"] = move_pushes(document, config, store, notes).await?.into();
     let external = config.consumers.iter().filter(|consumer| consumer.is_external());
     let (rows, errors): (Vec<_>, Vec<_>) =
         join_all(external.map(|it| read_queues(config, it))).await.into_iter().unzip();
@@ -43,9 +43,7 @@ pub async fn complete(
         notes.has_failure |= is_failed_query(&error);
         notes.push(format!("{error:#}"));
     }
-    document["complete"] = (!notes.has_failure).into();
-    document["notes"] = notes.texts.into();
-    Ok(document)
+    Ok(())
 }
 
 pub fn print(document: &Value) -> anyhow::Result<()> {

@@ -83,7 +83,7 @@ impl Child {
     }
 
     /// Returns the body of the response, or `None` if the process does not answer.
-    async fn get(&self, path: &str) -> Option<String> {
+    pub async fn get(&self, path: &str) -> Option<String> {
         let address = self.dashboard_address().await;
         let mut stream = TcpStream::connect(&address).await.ok()?;
         stream.write_all(format!("GET {path} HTTP/1.0\r\nhost: {address}\r\n\r\n").as_bytes()).await.ok()?;

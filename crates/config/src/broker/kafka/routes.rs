@@ -33,7 +33,10 @@ pub fn check_target(checker: &mut Checker<'_>, Target { key, topic, .. }: &Targe
             "{topic:?} would need a topic for each id, and ids may not be legal topic names: name one topic here; \
              the record's key is already the aggregate id"
         )
-    } else if check_topic_name(&topic.replace("{event_type}", "x").replace("{aggregate_type}", "x")).is_err()
+    } else if check_topic_name(
+        &topic.replace("{event_type}", "x").replace("{aggregate_type}", "x").replace("{outbox}", "x"),
+    )
+    .is_err()
     {
         format!(
             "{topic:?} never gives a legal topic name: use at most 249 ASCII letters, digits, dots, underscores \

@@ -39,12 +39,15 @@ impl AwsConfig {
             );
             checker.reject(key, text);
         } else if Template::parse(name).is_ok()
-            && check_name(service, &name.replace("{event_type}", "x").replace("{aggregate_type}", "x"))
-                .is_err()
+            && check_name(
+                service,
+                &name.replace("{event_type}", "x").replace("{aggregate_type}", "x").replace("{outbox}", "x"),
+            )
+            .is_err()
         {
             let text = format!(
                 "{name:?} does not give a legal {noun} name: use letters, digits, hyphens, underscores, \
-                 {{event_type}} and {{aggregate_type}}"
+                 {{event_type}}, {{aggregate_type}} and {{outbox}}"
             );
             checker.reject(key, text);
         }

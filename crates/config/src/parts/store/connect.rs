@@ -1,12 +1,16 @@
 //! Opens the configured databases.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, OnceLock};
 
 use anyhow::Context;
 use consign_socket::password::Password;
-use consign_store::{mysql, postgres, sqlite};
+use consign_store::internal::Servers;
+use consign_store::retention::Keeping;
+use consign_store::{Outbox, mysql, postgres, sqlite};
 
-use super::Store;
+use super::servers::login_key;
+use super::{Shard, Store, operator_outbox, outbox_to_look};
 use crate::{Config, ConnectionUrl, Database, OutboxConfig, Secret, StoreConfig, Tls};
 
 /// Which databases must be reachable when a store is opened.
@@ -40,15 +44,81 @@ pub async fn open_store(config: &Config) -> anyhow::Result<Store> {
 
 /// Opens the configured databases. `reach` selects which must be reachable.
 pub async fn open_store_to(config: &Config, reach: Reach) -> anyhow::Result<Store> {
-    let home = open(&config.store.database, &config.store, reach).await?;
-    let mut elsewhere = BTreeMap::new();
-    for outbox in &config.outboxes {
-        if let Some(database) = &outbox.database {
-            let opened = open(database, &config.store, Reach::Nothing).await?;
-            elsewhere.insert(outbox.name.clone(), opened);
-        }
+    let servers = Arc::new(Servers::new(config.settings().server_connections));
+    let is_bounded = has_shards(config);
+    let mut home = open(&config.store.database, &config.store, reach).await?;
+    if let Some(key) = login_key(&config.store.database).filter(|_| is_bounded) {
+        home = servers.share(&home, &key);
     }
-    Ok(Store { home, elsewhere, pauses: std::sync::Arc::default() })
+    let store = Store { home, home_pauses: Arc::default(), shards: BTreeMap::new(), servers, is_bounded };
+    with_outboxes_of(&store, config, &BTreeSet::new()).await
+}
+
+/// Returns whether some outbox is in another database than that of `[store]`.
+pub fn has_shards(config: &Config) -> bool {
+    config.outboxes.iter().any(|outbox| outbox.database.is_some())
+}
+
+/// Opens the databases for a command that can do some of its work without that of `[store]`.
+pub async fn open_store_for_outboxes(config: &Config) -> anyhow::Result<Store> {
+    open_store_to(config, if has_shards(config) { Reach::Nothing } else { Reach::Home }).await
+}
+
+/// Returns the store of a reloaded `config`. The outboxes in `kept` keep their connections.
+pub async fn with_outboxes_of(
+    store: &Store,
+    config: &Config,
+    kept: &BTreeSet<String>,
+) -> anyhow::Result<Store> {
+    let mut shards = store.shards.clone();
+    shards.retain(|name, _| kept.contains(name));
+    for outbox in &config.outboxes {
+        let Some(database) = outbox.database.as_ref().filter(|_| !shards.contains_key(&outbox.name)) else {
+            continue;
+        };
+        let mut neighbours = config.outboxes.iter().filter(|other| other.database == outbox.database);
+        let shard = if let Some(shard) = neighbours.find_map(|other| shards.get(&other.name)) {
+            Arc::clone(shard)
+        } else {
+            let opening = open_within_bound(database, &config.store, &store.servers);
+            let database = opening.await.with_context(|| format!("outbox {:?}", outbox.name))?;
+            Arc::new(Shard { database, pauses: OnceLock::new() })
+        };
+        shards.insert(outbox.name.clone(), shard);
+    }
+    Ok(Store { shards, ..store.clone() })
+}
+
+async fn open_within_bound(
+    database: &Database,
+    store: &StoreConfig,
+    servers: &Servers,
+) -> anyhow::Result<consign_store::Database> {
+    let opened = open(database, store, Reach::Nothing).await?;
+    Ok(login_key(database).map_or_else(|| opened.clone(), |key| servers.share(&opened, &key)))
+}
+
+/// Opens the outboxes of one config for reading, within the bound of each server.
+pub struct OutboxReader<'c> {
+    config: &'c Config,
+    servers: Servers,
+}
+
+impl<'c> OutboxReader<'c> {
+    pub fn new(config: &'c Config) -> Self {
+        Self { config, servers: Servers::new(config.settings().server_connections) }
+    }
+
+    /// Like [`outbox_to_look`].
+    pub async fn open(&self, outbox: &OutboxConfig) -> anyhow::Result<Outbox> {
+        let database = outbox.database.as_ref().unwrap_or(&self.config.store.database);
+        if self.config.outboxes.len() == 1 || matches!(database, Database::Sqlite { .. }) {
+            return outbox_to_look(self.config, outbox).await;
+        }
+        let database = open_within_bound(database, &self.config.store, &self.servers).await?;
+        database.run("SELECT 1").await.context("cannot connect to the store")?;
+        operator_outbox(database, outbox, Keeping::default())
+    }
 }
 
 /// `reach` applies only to servers. A SQLite file is always opened immediately.

@@ -1,6 +1,7 @@
 //! Where pauses are stored: with the tables whose work they stop, so that a relay depends on no other database.
 
-use std::sync::PoisonError;
+use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use consign::pause::{Pausable, Pauses};
 use consign_store::Database;
@@ -21,15 +22,18 @@ impl Store {
         }
         let at_home = config.outboxes.iter().find(|outbox| outbox.database.is_none());
         let at_home = at_home.map(|outbox| (Some(outbox.name.as_str()), &self.home));
-        let elsewhere = self.elsewhere.iter().map(|(name, database)| (Some(name.as_str()), database));
+        let mut seen = BTreeSet::new();
+        let distinct = self.shards.iter().filter(|(_, shard)| seen.insert(Arc::as_ptr(shard)));
+        let elsewhere = distinct.map(|(name, shard)| (Some(name.as_str()), &shard.database));
         at_home.into_iter().chain(elsewhere).filter(|_| config.produces()).collect()
     }
 
     /// Follows the pauses in the database of an outbox, or else of `[store]`. Callers share one check per database.
     pub fn pauses(&self, outbox: Option<&str>) -> Pauses {
-        let own = outbox.and_then(|name| self.elsewhere.get_key_value(name));
-        let mut watched = self.pauses.lock().unwrap_or_else(PoisonError::into_inner);
-        let watch = || Pauses::watch(own.map_or(&self.home, |(_, database)| database).clone());
-        watched.entry(own.map(|(name, _)| name.clone())).or_insert_with(watch).clone()
+        let (database, pauses) = match outbox.and_then(|name| self.shards.get(name)) {
+            Some(shard) => (&shard.database, &shard.pauses),
+            None => (&self.home, &*self.home_pauses),
+        };
+        pauses.get_or_init(|| Pauses::watch(database.clone())).clone()
     }
 }

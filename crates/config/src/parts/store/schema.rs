@@ -1,10 +1,12 @@
 //! Plans and applies the migrations that a config needs in each of its databases.
 
+use std::borrow::Borrow;
 use std::collections::BTreeMap;
 
 use anyhow::Context;
 use consign_store::mapping::{ComparisonColumn, Identifier};
 use consign_store::{Migration, Rebuilds, Schema};
+use futures_util::{StreamExt, stream};
 
 use super::{Store, marker_mapping, outbox_mapping, relay_options};
 use crate::Config;
@@ -23,19 +25,7 @@ impl Store {
 
     /// Like [`Self::plan`], with notes for the operator.
     pub async fn migrations(&self, config: &Config) -> anyhow::Result<BTreeMap<DatabaseName, Migration>> {
-        let mut migrations = BTreeMap::<DatabaseName, Migration>::new();
-        for (database, schema) in self.schemas(config)? {
-            let planned = schema.migration().await.with_context(|| describe_database(database.as_deref()))?;
-            let migration = migrations.entry(database).or_default();
-            migration.notes.extend(planned.notes);
-            for step in planned.steps {
-                // Outboxes share consign's own tables, so their plans repeat these steps.
-                if !migration.steps.contains(&step) {
-                    migration.steps.push(step);
-                }
-            }
-        }
-        Ok(migrations)
+        Ok(merge(self.plan_parts(config).await?.into_all()?))
     }
 
     /// Creates or extends the tables that the config needs. Returns the executed statements.
@@ -46,47 +36,149 @@ impl Store {
     /// Like [`Self::migrate`]. `rebuilds` controls statements that rebuild a table or block writes to it.
     pub async fn migrate_with(&self, config: &Config, rebuilds: Rebuilds) -> anyhow::Result<Vec<String>> {
         let mut statements = Vec::new();
-        for (database, schema) in self.schemas(config)? {
-            statements.extend(
-                schema.apply_with(rebuilds).await.with_context(|| describe_database(database.as_deref()))?,
-            );
+        for part in self.parts(config)? {
+            statements.extend(part.apply(rebuilds).await?);
         }
         Ok(statements)
     }
 
-    /// Returns the sets of tables that the config needs, each with its database. A database can appear several times.
-    fn schemas(&self, config: &Config) -> anyhow::Result<Vec<(DatabaseName, Schema)>> {
-        let mut schemas = Vec::new();
+    async fn plan_parts(&self, config: &Config) -> anyhow::Result<MigrationPlan> {
+        const CONCURRENT_PARTS: usize = 8;
+        let mut planning = Vec::new();
+        for part in self.parts(config)? {
+            planning.push(Box::pin(async move {
+                let planned = part.schema.migration().await.with_context(|| part.describe());
+                (part, planned)
+            }));
+        }
+        Ok(MigrationPlan(stream::iter(planning).buffered(CONCURRENT_PARTS).collect().await))
+    }
+
+    /// Returns the sets of tables that the config needs. A database can appear several times.
+    fn parts(&self, config: &Config) -> anyhow::Result<Vec<Part>> {
+        let mut parts = Vec::new();
         if config.produces() {
             for outbox in &config.outboxes {
                 let relay = relay_options(config, outbox);
                 let schema =
                     relay.schema(self.database_of(outbox), outbox_mapping(outbox)?, config.has_effects());
                 let is_text = config.settings().text_outboxes.contains(&outbox.name);
-                let schema = if is_text { schema.with_text_payload() } else { schema };
-                schemas.push((outbox.database.as_ref().map(|_| outbox.name.clone()), schema));
+                parts.push(Part {
+                    schema: if is_text { schema.with_text_payload() } else { schema },
+                    database: outbox.database.as_ref().map(|_| outbox.name.clone()),
+                    outbox: (config.outboxes.len() > 1).then(|| outbox.name.clone()),
+                });
             }
         }
+        let mut schemas = Vec::new();
         if config.needs_markers() {
             let schema = Schema::new(self.home.clone()).with_markers(marker_mapping(&config.inbox)?);
-            schemas.push((None, schema.with_comparison(comparison_columns(config)?)));
+            schemas.push(schema.with_comparison(comparison_columns(config)?));
         }
         if config.api.is_some() {
-            schemas.push((None, Schema::new(self.home.clone()).with_requests()));
+            schemas.push(Schema::new(self.home.clone()).with_requests());
         }
         if config.transaction.is_some() {
-            schemas.push((None, Schema::new(self.home.clone()).with_transactions()));
+            schemas.push(Schema::new(self.home.clone()).with_transactions());
         }
-        schemas.push((None, Schema::new(self.home.clone()).with_operations()));
-        Ok(schemas)
+        schemas.push(Schema::new(self.home.clone()).with_operations());
+        parts.extend(schemas.into_iter().map(|schema| Part { schema, database: None, outbox: None }));
+        Ok(parts)
     }
 }
 
-fn describe_database(database: Option<&str>) -> String {
-    database.map_or_else(
-        || "the database of [store]".into(),
-        |outbox| format!("the database of outbox {outbox:?}"),
-    )
+/// The tables of one outbox, or another set of tables in the database of `[store]`.
+struct Part {
+    schema: Schema,
+    database: DatabaseName,
+    /// The name of its outbox, if the config has several.
+    outbox: Option<String>,
+}
+
+impl Part {
+    fn describe(&self) -> String {
+        match (&self.database, &self.outbox) {
+            (Some(outbox), _) => format!("the database of outbox {outbox:?}"),
+            (None, Some(outbox)) => format!("the tables of outbox {outbox:?}"),
+            (None, None) => "the database of [store]".into(),
+        }
+    }
+
+    async fn apply(&self, rebuilds: Rebuilds) -> anyhow::Result<Vec<String>> {
+        self.schema.apply_with(rebuilds).await.with_context(|| self.describe())
+    }
+}
+
+/// The pending migration of each part of a config, or why it could not be planned.
+pub struct MigrationPlan(Vec<(Part, anyhow::Result<Migration>)>);
+
+impl MigrationPlan {
+    /// Plans the migration. With several outboxes, a part that fails does not stop the others.
+    pub async fn read(store: &Store, config: &Config) -> anyhow::Result<Self> {
+        let plan = store.plan_parts(config).await?;
+        if config.outboxes.len() > 1 && plan.0.iter().any(|(_, planned)| planned.is_ok()) {
+            return Ok(plan);
+        }
+        Ok(Self(plan.into_all()?.into_iter().map(|(part, planned)| (part, Ok(planned))).collect()))
+    }
+
+    fn into_all(self) -> anyhow::Result<Vec<(Part, Migration)>> {
+        self.0.into_iter().map(|(part, planned)| Ok((part, planned?))).collect()
+    }
+
+    /// Removes the parts that could not be planned, and returns their errors.
+    pub fn take_failures(&mut self) -> Vec<anyhow::Error> {
+        self.0
+            .extract_if(.., |(_, planned)| planned.is_err())
+            .filter_map(|(_, planned)| planned.err())
+            .collect()
+    }
+
+    /// Like [`Store::migrations`], for the parts that could be planned.
+    pub fn migrations(&self) -> BTreeMap<DatabaseName, Migration> {
+        merge(self.0.iter().filter_map(|(part, planned)| Some((part, planned.as_ref().ok()?.clone()))))
+    }
+
+    /// Migrates each part in turn. Returns the executed statements and the errors. After an error, only the parts of
+    /// other outboxes and databases go on. `progress` gets the number of finished parts, and of all.
+    pub async fn apply(
+        self,
+        rebuilds: Rebuilds,
+        mut progress: impl FnMut(usize, usize),
+    ) -> (Vec<String>, Vec<anyhow::Error>) {
+        let mut statements = Vec::new();
+        let mut failures = Vec::new();
+        for (place, (part, _)) in self.0.iter().enumerate() {
+            match part.apply(rebuilds).await {
+                Ok(executed) => statements.extend(executed),
+                Err(error) => {
+                    failures.push(error);
+                    if part.outbox.is_none() {
+                        break;
+                    }
+                }
+            }
+            progress(place + 1, self.0.len());
+        }
+        (statements, failures)
+    }
+}
+
+fn merge(
+    parts: impl IntoIterator<Item = (impl Borrow<Part>, Migration)>,
+) -> BTreeMap<DatabaseName, Migration> {
+    let mut migrations = BTreeMap::<DatabaseName, Migration>::new();
+    for (part, planned) in parts {
+        let migration = migrations.entry(part.borrow().database.clone()).or_default();
+        migration.notes.extend(planned.notes);
+        for step in planned.steps {
+            // Outboxes share consign's own tables, so their plans repeat these steps.
+            if !migration.steps.contains(&step) {
+                migration.steps.push(step);
+            }
+        }
+    }
+    migrations
 }
 
 /// Returns the distinct columns used by the consumers' current and earlier comparisons.

@@ -15,6 +15,7 @@ use super::tasks::{Ended, Service, TaskKind};
 use super::{Monitor, RelayMode, RelayOptions};
 use crate::adapters::AnyDestination;
 use crate::clock::ProcessClock;
+use crate::group::{Member, RelayGroup, shard_subject};
 use crate::metrics::measured::measured_with_routes;
 use crate::partitions::{self, RelayOutbox};
 use crate::pause::Pauses;
@@ -45,6 +46,9 @@ pub struct RelaySpec<B = Database> {
     pub listen_channel: Option<String>,
     /// Delivers a changed config to the running relay.
     pub reload: Reload,
+    pub(crate) group: Arc<RelayGroup>,
+    /// Whether the outbox is in another database than `home`.
+    pub(crate) is_shard: bool,
 }
 
 impl<B: Backend> RelaySpec<B> {
@@ -65,6 +69,8 @@ impl<B: Backend> RelaySpec<B> {
             wakeup: Wakeup::default(),
             listen_channel: None,
             reload: Reload::default(),
+            group: Arc::default(),
+            is_shard: false,
         }
     }
 
@@ -88,10 +94,11 @@ impl<B: Backend> RelaySpec<B> {
         self.start_reporting(service, Arc::clone(&stalls), shutdown.clone());
         let name = self.options.outbox_name;
         let table = self.outbox.table().clone();
+        let member = Member::new(self.group, name.clone(), self.wakeup.clone());
         let (store, destinations) = measured_with_routes(
             monitor.registry(),
             &name,
-            Arc::new(WatchedOutbox::new(self.outbox, stalls)),
+            Arc::new(WatchedOutbox::new(self.outbox, stalls, member)),
             &self.destinations,
             &self.routes,
         );
@@ -99,7 +106,7 @@ impl<B: Backend> RelaySpec<B> {
             name: name.clone(),
             store: Arc::new(store),
             destinations,
-            routes: self.routes,
+            routes: self.routes.of_outbox(&name),
             settings: self.options.settings,
             clock,
             wakeup: self.wakeup,
@@ -147,6 +154,7 @@ impl<B: Backend> RelaySpec<B> {
         let outbox = self.outbox.clone();
         let home = self.home.clone();
         let destinations = self.destinations.clone();
+        let is_shard = self.is_shard;
         let source =
             if let RelayMode::Source(table) = &self.options.mode { Some(table.clone()) } else { None };
         let reporting = async move {
@@ -169,12 +177,19 @@ impl<B: Backend> RelaySpec<B> {
                     conflict.map(|detail| Problem::new(ProblemKind::PendingDiffers, table, detail));
                 stall.into_iter().chain(conflict).chain(outage).collect()
             };
+            let write = |reporter: String, mut problem: Problem, duration| {
+                if is_shard {
+                    problem.subject = shard_subject(&problem.subject, &name);
+                }
+                let home = &home;
+                async move { home.report_problem(&reporter, &problem, duration).await }
+            };
             let report = |(name, destination)| report_destination(name, destination, &home, shutdown.clone());
             tokio::join!(
                 join_all(destinations.clone().into_iter().map(report)),
                 outbox.report_faults(&name, shutdown.clone()),
-                outbox.report_problems(home.clone(), shutdown.clone()),
-                report_to(&home, current, shutdown.clone()),
+                outbox.report_problems_with(write, shutdown.clone()),
+                crate::problems::report(current, write, shutdown.clone()),
                 comparing
             );
         };
@@ -190,10 +205,6 @@ async fn report_destination(
 ) {
     let problem = |detail| Problem::new(ProblemKind::UnboundQueue, name.as_str(), detail);
     let current = || Vec::from_iter(destination.binding_failure().map(problem));
-    report_to(home, current, stop).await;
-}
-
-async fn report_to(home: &Database, current: impl Fn() -> Vec<Problem>, stop: Shutdown) {
     let write = |reporter: String, problem, duration| async move {
         home.report_problem(&reporter, &problem, duration).await
     };

@@ -19,6 +19,7 @@ use crate::driver::database::Purpose;
 use crate::driver::dialect::Dialect;
 use crate::driver::encryption::{Encryption, Transport};
 use crate::driver::server::{Pools, Server, check_time_zone};
+use crate::driver::server_pool::{LoginKey, Servers};
 use crate::driver::session::{Dedicated, Live, Session};
 use crate::driver::unit::{UnitError, Work};
 use crate::driver::{Driver, SqlxBackend};
@@ -255,6 +256,10 @@ impl Server for Sessions {
         .boxed()
     }
 
+    fn set_transacts(transacts: bool) -> Option<&'static str> {
+        Some(if transacts { "SET autocommit = 0" } else { "SET autocommit = 1" })
+    }
+
     /// Claims and settles need no BEGIN, because their connections have autocommit off. Polls and reads run
     /// outside a transaction.
     fn begin(&self, purpose: Option<Purpose>) -> Option<&str> {
@@ -325,6 +330,11 @@ impl Driver for Database {
     fn for_requests(&self, connections: u32, silent: Duration) -> crate::Database {
         let sessions = Sessions { wait_timeout: Some(silent.as_secs().max(1)) };
         Self { pools: Arc::new(self.pools.with_general(sessions, connections)), ..self.clone() }.into()
+    }
+
+    fn within_bound(&self, servers: &Servers, key: &LoginKey) -> Option<crate::Database> {
+        let pools = self.pools.within_bound(Sessions { wait_timeout: None }, &servers.login(key));
+        Some(Self { pools: Arc::new(pools), ..self.clone() }.into())
     }
 
     fn findings(&self, process_micros: i64) -> BoxFuture<'_, Result<Vec<Finding>, StoreError>> {

@@ -21,6 +21,7 @@ use crate::driver::dialect::Dialect;
 use crate::driver::encryption::{Encryption, Transport};
 use crate::driver::failure::store_error;
 use crate::driver::server::{Pools, Server};
+use crate::driver::server_pool::{LoginKey, Servers};
 use crate::driver::session::{Dedicated, Live, Session};
 use crate::driver::unit::Work;
 use crate::driver::{Driver, SqlxBackend};
@@ -314,6 +315,14 @@ impl Driver for Database {
         let mut sessions = self.pools.server().clone();
         sessions.begin_handler = format!("{}; {}", sessions.begin_handler, idle_limit(silent));
         Self { pools: Arc::new(self.pools.with_general(sessions, connections)) }.into()
+    }
+
+    fn within_bound(&self, servers: &Servers, key: &LoginKey) -> Option<crate::Database> {
+        let mut sessions = self.pools.server().clone();
+        if let Some(schema) = &sessions.options.schema {
+            sessions.signatures = Arc::new(Signatures::of_schema(schema));
+        }
+        Some(Self { pools: Arc::new(self.pools.within_bound(sessions, &servers.login(key))) }.into())
     }
 
     fn findings(&self, process_micros: i64) -> BoxFuture<'_, Result<Vec<Finding>, StoreError>> {

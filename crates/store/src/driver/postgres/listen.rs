@@ -17,6 +17,16 @@ impl Database {
     ///
     /// Nothing arrives through a pooler in transaction mode.
     pub async fn listen(&self, channel: &str, wake: impl Fn() + Send + Sync) -> Infallible {
+        let reservation = self.pools.bounded.as_ref().map(|pool| pool.login.reserve());
+        if matches!(reservation, Some(None)) {
+            tracing::warn!(
+                channel,
+                database = self.pools.connector.address.get_database(),
+                "no connection is left to listen for notifications, so this database is only polled; raise \
+                 store.server_connections"
+            );
+            return std::future::pending().await;
+        }
         let mut is_reported = false;
         loop {
             let connected = || {

@@ -30,7 +30,11 @@ const CACHE_MAX: usize = 2048;
 
 /// The signatures of the statements of one database, by their text with `?` placeholders.
 #[derive(Default)]
-pub(super) struct Signatures(Mutex<HashMap<String, Arc<Signature>>>);
+pub(super) struct Signatures {
+    known: Mutex<HashMap<String, Arc<Signature>>>,
+    /// A comment that ends each statement.
+    suffix: String,
+}
 
 /// A statement with the parameter types that the server inferred for it.
 pub(super) struct Signature {
@@ -43,14 +47,20 @@ pub(super) struct Signature {
 }
 
 impl Signatures {
+    /// For a search path that shares its connections with others. A prepared statement keeps its column types, so the
+    /// statements of each search path must have their own text.
+    pub(super) fn of_schema(search_path: &str) -> Self {
+        Self { suffix: format!("\n-- {}", search_path.escape_default()), ..Self::default() }
+    }
+
     /// Forgets all signatures. Call it after a schema error, because a column's type may have changed.
     pub(super) fn clear(&self) {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).clear();
+        self.known.lock().unwrap_or_else(PoisonError::into_inner).clear();
     }
 
     /// Forgets one signature. Call it after a rejected value, because its column may have been widened.
     pub(super) fn forget(&self, sql: &str) {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).remove(sql);
+        self.known.lock().unwrap_or_else(PoisonError::into_inner).remove(sql);
     }
 
     /// Forgets the signature if the server now infers other types. Preparing the statement locks its tables, so
@@ -83,7 +93,7 @@ impl Signatures {
     }
 
     fn cached_signature(&self, sql: &str) -> Option<Arc<Signature>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).get(sql).cloned()
+        self.known.lock().unwrap_or_else(PoisonError::into_inner).get(sql).cloned()
     }
 
     /// Returns the signature of `sql`. On first use, prepares the statement to learn its types.
@@ -121,8 +131,9 @@ impl Signatures {
                 Some(name) => format!("CAST({value} AS {name})"),
             }
         };
-        let signature = Arc::new(Signature { sql: replace_placeholders(sql, cast).into(), types, oids });
-        let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let text = replace_placeholders(sql, cast) + &self.suffix;
+        let signature = Arc::new(Signature { sql: text.into(), types, oids });
+        let mut known = self.known.lock().unwrap_or_else(PoisonError::into_inner);
         if known.len() >= CACHE_MAX {
             known.clear();
         }

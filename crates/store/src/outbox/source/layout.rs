@@ -172,7 +172,7 @@ impl Layout {
     }
 
     /// Renders a statement with these template flags.
-    fn render(&self, file: File, flags: &[(Flag, bool)]) -> Sql {
+    pub(super) fn render(&self, file: File, flags: &[(Flag, bool)]) -> Sql {
         let mut statements = self.statements.lock().unwrap_or_else(PoisonError::into_inner);
         let entry = statements.entry((file.0, enabled_flags(flags.iter().copied()).collect()));
         let sql = entry.or_insert_with_key(|(_, flags)| {

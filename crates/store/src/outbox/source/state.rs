@@ -32,6 +32,7 @@ use crate::outbox::Outbox;
 use crate::outbox::read_back::ReadBack;
 use crate::sql;
 use crate::statement::flag::Flag;
+use crate::statement::rendered::Sql;
 use crate::table::cache::Cached;
 use crate::table::ids::IdKind;
 
@@ -212,6 +213,20 @@ impl Intake {
         Ok(())
     }
 
+    /// Returns the highest id of a sent row, if the database numbers the ids and the table keeps its rows.
+    pub(crate) async fn highest_sent_id(&self) -> Result<Option<u64>, StoreError> {
+        let layout = self.layout().await?;
+        if !self.table.keeps_rows()
+            || layout.key.is_composite()
+            || !layout.columns[&self.table.event_id].numbered
+        {
+            return Ok(None);
+        }
+        let highest =
+            self.list(layout.query(sql::SOURCE_HIGHEST_SENT, &[]), |row| row.get::<String>("highest"));
+        Ok(highest.await?.pop().and_then(|id| id.parse().ok()))
+    }
+
     /// Returns whether the table has an unsent event with this id.
     pub async fn is_waiting(&self, event_id: &str) -> Result<bool, StoreError> {
         let layout = self.layout().await?;
@@ -337,6 +352,11 @@ impl Intake {
 
     pub(super) async fn layout(&self) -> Result<Arc<Layout>, StoreError> {
         self.layout.get(self.read_layout(true)).await
+    }
+
+    /// Returns the query for any row to publish, if the table's definition is cached.
+    pub(crate) fn cached_poll(&self) -> Option<Sql> {
+        Some(self.layout.peek()?.render(sql::SOURCE_POLL, &[]))
     }
 
     /// Reads the definition without the cache. `is_migrated` is false if consign's own tables may not exist

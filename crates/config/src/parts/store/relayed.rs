@@ -1,0 +1,97 @@
+//! Opens outboxes for their relays, and checks their tables.
+
+use anyhow::Context;
+use consign::opening::is_unavailable;
+use consign::partitions::RelayOutbox;
+use consign_core::finding::Finding;
+use consign_core::ports::StoreError;
+use futures_util::StreamExt;
+use futures_util::future::join_all;
+use futures_util::stream::FuturesUnordered;
+
+use super::{Store, debezium, effects, outbox_mapping, relay_options};
+use crate::{Config, OutboxConfig};
+
+impl Store {
+    /// Opens every outbox for the relay and queries each once, so that a wrong schema fails at startup.
+    ///
+    /// Fails if all outbox databases are unavailable. Otherwise the unavailable ones are relayed once they
+    /// recover.
+    pub async fn outboxes(&self, config: &Config) -> anyhow::Result<Vec<(String, RelayOutbox)>> {
+        let checks = config.outboxes.iter().map(async |outbox| {
+            let opened = open_relayed(self, config, outbox)?;
+            let checked = check_relayed(config, outbox, opened.clone()).await;
+            anyhow::Ok((&outbox.name, opened, checked))
+        });
+        let mut outboxes = Vec::new();
+        let mut unavailable = Vec::new();
+        for checked in join_all(checks).await {
+            let (name, opened, checked) = checked?;
+            let opened = match checked {
+                Ok(opened) => opened,
+                Err(error @ (StoreError::Unavailable(_) | StoreError::Contended(_))) => {
+                    unavailable.push((name, error));
+                    opened
+                }
+                Err(error) => return Err(error).with_context(|| format!("outbox {name:?}")),
+            };
+            outboxes.push((name.clone(), opened));
+        }
+        if unavailable.len() == outboxes.len()
+            && let Some((outbox, error)) = unavailable.pop()
+        {
+            return Err(error).with_context(|| format!("outbox {outbox:?}"));
+        }
+        for (outbox, error) in unavailable {
+            tracing::warn!(
+                outbox, %error,
+                "the outbox's database is unavailable; its events will wait while the other outboxes are \
+                 relayed"
+            );
+        }
+        Ok(outboxes)
+    }
+}
+
+/// Returns an outbox in the mode of its relay, without querying the database.
+pub fn open_relayed(store: &Store, config: &Config, outbox: &OutboxConfig) -> anyhow::Result<RelayOutbox> {
+    Ok(relay_options(config, outbox).open_outbox(store.database_of(outbox), outbox_mapping(outbox)?))
+}
+
+/// Checks the tables of an outbox. Its relay must not start before this has succeeded.
+pub async fn check_relayed(
+    config: &Config,
+    outbox: &OutboxConfig,
+    opened: RelayOutbox,
+) -> Result<RelayOutbox, StoreError> {
+    // This query fails if the tables of HTTP calls are missing. Its counts are not needed.
+    effects::open(config, opened.table()).await?;
+    if let Some(table) = &outbox.append_only {
+        for Finding { subject, text, fix, .. } in
+            debezium::findings(config, opened.table().database(), table).await?
+        {
+            tracing::warn!(outbox = outbox.name, subject, fix, "{text}");
+        }
+    }
+    opened.check_schema().await
+}
+
+/// Returns the outbox that passes its check first. If none does, the error is that of an unavailable database if there
+/// is one, because that outbox may still recover.
+pub async fn first_usable_outbox(store: &Store, config: &Config) -> anyhow::Result<(String, RelayOutbox)> {
+    let checks = config.outboxes.iter().enumerate().map(async |(place, outbox)| {
+        let checking =
+            async { anyhow::Ok(check_relayed(config, outbox, open_relayed(store, config, outbox)?).await?) };
+        (place, &outbox.name, checking.await)
+    });
+    let mut checks: FuturesUnordered<_> = checks.collect();
+    let mut errors = Vec::new();
+    while let Some((place, name, checked)) = checks.next().await {
+        match checked {
+            Ok(opened) => return Ok((name.clone(), opened)),
+            Err(error) => errors.push((place, error.context(format!("outbox {name:?}")))),
+        }
+    }
+    let first = errors.into_iter().min_by_key(|(place, error)| (!is_unavailable(&**error), *place));
+    Err(first.context("the config has no outbox")?.1)
+}

@@ -1,0 +1,130 @@
+//! Groups a config's databases by server, and compares its connections with each server's limit.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use consign_core::finding::Finding;
+use consign_store::diagnostic::counted;
+use consign_store::internal::{LoginKey, ServerIdentity};
+
+use super::Store;
+use crate::{Config, Database, OutboxConfig};
+
+/// The connections of the polls, claims and settles of a database that shares no bound.
+const RELAY_CONNECTIONS: usize = 9;
+/// The connections of the dashboard to such a database.
+pub const DASHBOARD_CONNECTIONS: u32 = 2;
+
+/// Returns what identifies the connections to a database; `None` for a file. The schema is set per transaction.
+pub fn login_key(database: &Database) -> Option<LoginKey> {
+    let Database::MySql { url, .. } = database else { return None };
+    let host = url.parameter("host").or(url.parameter("socket")).unwrap_or(&url.host);
+    let port = url.port.unwrap_or(if url.is_postgres() { 5432 } else { 3306 }).to_string();
+    let is_lasting =
+        |(name, _): &&(String, String)| !["schema", "currentSchema", "password"].contains(&name.as_str());
+    let parameters: BTreeSet<_> = url.query.iter().filter(is_lasting).collect();
+    Some(LoginKey {
+        server: format!("{host}:{}", url.parameter("port").unwrap_or(&port)),
+        login: format!("{:?} {:?} {parameters:?}", url.user, url.path),
+    })
+}
+
+/// The databases of a config on one server.
+#[derive(Default)]
+struct Server<'c> {
+    /// An outbox for each login. `None` stands for `[store]`.
+    logins: BTreeMap<String, Option<&'c OutboxConfig>>,
+    has_home: bool,
+}
+
+impl Store {
+    /// Reports each server that is a distributed SQL engine, or that admits too few connections.
+    pub(super) async fn server_findings(&self, config: &Config) -> Vec<Finding> {
+        let mut servers = BTreeMap::<String, Server<'_>>::new();
+        let shards = config.outboxes.iter().filter_map(|it| Some((it.database.as_ref()?, Some(it))));
+        for (database, outbox) in std::iter::once((&config.store.database, None)).chain(shards) {
+            let Some(LoginKey { server, login }) = login_key(database) else { continue };
+            let server = servers.entry(server).or_default();
+            server.has_home |= outbox.is_none();
+            server.logins.entry(login).or_insert(outbox);
+        }
+        let findings = servers.iter().map(async |(address, server)| {
+            let subject = if servers.len() == 1 { "server".into() } else { format!("server {address}") };
+            match self.identify(server).await {
+                Ok(None) => Vec::new(),
+                Ok(Some(identity)) => {
+                    let connections = self.connection_finding(config, server, &identity, &subject);
+                    identity.engine_finding(&subject).into_iter().chain(connections).collect()
+                }
+                Err(error) => vec![Finding::error(
+                    "store-unavailable",
+                    subject,
+                    error.to_string(),
+                    "start the database, or correct its url and password",
+                )],
+            }
+        });
+        futures_util::future::join_all(findings).await.concat()
+    }
+
+    /// Asks through the first database that answers.
+    async fn identify(
+        &self,
+        server: &Server<'_>,
+    ) -> Result<Option<ServerIdentity>, consign_core::ports::StoreError> {
+        const TRIED_MAX: usize = 5;
+        let asking = server.logins.values().take(TRIED_MAX).map(|outbox| {
+            let database = outbox.map_or_else(|| self.home.clone(), |outbox| self.database_of(outbox));
+            Box::pin(async move { ServerIdentity::read(&database).await })
+        });
+        Ok(futures_util::future::select_ok(asking).await?.0)
+    }
+
+    fn connection_finding(
+        &self,
+        config: &Config,
+        server: &Server<'_>,
+        identity: &ServerIdentity,
+        subject: &str,
+    ) -> Option<Finding> {
+        let limit = usize::try_from(identity.connections_max?).ok()?;
+        let databases = server.logins.len();
+        let listeners = if config.listen_channel().is_some() { databases } else { 0 };
+        let general = config.store.connections as usize;
+        let handlers = if server.has_home && config.consumes() { general } else { 0 };
+        let total = if self.is_bounded {
+            self.servers.connections_for(databases + listeners) + handlers
+        } else {
+            let dashboard = if config.dashboard.is_some() { DASHBOARD_CONNECTIONS as usize } else { 0 };
+            RELAY_CONNECTIONS + general + dashboard + listeners
+        };
+        let text = format!(
+            "one process opens up to {total} connections for {}, and the server admits {limit}",
+            counted(databases, "database")
+        );
+        let key = if self.is_bounded { "store.server_connections" } else { "store.connections" };
+        let is_pooled =
+            config.store.database.postgres_url().and_then(|url| url.parameter("pgbouncer")).is_some();
+        if 2 * total > limit && !is_pooled {
+            Some(Finding::warning(
+                "server-connections",
+                subject,
+                format!("{text}, so two processes, as during a restart, can lock the application out"),
+                format!("lower {key}, raise the server's max_connections, or connect through a pooler"),
+            ))
+        } else if self.is_bounded && databases > self.servers.reservable() {
+            Some(Finding::warning(
+                "server-connections",
+                subject,
+                format!(
+                    "{text}; some databases have no connection of their own, so connections are reopened all the time"
+                ),
+                format!(
+                    "raise {key} to at least {}",
+                    databases + listeners + self.servers.connections_for(0).max(10)
+                ),
+            ))
+        } else {
+            self.is_bounded.then(|| Finding::fine("server-connections", subject, text))
+        }
+    }
+}

@@ -1,0 +1,155 @@
+//! Divides a number of bytes among the relays that hold events.
+//!
+//! No claim waits for bytes, because a relay whose destination or database hangs may hold its own for long. Instead, a
+//! quarter of the bound is set aside, so that every relay can always claim a small batch.
+
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+#[derive(Debug, Default)]
+pub(super) struct Budget(Mutex<Totals>);
+
+#[derive(Debug, Default)]
+struct Totals {
+    bound: Option<usize>,
+    accounts: usize,
+    /// The number of accounts with any bytes.
+    busy: usize,
+    bytes: usize,
+}
+
+impl Budget {
+    pub(super) fn set_bound(&self, bound: Option<usize>) {
+        self.totals().bound = bound;
+    }
+
+    fn totals(&self) -> MutexGuard<'_, Totals> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// The bytes of one relay, as of its last claim. Until its next claim, the relay can only hold fewer.
+#[derive(Debug)]
+pub(super) struct Account {
+    budget: Arc<Budget>,
+    usage: Mutex<Usage>,
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+struct Usage {
+    bytes: usize,
+    /// Whether the last claim left due events behind.
+    has_backlog: bool,
+}
+
+impl Usage {
+    fn set(&mut self, bytes: usize, totals: &mut Totals) {
+        totals.bytes = totals.bytes - self.bytes + bytes;
+        totals.busy = totals.busy - usize::from(self.bytes > 0) + usize::from(bytes > 0);
+        self.bytes = bytes;
+    }
+}
+
+impl Account {
+    pub(super) fn new(budget: &Arc<Budget>) -> Self {
+        budget.totals().accounts += 1;
+        Self { budget: Arc::clone(budget), usage: Mutex::default() }
+    }
+
+    /// Returns how many of the `wanted` bytes a relay that holds `held` may claim, and counts them as held. Returns
+    /// `None` if it must first publish some of its events.
+    pub(super) fn reserve(&self, held: usize, wanted: usize) -> Option<usize> {
+        let mut usage = self.usage();
+        let mut totals = self.budget.totals();
+        usage.set(held, &mut totals);
+        let Some(bound) = totals.bound else { return Some(wanted) };
+        let least = (bound / 4 / totals.accounts).clamp(1, wanted.max(1));
+        let common = bound - bound / 4;
+        let share = common / (totals.busy + usize::from(held == 0));
+        let available = share.saturating_sub(held).min(common.saturating_sub(totals.bytes));
+        // Most claims of an outbox without a backlog find nothing, and must not keep bytes from the others.
+        let granted = if usage.has_backlog { available.min(wanted) } else { available.min(least) };
+        let granted = if held == 0 { granted.max(least) } else { granted };
+        (granted >= least).then(|| {
+            usage.set(held + granted, &mut totals);
+            granted
+        })
+    }
+
+    /// Records what the relay holds after a claim.
+    pub(super) fn record(&self, held: usize, has_backlog: bool) {
+        let mut usage = self.usage();
+        usage.set(held, &mut self.budget.totals());
+        usage.has_backlog = has_backlog;
+    }
+
+    fn usage(&self) -> MutexGuard<'_, Usage> {
+        self.usage.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Drop for Account {
+    fn drop(&mut self) {
+        self.record(0, false);
+        self.budget.totals().accounts -= 1;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const BOUND: usize = 64_000;
+    const BATCH: usize = 4000;
+
+    fn accounts(count: usize) -> Vec<Account> {
+        let budget = Arc::new(Budget::default());
+        budget.set_bound(Some(BOUND));
+        (0..count).map(|_| Account::new(&budget)).collect()
+    }
+
+    /// Claims from a backlog without publishing anything, and returns what the relay then holds.
+    fn fill(account: &Account) -> usize {
+        let mut held = 0;
+        while let Some(granted) = account.reserve(held, BATCH) {
+            held += granted;
+            account.record(held, true);
+        }
+        held
+    }
+
+    #[test]
+    fn relays_that_never_publish_stay_within_the_bound_and_starve_no_other() {
+        let held: Vec<usize> = accounts(50).iter().map(fill).collect();
+
+        assert!(held.iter().sum::<usize>() <= BOUND, "{held:?}");
+        assert!(held.iter().all(|held| *held > 0), "{held:?}");
+    }
+
+    #[test]
+    fn one_backlog_among_idle_outboxes_gets_whole_batches() {
+        let accounts = accounts(200);
+        accounts[0].record(100, true);
+
+        assert_eq!(accounts[0].reserve(100, BATCH), Some(BATCH));
+    }
+
+    #[test]
+    fn a_relay_above_its_share_claims_nothing_until_it_has_published() {
+        let accounts = accounts(8);
+        let held = fill(&accounts[0]);
+        fill(&accounts[1]);
+
+        assert_eq!(accounts[0].reserve(held * 2 / 3, BATCH), None);
+        assert_eq!(accounts[0].reserve(held / 4, BATCH), Some(BATCH));
+    }
+
+    #[test]
+    fn the_bytes_of_a_relay_that_has_stopped_are_free_again() {
+        let mut accounts = accounts(8);
+        let alone = fill(&accounts[7]);
+
+        accounts.pop();
+
+        assert!(fill(&accounts[0]) + BATCH > alone);
+    }
+}

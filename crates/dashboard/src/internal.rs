@@ -1,0 +1,37 @@
+//! Plumbing between consign's own crates. It is not part of the API, and may change in any release.
+
+use std::sync::Arc;
+
+use consign::internal::remove_series;
+use consign_config::Config;
+use consign_config::internal::has_shards;
+use consign_config::parts::Store;
+use tokio::sync::OnceCell;
+
+use crate::{Dashboard, Deployment, lock};
+
+/// Tells the dashboard which outboxes the process relays. If they are in several databases, the dashboard uses the
+/// connections of `store`, so that the process stays within the bound of each server.
+pub fn set_outboxes(dashboard: &Dashboard, config: &Arc<Config>, store: &Store) {
+    let mut deployment = lock(&dashboard.deployment);
+    let store = if has_shards(config) {
+        Arc::new(OnceCell::from(store.clone()))
+    } else {
+        deployment.store_for(config)
+    };
+    *deployment = Arc::new(Deployment { config: Arc::clone(config), store });
+    drop(deployment);
+    dashboard.watch_outboxes(config);
+}
+
+/// Records why the relay of an outbox has not started, or `None` once it has.
+pub fn report_start(dashboard: &Dashboard, outbox: &str, problem: Option<&'static str>) {
+    dashboard.health.report(&format!("relay of {outbox}"), problem);
+}
+
+/// Removes the metrics and the problems of an outbox that is no longer relayed.
+pub fn forget_outbox(dashboard: &Dashboard, outbox: &str) {
+    remove_series(&dashboard.registry, "outbox", outbox);
+    lock(&dashboard.stuck).remove(outbox);
+    dashboard.health.forget_outbox(outbox);
+}

@@ -1,0 +1,108 @@
+//! Runs all checks, and selects the findings that matter if there are many outboxes.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+
+use consign_config::internal::{
+    self, MANY_OUTBOXES, OutboxFinding, for_each_outbox, has_shards, open_store_for_outboxes,
+};
+use consign_config::parts::Store;
+use consign_config::{Config, topology};
+use consign_core::finding::{Finding, Severity};
+use consign_store::diagnostic::counted;
+
+use super::{config_findings, consumer_findings, stuck_events};
+use crate::internal::is_unavailable;
+
+/// Like [`findings`](super::findings), and says which outbox each finding is about. It uses the connections of `store`
+/// if there is one.
+pub async fn findings_by_outbox(
+    config: &Config,
+    store: Option<&Store>,
+) -> anyhow::Result<Vec<OutboxFinding>> {
+    let general = |finding| (None, finding);
+    let mut findings: Vec<OutboxFinding> = config_findings(config).into_iter().map(general).collect();
+    let mut failing = Vec::new();
+    let opened = match store {
+        Some(store) => Ok(store.clone()),
+        None => open_store_for_outboxes(config).await,
+    };
+    match opened {
+        Ok(store) => {
+            findings.extend(internal::findings_by_outbox(&store, config).await?);
+            let checks = for_each_outbox(&config.outboxes, |outbox| stuck_events(config, &store, outbox));
+            for (outbox, stuck) in checks.await {
+                let (found, destinations) = match stuck {
+                    Err(error) if config.outboxes.len() > 1 => {
+                        let subject = format!("outbox {:?}", outbox.name);
+                        let fix = "fix the cause that the error names";
+                        (
+                            vec![Finding::error("store-unavailable", subject, format!("{error:#}"), fix)],
+                            Vec::new(),
+                        )
+                    }
+                    stuck => stuck?,
+                };
+                findings.extend(found.into_iter().map(|finding| (Some(outbox.name.clone()), finding)));
+                failing.extend(destinations);
+            }
+            match consumer_findings(config, &store).await {
+                // An earlier finding reports the outage.
+                Err(error) if has_shards(config) && is_unavailable(&error) => {}
+                found => findings.extend(found?.into_iter().map(general)),
+            }
+        }
+        Err(error) => findings.push(general(Finding::error(
+            "store-unavailable",
+            "store",
+            format!("{error:#}"),
+            "start the database, or correct [store] url and its secret",
+        ))),
+    }
+    findings.extend(topology::check(config).await?.into_iter().map(general));
+    // Drop the "fine" finding of a provider that accepts connections but fails requests.
+    findings.retain(|(_, finding)| finding.code != "provider" || !failing.contains(&finding.subject));
+    Ok(findings)
+}
+
+/// The findings to show.
+pub struct Shown<'f> {
+    pub findings: Vec<&'f Finding>,
+    /// The total of all outboxes, if some of their findings are left out.
+    pub total: Option<String>,
+}
+
+/// If there are many outboxes, keeps only the warnings and errors of the worst ones, and all general findings.
+pub fn select_findings(all: &[OutboxFinding]) -> Shown<'_> {
+    // The number of errors and of warnings in each outbox.
+    let mut counts = BTreeMap::<&str, (usize, usize)>::new();
+    for (outbox, finding) in all {
+        if let Some(outbox) = outbox {
+            let (errors, warnings) = counts.entry(outbox).or_default();
+            *errors += usize::from(finding.severity == Severity::Error);
+            *warnings += usize::from(finding.severity == Severity::Warning);
+        }
+    }
+    if counts.len() <= MANY_OUTBOXES {
+        return Shown { findings: all.iter().map(|(_, finding)| finding).collect(), total: None };
+    }
+    let mut troubled: Vec<_> = counts.iter().filter(|(_, counts)| **counts != (0, 0)).collect();
+    troubled.sort_by_key(|(_, counts)| Reverse(**counts));
+    let worst: BTreeSet<&str> = troubled.iter().take(MANY_OUTBOXES).map(|(name, _)| **name).collect();
+    let is_shown = |(outbox, finding): &&OutboxFinding| {
+        outbox.as_deref().is_none_or(|name| worst.contains(name) && finding.severity != Severity::Fine)
+    };
+    let with_errors = troubled.iter().filter(|(_, (errors, _))| *errors > 0).count();
+    let hidden = if troubled.len() > worst.len() {
+        format!("; the worst {MANY_OUTBOXES} are shown")
+    } else {
+        String::new()
+    };
+    let total = format!(
+        "{}: {with_errors} with errors, {} with only warnings, {} fine{hidden}",
+        counted(counts.len(), "outbox"),
+        troubled.len() - with_errors,
+        counts.len() - troubled.len()
+    );
+    Shown { findings: all.iter().filter(is_shown).map(|(_, finding)| finding).collect(), total: Some(total) }
+}

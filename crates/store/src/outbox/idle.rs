@@ -1,0 +1,215 @@
+//! Looks for work in many outboxes of one database with one query, so that their relays rarely need to poll.
+//!
+//! The watch only wakes relays, and so cannot lose an event. After a query has failed or was slow, its tables are
+//! *suspects*. The relay of a suspect is woken at every interval, and polls for itself, until the table has passed the
+//! query alone.
+
+use std::convert::Infallible;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+
+use futures_util::FutureExt;
+use tokio::time::{sleep, timeout};
+
+use super::Outbox;
+use super::source::{Intake, SourceOutbox};
+use crate::driver::database::{Backend, Database, Purpose};
+use crate::driver::session::{Row, Session, query};
+use crate::driver::unit::Pending;
+use crate::sql::BRIEF_LOCK_WAIT;
+use crate::statement::rendered::Sql;
+
+/// The most outboxes in one query, which holds a lock on each of their tables and indexes.
+const TABLES_PER_QUERY: usize = 100;
+/// A query that has not returned after this time counts as failed.
+const PATIENCE: Duration = Duration::from_secs(1);
+/// A query that takes longer in [`SLOW_ROUNDS`] rounds in a row probably reads a whole table.
+const SLOW_QUERY: Duration = Duration::from_millis(250);
+const SLOW_ROUNDS: u8 = 3;
+/// The longest time for the query of one suspect.
+const SLOW_ALONE: Duration = Duration::from_millis(50);
+const SUSPECT_INTERVAL: Duration = Duration::from_secs(5);
+/// The shortest pause between two rounds, however many notifications arrive.
+const PAUSE_MIN: Duration = Duration::from_millis(5);
+/// A quiet outbox is still swept at this interval, which is how its relay notices that the server became read-only.
+const QUIET_SWEEP_INTERVAL: Duration = Duration::from_mins(1);
+
+/// What the watch knows about one outbox.
+#[derive(Debug, Default)]
+pub(super) struct Activity(Mutex<State>);
+
+#[derive(Debug, Default)]
+struct State {
+    /// Since when every query has found no work, and until when the last one counts.
+    quiet: Option<(Instant, Instant)>,
+    last_sweep: Option<Instant>,
+}
+
+impl Activity {
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn quiet_since(&self) -> Option<Instant> {
+        self.state().quiet.filter(|(_, until)| Instant::now() < *until).map(|(since, _)| since)
+    }
+
+    fn record_quiet(&self, valid_for: Duration) {
+        let now = Instant::now();
+        let since = self.quiet_since().unwrap_or(now);
+        self.state().quiet = Some((since, now + valid_for));
+    }
+
+    /// Returns whether the sweep that is due now has to run.
+    pub(super) fn needs_sweep(&self) -> bool {
+        let is_quiet = self.quiet_since().is_some();
+        let mut state = self.state();
+        let skips = is_quiet && state.last_sweep.is_some_and(|at| at.elapsed() < QUIET_SWEEP_INTERVAL);
+        if !skips {
+            state.last_sweep = Some(Instant::now());
+        }
+        !skips
+    }
+}
+
+/// Returns since when the outbox has had no work, if it is watched.
+pub fn quiet_since<D: Backend>(outbox: &Outbox<D>) -> Option<Instant> {
+    outbox.shared.activity.quiet_since()
+}
+
+/// Records that the outbox has work.
+pub fn record_activity<D: Backend>(outbox: &Outbox<D>) {
+    outbox.shared.activity.state().quiet = None;
+}
+
+/// An outbox, and the function that wakes its relay.
+pub struct WatchedTable {
+    outbox: Outbox,
+    source: Option<Intake>,
+    wake: Box<dyn Fn() + Send + Sync>,
+    is_suspect: AtomicBool,
+}
+
+impl WatchedTable {
+    pub fn new(
+        outbox: &Outbox,
+        source: Option<&SourceOutbox>,
+        wake: impl Fn() + Send + Sync + 'static,
+    ) -> Self {
+        let source = source.map(|source| source.intake().clone());
+        Self { outbox: outbox.clone(), source, wake: Box::new(wake), is_suspect: false.into() }
+    }
+
+    /// Returns the queries that each find a row if the relay has work. `None` until the relay has inspected the tables.
+    fn polls(&self) -> Option<Vec<String>> {
+        let prepared = self.outbox.shared.prepared.peek()?;
+        let mut polls = vec![prepared.idle_poll.sql(), prepared.expired_poll.sql()];
+        if let Some(source) = &self.source {
+            polls.push(source.cached_poll()?.sql());
+        }
+        Some(polls)
+    }
+
+    fn wake(&self) {
+        record_activity(&self.outbox);
+        (self.wake)();
+    }
+}
+
+/// Wakes the relays of `tables` that have work, at each `interval` and whenever `notified` resolves. All tables must be
+/// in one database.
+pub async fn watch_idle_tables<F: Future<Output = ()>>(
+    tables: &[WatchedTable],
+    interval: Duration,
+    notified: impl Fn() -> F,
+) -> Infallible {
+    let rounds = async {
+        let mut slow_rounds = vec![0; tables.len().div_ceil(TABLES_PER_QUERY)];
+        loop {
+            for (tables, slow_rounds) in tables.chunks(TABLES_PER_QUERY).zip(&mut slow_rounds) {
+                run_round(tables, interval, slow_rounds).await;
+            }
+            sleep(PAUSE_MIN).await;
+            let _ = timeout(interval.saturating_sub(PAUSE_MIN), notified()).await;
+        }
+    };
+    tokio::select! {
+        never = rounds => never,
+        never = clear_suspects(tables) => never,
+    }
+}
+
+async fn run_round(tables: &[WatchedTable], interval: Duration, slow_rounds: &mut u8) {
+    let mut included = Vec::new();
+    for table in tables {
+        match table.polls().filter(|_| !table.is_suspect.load(Ordering::Relaxed)) {
+            Some(polls) => included.push((table, polls)),
+            None => table.wake(),
+        }
+    }
+    let Some((first, _)) = included.first() else { return };
+    let polls: Vec<&[String]> = included.iter().map(|(_, polls)| &polls[..]).collect();
+    let answer = find_work(first.outbox.store(), &polls).await;
+    let is_slow = answer.as_ref().is_some_and(|(_, took)| *took > SLOW_QUERY);
+    *slow_rounds = if is_slow { slow_rounds.saturating_add(1) } else { 0 };
+    let busy = answer.filter(|_| *slow_rounds < SLOW_ROUNDS).map(|(busy, _)| busy);
+    for (place, (table, _)) in included.iter().enumerate() {
+        match &busy {
+            Some(busy) if busy.contains(&(place as u64)) => table.wake(),
+            Some(_) => table.outbox.shared.activity.record_quiet(2 * (interval + PATIENCE)),
+            None => {
+                table.is_suspect.store(true, Ordering::Relaxed);
+                table.wake();
+            }
+        }
+    }
+}
+
+/// Queries each suspect alone, again and again.
+async fn clear_suspects(tables: &[WatchedTable]) -> Infallible {
+    loop {
+        sleep(SUSPECT_INTERVAL).await;
+        for table in tables.iter().filter(|table| table.is_suspect.load(Ordering::Relaxed)) {
+            let Some(polls) = table.polls() else { continue };
+            if find_work(table.outbox.store(), &[&polls]).await.is_some_and(|(_, took)| took <= SLOW_ALONE) {
+                table.is_suspect.store(false, Ordering::Relaxed);
+            }
+        }
+    }
+}
+
+/// Returns the places in `tables` at which a poll has found a row, and the query's duration. `None` after a failure.
+async fn find_work(database: &Database, tables: &[&[String]]) -> Option<(Vec<u64>, Duration)> {
+    let branches = tables.iter().enumerate().flat_map(|(place, polls)| {
+        polls.iter().map(move |poll| {
+            format!("SELECT {place} AS place FROM (\n{}\n) AS work", poll.trim_end().trim_end_matches(';'))
+        })
+    });
+    let select = Sql::written(database.dialect(), branches.collect::<Vec<_>>().join("\nUNION ALL\n"));
+    // A single table needs no transaction, and so only one statement.
+    let answer = if tables.len() == 1 {
+        timeout(PATIENCE, database.transact(Purpose::Poll, |session| run_query(session, select, ""))).await
+    } else {
+        let setting = database.dialect().template(BRIEF_LOCK_WAIT);
+        timeout(PATIENCE, database.read(move |session| run_query(session, select, setting))).await
+    };
+    answer.ok()?.inspect_err(|error| tracing::debug!(%error, "cannot query idle outboxes together")).ok()
+}
+
+fn run_query<'s>(
+    session: &'s mut Session<'_>,
+    select: Sql,
+    setting: &'static str,
+) -> Pending<'s, (Vec<u64>, Duration)> {
+    async move {
+        if !setting.is_empty() {
+            session.run(setting).await?;
+        }
+        let began = Instant::now();
+        let rows = query(&select).fetch_all(session).await?;
+        let places = rows.iter().map(|row: &Row| row.get::<u64>("place")).collect::<Result<_, _>>()?;
+        Ok((places, began.elapsed()))
+    }
+    .boxed()
+}
