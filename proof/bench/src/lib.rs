@@ -1,7 +1,8 @@
 //! `consign bench`: measures throughput and latency on the configured servers. Ratios compare measurements
 //! from the same run.
 //!
-//! - `relay`, `latency`, `consume`, `order`, `transaction`, `scale`, `operations`, `effects`, `push`: the benchmarks
+//! - `relay`, `shards`, `latency`, `consume`, `order`, `transaction`, `scale`, `operations`, `effects`, `push`:
+//!   the benchmarks
 //! - `database`, `queue`, `topic`, `relay_process`: the tables, queues, topics and processes that they create
 //! - `runner`, `durations`: Ctrl-C handling, the report and quantiles
 
@@ -22,6 +23,7 @@ mod relay;
 mod relay_process;
 mod runner;
 mod scale;
+mod shards;
 mod topic;
 mod transaction;
 
@@ -45,8 +47,8 @@ enum Benchmark {
     /// Measure how fast a relay drains a backlog, compared with the database alone and with a row-by-row
     /// relay.
     Relay(relay::Arguments),
-    /// Measure how throughput scales with more shards and with more relays per database.
-    Shards(relay::shards::Arguments),
+    /// Measure many outboxes: connections, idle cost, memory, the spread of leaders, and throughput.
+    Shards(shards::Arguments),
     /// Measure the time from commit to delivery at a fixed event rate.
     Latency(latency::Arguments),
     /// Measure batched consumers, compared with one transaction per delivery on one connection.
@@ -69,7 +71,11 @@ enum Benchmark {
 pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
     let report = measure(&arguments).await?;
     report.print(arguments.json)?;
-    let failed = matches!(arguments.benchmark, Benchmark::Effects(_)) && effects::has_failed(&report);
+    let failed = match arguments.benchmark {
+        Benchmark::Effects(_) => effects::has_failed(&report),
+        Benchmark::Shards(_) => shards::has_failed(&report),
+        _ => false,
+    };
     Ok(if failed { Exit::Failed } else { Exit::Fine })
 }
 
@@ -87,7 +93,7 @@ async fn measure(arguments: &Arguments) -> anyhow::Result<runner::Report> {
     }
     match &arguments.benchmark {
         Benchmark::Relay(arguments) => Box::pin(relay::run(&config, arguments)).await,
-        Benchmark::Shards(arguments) => Box::pin(relay::shards::run(&config, arguments)).await,
+        Benchmark::Shards(arguments) => Box::pin(shards::run(&config, arguments)).await,
         Benchmark::Latency(arguments) => Box::pin(latency::run(&config, arguments)).await,
         Benchmark::Consume(arguments) => Box::pin(consume::run(&config, arguments)).await,
         Benchmark::Order(arguments) => Box::pin(order::run(&config, arguments)).await,

@@ -22,7 +22,7 @@ pub fn interruptible<T>(
 #[derive(Default)]
 pub struct Report {
     pub document: Value,
-    /// Keys of the document that the main table shows, in order.
+    /// Keys of the document that the main table shows, in order. A dot separates a section from its key.
     shown: Vec<String>,
     /// A table to print after the main one.
     pub extra_table: Option<Table>,
@@ -64,13 +64,20 @@ impl Report {
         )
     }
 
+    /// Adds the figures and details of `section` as an object under `name`.
+    pub(crate) fn section(mut self, name: &str, section: Self) -> Self {
+        self.shown.extend(section.shown.iter().map(|key| format!("{name}.{key}")));
+        self.detail(name, section.document)
+    }
+
     pub fn print(&self, json: bool) -> anyhow::Result<()> {
         if json {
             return Ok(output::print_json(&self.document)?);
         }
         let mut table = Table::new(["figure", "value"]);
         for key in &self.shown {
-            table.row([key, &self.document[key].to_string()]);
+            let value = key.split('.').fold(&self.document, |object, key| &object[key]);
+            table.row([key, &value.to_string()]);
         }
         let tables = (!table.is_empty()).then_some(&table).into_iter().chain(&self.extra_table);
         Ok(output::print(tables.map(ToString::to_string).collect::<Vec<_>>().join("\n"))?)

@@ -11,6 +11,8 @@ use crate::queue::Queue;
 
 /// Name of the queue or topic.
 pub const NAME: &str = "consign_bench";
+/// The brokers that can be measured.
+pub(crate) const BROKERS: &[&str] = &["RabbitMQ", "RocketMQ", "Kafka", "SQS"];
 /// The table that is drained.
 pub const OUTBOX: &str = "consign_bench_outbox";
 /// An outbox table with many SENT rows.
@@ -41,7 +43,7 @@ impl Scratch {
     /// Creates the tables and the queue or topic, replacing any left by an interrupted run.
     pub async fn create(config: &Config, payload_bytes: u32) -> anyhow::Result<Self> {
         let database = Database::open(config, config.store.connections, "bench relay").await?;
-        let queue = Queue::of(config, NAME, "bench relay", &["RabbitMQ", "RocketMQ", "Kafka", "SQS"])?;
+        let queue = Queue::of(config, NAME, "bench relay", BROKERS)?;
         let scratch = Self { config: config.clone(), database, queue, payload_bytes };
         scratch.remove().await?;
         scratch.database.create_outboxes(&[OUTBOX, HISTORY, FRESH]).await?;

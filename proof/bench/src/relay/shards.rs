@@ -1,34 +1,43 @@
-//! `consign bench shards`: drains the same backlog with one relay, with several relays, and across all
-//! shards.
+//! The setup `throughput` of `consign bench shards`: drains the same backlog with one relay, with several
+//! relays, and across all shards.
 
-use consign_config::Config;
+use consign_config::{Config, Database};
 use consign_operations::output::Table;
 use serde_json::json;
 
 use super::drain::{Drain, MODES, Mode, cost, drain};
 use super::measure::ROUNDS;
-use super::scratch::Scratch;
+use super::scratch::{BROKERS, NAME, Scratch};
+use crate::queue::Queue;
 use crate::runner::{Report, interruptible};
 use crate::{median, median_ratio, rounded};
 
 const PAYLOAD_BYTES: u32 = 200;
 const COSTS: [&str; 3] = ["database_cpu_us", "broker_cpu_us", "relay_cpu_us"];
 
+/// The flags of this setup.
 #[derive(Debug, clap::Args)]
-#[command(
-    after_help = "Example:\n  consign bench shards --rows 40000 --relays 4 --config consign.toml --json\n\nThe \
-         shards are the [store] database and the database of each outbox that has a url. The baseline of \
-         each ratio is one relay on one database, in the same mode and round. CPU time is per event and \
-         covers all brokers, relays and databases of the [store]'s kind on this machine. Creates the \
-         tables and the queue of `bench relay` in every shard."
-)]
-pub struct Arguments {
-    /// Number of rows per drain, over all shards.
-    #[arg(long, default_value_t = 40_000, value_parser = clap::value_parser!(u32).range(1_000..=10_000_000))]
-    rows: u32,
-    /// Number of relays in the runs where several share one database.
-    #[arg(long, default_value_t = 4, value_parser = clap::value_parser!(u32).range(2..=64))]
-    relays: u32,
+pub(crate) struct Sizes {
+    /// For `throughput`: the number of rows per drain, over all shards. Default: 40000.
+    #[arg(long, value_parser = clap::value_parser!(u32).range(1_000..=10_000_000))]
+    rows: Option<u32>,
+    /// For `throughput`: the number of relays in the runs where several share one database. Default: 4.
+    #[arg(long, value_parser = clap::value_parser!(u32).range(2..=64))]
+    relays: Option<u32>,
+}
+
+impl Sizes {
+    pub(crate) const fn is_given(&self) -> bool {
+        self.rows.is_some() || self.relays.is_some()
+    }
+
+    fn rows(&self) -> u32 {
+        self.rows.unwrap_or(40_000)
+    }
+
+    fn relays(&self) -> u32 {
+        self.relays.unwrap_or(4)
+    }
 }
 
 /// One combination of mode, shards and relays, with its result in each round.
@@ -39,20 +48,24 @@ struct Layout {
     drains: Vec<Drain>,
 }
 
-pub async fn run(config: &Config, arguments: &Arguments) -> anyhow::Result<Report> {
+/// Returns why this setup cannot run with the config.
+pub(crate) fn obstacle(config: &Config) -> Option<String> {
+    if matches!(config.store.database, Database::Sqlite { .. }) {
+        return Some("it needs a MySQL or PostgreSQL server in [store]".into());
+    }
+    Queue::of(config, NAME, "this setup", BROKERS).err().map(|error| error.to_string())
+}
+
+pub(crate) async fn run(config: &Config, sizes: &Sizes) -> anyhow::Result<Report> {
     let mut shards = Vec::new();
-    let layouts = interruptible(measure(config, &mut shards, arguments)).await;
+    let layouts = interruptible(measure(config, &mut shards, sizes)).await;
     for scratch in &shards {
         scratch.remove().await?;
     }
-    Ok(report(arguments, &layouts?))
+    Ok(report(sizes, &layouts?))
 }
 
-async fn measure(
-    config: &Config,
-    shards: &mut Vec<Scratch>,
-    arguments: &Arguments,
-) -> anyhow::Result<Vec<Layout>> {
+async fn measure(config: &Config, shards: &mut Vec<Scratch>, sizes: &Sizes) -> anyhow::Result<Vec<Layout>> {
     let elsewhere = config.outboxes.iter().filter_map(|outbox| outbox.database.as_ref());
     for database in std::iter::once(&config.store.database).chain(elsewhere) {
         if shards.iter().all(|scratch| scratch.config.store.database != *database) {
@@ -64,25 +77,25 @@ async fn measure(
     let mut layouts = Vec::new();
     for mode in &MODES[..2] {
         let spread = (shards.len() > 1).then_some((shards.len(), 1));
-        for (shards, relays) in [(1, 1), (1, arguments.relays)].into_iter().chain(spread) {
+        for (shards, relays) in [(1, 1), (1, sizes.relays())].into_iter().chain(spread) {
             layouts.push(Layout { mode: *mode, shards, relays, drains: Vec::new() });
         }
     }
     for round in 1..=ROUNDS {
         eprintln!(
             "bench: round {round} of {ROUNDS}: {} rows in each of {} layouts",
-            arguments.rows,
+            sizes.rows(),
             layouts.len()
         );
         for layout in &mut layouts {
-            let rows = arguments.rows / u32::try_from(layout.shards)?;
+            let rows = sizes.rows() / u32::try_from(layout.shards)?;
             layout.drains.push(drain(&shards[..layout.shards], layout.relays, layout.mode, rows).await?);
         }
     }
     Ok(layouts)
 }
 
-fn report(arguments: &Arguments, layouts: &[Layout]) -> Report {
+fn report(sizes: &Sizes, layouts: &[Layout]) -> Report {
     let rates = |layout: &Layout| layout.drains.iter().map(|drain| drain.per_second).collect::<Vec<_>>();
     let keys = [&["mode", "shards", "relays_each", "per_second", "ratio"][..], &COSTS].concat();
     let mut table = Table::new(keys.iter().copied());
@@ -101,7 +114,7 @@ fn report(arguments: &Arguments, layouts: &[Layout]) -> Report {
         );
         lines.push(line);
     }
-    let mut report = Report::default().detail("rows", arguments.rows).detail("layouts", lines);
+    let mut report = Report::default().detail("rows", sizes.rows()).detail("layouts", lines);
     report.extra_table = Some(table);
     report
 }
