@@ -339,7 +339,14 @@ impl<D: Backend> OutboxStore for Outbox<D> {
         self.reset_if_stale(sweep::sweep(self.store(), prepared, request).await)
     }
     async fn share_trouble(&self, notes: &[SystemicFailureNote]) -> Result<Vec<SystemicFailure>, StoreError> {
+        let activity = &self.shared.activity;
+        if notes.is_empty() && activity.is_still_without_failures() {
+            return Ok(Vec::new());
+        }
+        let began = Instant::now();
         let owner = systemic_failures::of_outbox(self.mapping());
-        systemic_failures::share(self.store(), Purpose::Settle, owner, notes).await
+        let shared = systemic_failures::share(self.store(), Purpose::Settle, owner, notes).await;
+        activity.record_failures(began, !shared.as_ref().is_ok_and(Vec::is_empty));
+        shared
     }
 }

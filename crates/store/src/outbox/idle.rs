@@ -35,6 +35,9 @@ const PAUSE_MIN: Duration = Duration::from_millis(5);
 /// A quiet outbox is still swept at this interval, which is how its relay notices that the server became read-only.
 const QUIET_SWEEP_INTERVAL: Duration = Duration::from_mins(1);
 
+/// A quiet outbox without systemic failures looks at this interval for those of other relays.
+const QUIET_FAILURE_INTERVAL: Duration = Duration::from_mins(1);
+
 /// What the watch knows about one outbox.
 #[derive(Debug, Default)]
 pub(super) struct Activity(Mutex<State>);
@@ -44,6 +47,8 @@ struct State {
     /// Since when every query has found no work, and until when the last one counts.
     quiet: Option<(Instant, Instant)>,
     last_sweep: Option<Instant>,
+    /// When the last read of the systemic failures began, if it found none.
+    without_failures_at: Option<Instant>,
 }
 
 impl Activity {
@@ -70,6 +75,17 @@ impl Activity {
             state.last_sweep = Some(Instant::now());
         }
         !skips
+    }
+
+    /// Returns whether the outbox has had no work since a recent read found no systemic failure.
+    pub(super) fn is_still_without_failures(&self) -> bool {
+        let quiet = self.quiet_since();
+        let both = quiet.zip(self.state().without_failures_at);
+        both.is_some_and(|(quiet, read)| quiet <= read && read.elapsed() < QUIET_FAILURE_INTERVAL)
+    }
+
+    pub(super) fn record_failures(&self, read_at: Instant, has_failures: bool) {
+        self.state().without_failures_at = (!has_failures).then_some(read_at);
     }
 }
 

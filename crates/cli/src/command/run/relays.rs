@@ -287,8 +287,14 @@ async fn check_until_usable(
             }
             Err(error) if last_logged.is_none_or(|at| at.elapsed() >= LOG_INTERVAL) => {
                 last_logged = Some(Instant::now());
-                monitoring::report_start(dashboard, name, Some("cannot start; run consign doctor"));
-                if consign::opening::is_unavailable(&error) {
+                let is_unavailable = consign::opening::is_unavailable(&error);
+                let reason = if is_unavailable {
+                    "cannot start while its database is unavailable"
+                } else {
+                    "cannot start; run consign doctor"
+                };
+                monitoring::report_start(dashboard, name, Some(reason));
+                if is_unavailable {
                     tracing::warn!(
                         outbox = name, %error,
                         "the outbox's database is unavailable; its events will wait while the other outboxes are \
