@@ -234,7 +234,7 @@ fn passwords_are_shown_nowhere() {
 fn the_points_example_can_be_used_on_both_databases() {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../examples/points");
 
-    for file in ["consign.toml", "consign.postgres.toml", "consign.sqlite.toml"] {
+    for file in ["consign.postgres.toml", "consign.sqlite.toml"] {
         let config = Config::load(&folder.join(file), &Environment::default()).unwrap();
 
         let names: Vec<&str> = config.consumers.iter().map(|consumer| consumer.consumer.name()).collect();

@@ -1,7 +1,7 @@
 //! End-to-end tests that run the `consign` binary against real databases and brokers.
 //!
 //! - Relay: `rows`, `routing`, `ordered`, `exclusive`, `append_only`, `source_table`, `source_relays`,
-//!   `many_relays`, `shards`, `deployment`, `reloading`
+//!   `many_relays`, `shards`, `tenants`, `shards_bench`, `deployment`, `reloading`
 //! - Consumer: `consumer`, `consumer_options`, `shared_queue`, `statement_checks`
 //! - Faults: `crash`, `consumer_kills`, `lost_confirms`, `recovery`, `row_locks`, `constraints`, `clock`,
 //!   `signals`
@@ -11,7 +11,7 @@
 //!   `rotation`, `lab`
 //! - PostgreSQL: `postgres` (poolers, TLS and notifications)
 //! - Brokers: `brokers` (the fixes of topology findings), `aws`, `kafka`, `rocketmq`
-//! - Documentation: `manual` (the README and the tutorial)
+//! - Documentation: `manual` (the README and the tutorial), `classic_example`
 //! - Support: `harness` (the fixture `Deployment`), `web` (an HTTP client)
 
 mod append_only;
@@ -20,6 +20,7 @@ mod aws;
 mod bindings;
 mod brokers;
 mod browser;
+mod classic_example;
 mod clock;
 mod commands;
 mod constraints;

@@ -15,12 +15,12 @@ const README: &str = include_str!("../../../../README.md");
 const TUTORIAL: &str = include_str!("../../../../docs/tutorial.md");
 
 /// The language and the content of each fenced code block.
-fn blocks(page: &str) -> Vec<(&str, &str)> {
+pub fn blocks(page: &str) -> Vec<(&str, &str)> {
     page.split("```").skip(1).step_by(2).map(|block| block.split_once('\n').unwrap()).collect()
 }
 
 /// Whether `output` contains the `expected` text, ignoring the widths of columns.
-fn shows(output: &str, expected: &str) -> bool {
+pub fn shows(output: &str, expected: &str) -> bool {
     let words = |text: &str| format!(" {} ", text.split_whitespace().collect::<Vec<_>>().join(" "));
     let output = words(output);
     let mut pieces = expected.split("...").filter(|piece| !piece.trim().is_empty()).map(words);
