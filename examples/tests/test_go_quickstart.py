@@ -23,6 +23,7 @@ def test_go_quick_start_bills_the_sale(database: Database, tmp_path: Path) -> No
     folder.mkdir()
     variables = {
         **ENVIRONMENT,
+        "CONSIGN__DASHBOARD__LISTEN": "127.0.0.1:0",
         "GOFLAGS": f"{ENVIRONMENT['GOFLAGS']} '{UNOPTIMIZED}'",  # shares the cache of the other builds
         "PATH": f"{tmp_path / 'bin'}{os.pathsep}{os.environ['PATH']}",
     }

@@ -38,6 +38,7 @@ def test_each_sale_gets_one_invoice(database: Database, tmp_path: Path) -> None:
     processes = Processes()
     variables = {
         "DATABASE_URL": plain_url(database.url),
+        "CONSIGN__DASHBOARD__LISTEN": "127.0.0.1:0",
         "JDBC_URL": jdbc_url(database.url),
         "PATH": os.pathsep.join([str(Path(variable("BINARY")).parent), os.environ["PATH"]]),
         "JAVA_TOOL_OPTIONS": " ".join(JVM),

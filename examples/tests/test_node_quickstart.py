@@ -31,6 +31,7 @@ def test_node_quick_start_bills_the_sale(database: Database, installs: bool, tmp
         for name in ("node_modules", "package.json"):
             (folder / name).symlink_to(NODE.project.folder / name)
     environment = {name: value for name, value in os.environ.items() if not name.startswith("CONSIGN_")}
+    environment["CONSIGN__DASHBOARD__LISTEN"] = "127.0.0.1:0"
     environment["PATH"] = f"{programs}{os.pathsep}{os.environ['PATH']}"
 
     with ExitStack() as cleanup:

@@ -36,6 +36,7 @@ def test_each_sale_gets_one_invoice(database: Database, installs: bool, tmp_path
     for name, code in FILES:
         (folder / name).write_text(code)
     environment = {name: value for name, value in os.environ.items() if not name.startswith("CONSIGN_")}
+    environment["CONSIGN__DASHBOARD__LISTEN"] = "127.0.0.1:0"
     environment["PATH"] = os.pathsep.join(
         [str(programs), str(Path(sys.executable).parent), os.environ["PATH"]]
     )

@@ -20,7 +20,7 @@ use super::problem::{Place, Problem};
 use super::secret::Secret;
 use super::source::Source;
 use super::text::{self, Limit};
-use super::url::{ConnectionUrl, InvalidUrl, dialect, writes_password};
+use super::url::{ConnectionUrl, InvalidUrl, dialect, whole_placeholder, writes_password};
 
 /// The environment variables available to a config.
 #[derive(Clone, Debug, Default)]
@@ -60,6 +60,8 @@ pub struct Checker<'a> {
 pub enum Owner {
     /// This process.
     This,
+    /// This process, for a command that connects only to the databases of `[store]` and `[[outbox]]`.
+    DatabaseCommand,
     /// Another service, whose secrets and files may be missing on this machine.
     OtherService,
 }
@@ -277,7 +279,7 @@ impl<'a> Checker<'a> {
     /// Resolves the path of a file that must exist and fit the size limit.
     pub fn file(&mut self, key: &str, path: Option<String>, limit: Limit) -> Option<PathBuf> {
         let path = self.path(&path?);
-        if !path.is_file() && self.owner == Owner::This {
+        if !path.is_file() && self.is_own() {
             let shown = path.display();
             self.reject(
                 key,
@@ -318,9 +320,9 @@ impl<'a> Checker<'a> {
         password: (&str, Option<String>),
     ) -> Option<ConnectionUrl> {
         let variables = &self.environment.variables;
-        let unset = || (self.owner == Owner::OtherService).then(|| "unset".to_owned());
+        let unset = || self.stand_in(key, text, schemes.first()?);
         let parsed = ConnectionUrl::parse(text, |name| variables.get(name).cloned().or_else(unset));
-        let mut url = self.valid(key, parsed)?;
+        let mut url = parsed.map_err(|problem| self.reject_url(key, &problem)).ok()?;
         if !schemes.contains(&url.scheme.as_str()) {
             self.reject(
                 key,
@@ -358,7 +360,31 @@ impl<'a> Checker<'a> {
 
     /// Returns whether the config belongs to this process rather than to another service.
     pub fn is_own(&self) -> bool {
-        self.owner == Owner::This
+        self.owner != Owner::OtherService
+    }
+
+    /// Returns whether the variables and secret files of `key` must exist.
+    pub fn needs_secrets(&self, key: &str) -> bool {
+        match self.owner {
+            Owner::This => true,
+            Owner::DatabaseCommand => is_of_database(key),
+            Owner::OtherService => false,
+        }
+    }
+
+    /// Returns a value for an unset variable in `text`, unless the real one is needed.
+    fn stand_in(&self, key: &str, text: &str, scheme: &str) -> Option<String> {
+        let is_whole_url = whole_placeholder(text).is_some() && !is_of_database(key);
+        let value = if is_whole_url { format!("{scheme}://unset.invalid") } else { "unset".into() };
+        (!self.needs_secrets(key)).then_some(value)
+    }
+
+    fn reject_url(&mut self, key: &str, problem: &InvalidUrl) {
+        let files = [self.path(".env"), ".env".into()];
+        let ignored = files.iter().find(|file| matches!(problem, InvalidUrl::Unset(_)) && file.is_file());
+        let hint = ignored
+            .map(|file| format!("; consign does not read {}, so export its variables", file.display()));
+        self.reject(key, format!("{problem}{}", hint.unwrap_or_default()));
     }
 
     /// Replaces each `${NAME}` in `text` with the value of that environment variable.
@@ -370,17 +396,17 @@ impl<'a> Checker<'a> {
                 self.reject(key, InvalidUrl::Placeholder);
                 return None;
             };
-            let value = self.environment.variables.get(name).map(String::as_str);
-            let Some(value) = value.or((!self.is_own()).then_some("unset")) else {
-                self.reject(key, InvalidUrl::Unset(name.into()));
+            let value = self.environment.variables.get(name).cloned();
+            let Some(value) = value.or_else(|| self.stand_in(key, text, "https")) else {
+                self.reject_url(key, &InvalidUrl::Unset(name.into()));
                 return None;
             };
-            whole.extend([value, rest]);
+            whole.extend([&value, rest]);
         }
         Some(Secret::new(whole))
     }
 
-    /// Reads a secret from a file. Another service's file may be missing here, and then gives a stand-in.
+    /// Reads a secret from a file. A missing file gives a stand-in, unless the secret is needed.
     pub fn secret(&mut self, key: &str, path: &str) -> Option<Secret> {
         let path = self.path(path);
         match text::read(&path, Limit::SECRET) {
@@ -393,13 +419,17 @@ impl<'a> Checker<'a> {
                 self.check_secret(key, &path);
                 Some(Secret::of_file(text, path))
             }
-            Err(_) if self.owner == Owner::OtherService => Some(Secret::new("NotOnThisMachineAtAll")),
+            Err(_) if !self.needs_secrets(key) => Some(Secret::new("NotOnThisMachineAtAll")),
             Err(problem) => {
                 self.reject(key, format!("{} {problem}", path.display()));
                 None
             }
         }
     }
+}
+
+fn is_of_database(key: &str) -> bool {
+    key.starts_with("store.") || key.starts_with("outbox[")
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -8,8 +8,8 @@ use consign_core::delivery::Message;
 use consign_core::event::Event;
 use consign_core::route::Route;
 
-use crate::Config;
 use crate::broker::{At, DestinationConfig};
+use crate::checker::Owner;
 pub use crate::parts::service::describe_relay;
 pub use crate::parts::store::connect::{OutboxReader, has_shards, open_store_for_outboxes, with_outboxes_of};
 pub use crate::parts::store::findings::{OutboxFinding, findings_by_outbox};
@@ -18,6 +18,7 @@ pub use crate::parts::store::schema::MigrationPlan;
 pub use crate::parts::store::servers::{DASHBOARD_CONNECTIONS, login_key};
 pub use crate::parts::store::{for_each_outbox, outboxes_by_database};
 pub use crate::reference::key_paths;
+use crate::{Config, ConfigArguments, ConfigError, Environment};
 
 /// From this number of outboxes on, they are polled together, and commands and pages show only the worst.
 pub const MANY_OUTBOXES: usize = 10;
@@ -46,6 +47,18 @@ impl Sharing {
             own_poll_max: polls_together.then_some(Duration::from_secs(30)),
         }
     }
+}
+
+/// Returns the age at which running processes purge markers, if they do.
+pub fn background_marker_retention(config: &Config) -> Option<Duration> {
+    config.inbox.retention.filter(|_| config.settings().purges_markers && config.needs_markers())
+}
+
+/// Loads a config for a command that uses only its databases. The secrets of other servers may be missing.
+pub fn load_for_databases(arguments: &ConfigArguments) -> Result<Config, ConfigError> {
+    let environment = Environment::of_process();
+    let lenient = |error| arguments.load_as(Owner::DatabaseCommand, &environment).map_err(|_| error);
+    arguments.load_with(&environment).or_else(lenient)
 }
 
 /// Returns the names of the outboxes that both configs describe in the same way.

@@ -231,23 +231,32 @@ impl ConfigArguments {
     /// Loads the config file. If no file was named and `consign.toml` does not exist, the variables alone are
     /// the config.
     pub fn load_with(&self, environment: &Environment) -> Result<Config, ConfigError> {
+        self.load_as(Owner::This, environment)
+    }
+
+    fn load_as(&self, owner: Owner, environment: &Environment) -> Result<Config, ConfigError> {
+        let overrides = Override::among(&environment.variables);
         // The field does not show whether it has its default, and a new field would break struct literals.
         let is_named = self.config != Path::new("consign.toml")
             || environment.variables.contains_key("CONSIGN_CONFIG")
             || std::env::args_os().any(|word| word == "--config" || word == "--config=consign.toml");
         let is_absent =
             self.config.symlink_metadata().is_err_and(|error| error.kind() == ErrorKind::NotFound);
-        if is_named || !is_absent || Override::among(&environment.variables).is_empty() {
-            return Config::load(&self.config, environment);
+        if is_named || !is_absent || overrides.is_empty() {
+            return Config::load_as(owner, &self.config, environment);
         }
         tracing::info!("there is no consign.toml in this directory: using only environment variables");
-        Config::read("environment", "", Path::new(""), environment)
+        Config::read_as(owner, &overrides, "environment", "", Path::new(""), environment)
     }
 }
 
 impl Config {
     /// Loads and validates a config file. The error lists every problem that was found.
     pub fn load(file: &Path, environment: &Environment) -> Result<Self, ConfigError> {
+        Self::load_as(Owner::This, file, environment)
+    }
+
+    fn load_as(owner: Owner, file: &Path, environment: &Environment) -> Result<Self, ConfigError> {
         let shown = file.display().to_string();
         let text = text::read(file, text::Limit::CONFIG).map_err(|problem| {
             let hint =
@@ -259,7 +268,7 @@ impl Config {
             }])
         })?;
         let directory = file.parent().unwrap_or(Path::new(""));
-        Self::read(&shown, &text, directory, environment)
+        Self::read_as(owner, &Override::among(&environment.variables), &shown, &text, directory, environment)
     }
 
     /// Validates config text like [`Config::load`], resolving relative paths against `directory`.

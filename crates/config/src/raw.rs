@@ -237,9 +237,11 @@ sections! {
         /// Your names for `consumer_name`, `business_key`, `event_id`, `fingerprint`, `comparison_version`,
         /// `applied_at` and `aggregate_version`.
         pub columns: BTreeMap<String, String>,
-        /// The default age at which `consign purge --markers` deletes markers. At least the horizon. Markers
-        /// are never purged automatically.
+        /// The age at which a purge deletes markers. At least the horizon. Default: keep all markers.
         pub retention_days: Option<u64>,
+        /// Purge all markers of the table that are older than `retention_days`, once an hour. Otherwise only
+        /// `consign purge --markers` does. It has no effect in a config without consumers.
+        pub background_purge: bool,
         /// How long an unhandled message waits before it becomes a dead letter. A message is unhandled if no
         /// consumer of its queue lists its type in `events`.
         pub unhandled_seconds: u64 = UnhandledPolicy::PATIENCE.as_secs(),

@@ -133,7 +133,13 @@ impl<'a> Source<'a> {
             // A value and its parents may start at the same offset. The longest path is the value's.
             let key = self.places.iter().filter(|(_, at)| **at == span.start).map(|(key, _)| key);
             let key = key.max_by_key(|key| key.len()).cloned().unwrap_or_default();
-            let text = wrong_type(error.message());
+            let mut text = wrong_type(error.message());
+            let header = self.text.get(span.clone()).filter(|it| it.starts_with('[') && !it.contains('\n'));
+            if let Some(header) =
+                header.filter(|_| error.message() == "invalid type: map, expected a sequence")
+            {
+                text = format!("{text}: write [{header}]");
+            }
             problems.push(Problem { place: self.place_at(span.start), key, text });
             // Each retry reads the whole tree again, so limit their number.
             if problems.len() > SHOWN_MAX || !remove_by_span(&mut root, &span) {

@@ -152,6 +152,12 @@ pub fn read_inbox(checker: &mut Checker<'_>, raw: RawInbox) -> InboxConfig {
     columns(checker, "inbox", &raw.columns, &INBOX_COLUMNS);
     let retention_days =
         raw.retention_days.map(|days| checker.within("inbox.retention_days", days, 0..=DAYS_MAX));
+    if raw.background_purge && retention_days.is_none() {
+        checker.reject(
+            "inbox.background_purge",
+            "needs the age of the markers to purge: add retention_days = 30",
+        );
+    }
     let replay_days: u64 = checker.within("inbox.replay_horizon_days", raw.replay_horizon_days, 0..=DAYS_MAX);
     let stray_patience =
         checker.seconds("inbox.unhandled_seconds", raw.unhandled_seconds, 0..=DAYS_MAX * 86_400);

@@ -213,7 +213,7 @@ fn authority(host: &str, port: Option<u16>) -> String {
 }
 
 /// Returns `NAME` if the whole text is `${NAME}`.
-fn whole_placeholder(text: &str) -> Option<&str> {
+pub fn whole_placeholder(text: &str) -> Option<&str> {
     let name = text.trim().strip_prefix("${")?.strip_suffix('}')?;
     is_variable_name(name).then_some(name)
 }

@@ -23,3 +23,4 @@ pub const fn mark_as_shard(relay: &mut RelaySpec) {
 pub fn remove_series(registry: &Registry, label: &str, value: &str) {
     registry.remove(label, value);
 }
+pub use crate::retention::markers::purge_markers;

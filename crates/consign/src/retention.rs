@@ -7,6 +7,8 @@ use consign_store::retention::{PurgeStep, SentPosition, StepSize};
 
 use crate::shutdown::Shutdown;
 
+pub(crate) mod markers;
+
 pub use consign_store::retention::{AttemptLog, Keeping, OnSent, Retention};
 
 // Earlier names, kept so that existing programs compile.

@@ -11,6 +11,7 @@ use crate::internal::unfilled_marker_columns;
 use crate::stuck::{self, Cause, GRACE, Group, Groups, SAMPLED_MAX};
 
 pub(crate) mod by_outbox;
+mod growth;
 
 /// Inspects the config and all its databases and brokers.
 pub async fn findings(config: &Config) -> anyhow::Result<Vec<Finding>> {
@@ -31,9 +32,10 @@ fn config_findings(config: &Config) -> Vec<Finding> {
     findings
 }
 
-/// Returns the findings about the consumers' marker columns and parked messages.
+/// Returns the findings about the consumers' markers and parked messages.
 async fn consumer_findings(config: &Config, store: &Store) -> anyhow::Result<Vec<Finding>> {
     let mut findings = unfilled_marker_columns(config, store).await?;
+    findings.extend(growth::marker_finding(config, store).await);
     if config.consumes() {
         let parked = ignore_reported_errors(stuck::messages(&store.inbox(config)?, SAMPLED_MAX).await)?;
         findings.extend(
@@ -64,8 +66,8 @@ fn colliding_ids_finding(config: &Config) -> Option<Finding> {
     ))
 }
 
-/// Returns the findings about an outbox's stuck events, and the destinations at which they fail.
-async fn stuck_events(
+/// Returns the findings about an outbox's stuck and old events, and the destinations at which events fail.
+async fn event_findings(
     config: &Config,
     store: &Store,
     outbox: &OutboxConfig,
@@ -74,7 +76,8 @@ async fn stuck_events(
     // If this service only consumes, other problems in the outbox belong to another service's relay.
     stuck.groups.retain(|group| config.produces() || group.cause == Cause::NoRoute);
     let finding = |group| stuck_events_finding(config, &outbox.name, group, stuck.truncated);
-    let findings = stuck.shown().iter().map(finding).collect();
+    let mut findings: Vec<Finding> = stuck.shown().iter().map(finding).collect();
+    findings.extend(growth::outbox_finding(config, store, outbox).await);
     let failed = stuck.groups.into_iter().filter(|group| group.cause == Cause::Failed);
     Ok((findings, failed.filter_map(|group| group.target).collect()))
 }

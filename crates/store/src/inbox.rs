@@ -35,7 +35,7 @@ pub(crate) mod held;
 pub(crate) mod marker;
 mod parking;
 pub(crate) mod progress;
-mod purge;
+pub(crate) mod purge;
 mod record;
 pub(crate) mod skip;
 pub(crate) mod trace;

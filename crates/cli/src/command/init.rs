@@ -3,12 +3,13 @@
 //! `draft` collects the text and asks questions. `table` chooses the outbox. `source` describes an
 //! application's own table, and `columns` and `statuses` map one that consign may change. `schema` offers a
 //! separate schema, and `broker` writes the destination: a new one, or with `poller` the one that is in use. `push`
-//! writes a consumer instead.
+//! writes a consumer instead. `production` adds the settings of a new outbox.
 
 mod broker;
 mod columns;
 mod draft;
 mod poller;
+mod production;
 mod push;
 mod schema;
 mod source;
@@ -21,7 +22,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
 use anyhow::{Context, anyhow, ensure};
-use consign_config::{Config, ConfigArguments, Database, parts};
+use consign_config::{Config, ConfigArguments, Database, StoreConfig, parts};
 use consign_core::relay::Order;
 use consign_operations::output::{self, Exit, Table};
 use serde_json::json;
@@ -73,6 +74,9 @@ pub struct Arguments {
     /// Plan a new table under that name, although the database has one that may be the outbox.
     #[arg(long)]
     new_table: bool,
+    /// For a new table: whether the events of each aggregate must arrive in order [default: ask, and no with --yes].
+    #[arg(long, value_parser = ["yes", "no"])]
+    ordered: Option<String>,
     /// PostgreSQL: a separate schema for consign's tables, or "none" [default: consign if the outbox is new and a
     /// migration tool manages the database].
     #[arg(long, value_name = "NAME")]
@@ -162,33 +166,16 @@ async fn init(arguments: &Arguments) -> anyhow::Result<Exit> {
     );
     ensure!(folder(file).is_dir(), "the directory of {} does not exist: create it", file.display());
     let mut draft = Draft::new(file, arguments.yes);
-    // Write `[store]`, and connect with the settings that it gives.
     let question = "What is the database's URL (postgres://…, mysql://… or sqlite:FILE)?";
-    let url = draft.ask(arguments.database.as_deref(), question, "--database URL", None)?;
-    let url = draft.url(&url, "DATABASE")?;
-    draft.add("[store]");
-    draft.set("url", url);
-    if let Some(zone) = &arguments.time_zone {
-        draft.set("time_zone", zone.as_str());
-    }
-    let Config { store, findings, .. } = draft.config()?;
-    let ambiguous = findings.iter().filter(|finding| finding.code == "sqlite-path-absolute");
-    draft.notes.extend(ambiguous.map(|finding| format!("{}: {}.", finding.text, finding.fix)));
-    let (name, database) = match &store.database {
-        // Opening a SQLite file must not create it.
-        Database::Sqlite { path } if !path.exists() => {
-            ensure!(folder(path).is_dir(), "the directory of {} does not exist: create it", path.display());
-            (stem(path), None)
-        }
-        Database::Sqlite { path } => (stem(path), Some(parts::open_to_look(&store, None).await?)),
-        Database::MySql { url, .. } => {
-            let opened = parts::open_to_look(&store, None).await.map_err(|error| {
-                anyhow!(
-                    "{url}: {error:#}\nCheck the address, user and password, and that the database exists."
-                )
-            })?;
-            let opened = session_settings(&mut draft, arguments, opened).await?;
-            (url.path.clone().unwrap_or_default(), Some(opened))
+    let mut url = draft.ask(arguments.database.as_deref(), question, "--database URL", None)?;
+    let Connected { store, name, database } = loop {
+        let before = draft.clone();
+        match connect(&mut draft, arguments, &url).await {
+            Ok(connected) => break connected,
+            Err(error) => {
+                draft = before;
+                url = draft.ask_again(error, question)?;
+            }
         }
     };
     // The database's name starts the default names of topics, queues and id prefixes.
@@ -229,6 +216,43 @@ async fn init(arguments: &Arguments) -> anyhow::Result<Exit> {
     }
     write(file, &draft.text, arguments.force).with_context(|| format!("cannot write {}", file.display()))?;
     report(arguments, &draft, &config, &preview, destination)
+}
+
+struct Connected {
+    store: StoreConfig,
+    /// The database's name.
+    name: String,
+    /// `None` for a SQLite file that does not exist yet.
+    database: Option<consign_store::Database>,
+}
+
+/// Writes `[store]`, and connects with the settings that it gives.
+async fn connect(draft: &mut Draft, arguments: &Arguments, url: &str) -> anyhow::Result<Connected> {
+    let url = draft.url(url, "DATABASE")?;
+    draft.add("[store]");
+    draft.set("url", url);
+    if let Some(zone) = &arguments.time_zone {
+        draft.set("time_zone", zone.as_str());
+    }
+    let Config { store, findings, .. } = draft.config()?;
+    let ambiguous = findings.iter().filter(|finding| finding.code == "sqlite-path-absolute");
+    draft.notes.extend(ambiguous.map(|finding| format!("{}: {}.", finding.text, finding.fix)));
+    let (name, database) = match &store.database {
+        // Opening a SQLite file must not create it.
+        Database::Sqlite { path } if !path.exists() => {
+            ensure!(folder(path).is_dir(), "the directory of {} does not exist: create it", path.display());
+            (stem(path), None)
+        }
+        Database::Sqlite { path } => (stem(path), Some(parts::open_to_look(&store, None).await?)),
+        Database::MySql { url, .. } => {
+            let opened = parts::open_to_look(&store, None).await.map_err(|error| {
+                anyhow!("{error:#}\nCheck the address, user and password, and that the database exists.")
+            })?;
+            let opened = session_settings(draft, arguments, opened).await?;
+            (url.path.clone().unwrap_or_default(), Some(opened))
+        }
+    };
+    Ok(Connected { store, name, database })
 }
 
 /// Prints the result and the next steps.

@@ -3,7 +3,7 @@
 use std::io::{IsTerminal, stderr, stdin};
 
 use anyhow::{anyhow, ensure};
-use consign_config::internal::{MigrationPlan, open_store_for_outboxes};
+use consign_config::internal::{MigrationPlan, load_for_databases, open_store_for_outboxes};
 use consign_config::{Config, ConfigArguments, parts};
 use consign_core::finding::Finding;
 use consign_core::ports::StoreError;
@@ -48,7 +48,7 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
     if let Some(dialect) = &arguments.script.dialect {
         return script::print(dialect, &arguments.script);
     }
-    let config = arguments.config.load()?;
+    let config = load_for_databases(&arguments.config)?;
     let mut sources = config.outboxes.iter().filter_map(|outbox| outbox.append_only.as_ref());
     if arguments.copy_trigger && !sources.any(consign_store::SourceTable::has_debezium_layout) {
         output::print_error(

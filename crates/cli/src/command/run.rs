@@ -11,6 +11,7 @@ use anyhow::{Context, bail, ensure};
 use consign::clock::ProcessClock;
 use consign::consumer::ConsumerEnd;
 use consign::faults;
+use consign::internal::purge_markers;
 use consign::metrics::counters;
 use consign::once::{self, Once};
 use consign::service::assembly::{Ended, Service};
@@ -22,7 +23,7 @@ use tokio::task::JoinSet;
 
 use crate::reload::{Reloads, reconfigure_dashboard, rotate_credentials};
 use crate::{signals, supervisor};
-use consign_config::internal::has_shards;
+use consign_config::internal::{background_marker_retention, has_shards};
 use consign_config::parts::{AnyFilter, Broker, running};
 use consign_config::{Config, ConfigArguments, TransactionConfig};
 use consign_dashboard::health::Health;
@@ -75,6 +76,12 @@ impl Role {
 pub async fn run(arguments: Arguments, role: Role) -> anyhow::Result<Exit> {
     let config = Arc::new(arguments.config.load()?);
     check_role(&config, role)?;
+    // DATABASE_URL alone makes a valid config, also in the wrong directory.
+    ensure!(
+        !config.destinations.is_empty() || config.api.is_some() || arguments.config.config.exists(),
+        "there is no consign.toml in this directory, and no variable declares a destination: change to the config's \
+         directory, pass --config FILE, or run `consign init`"
+    );
     log_findings(&config.findings);
     let (trigger, shutdown) = shutdown();
     signals::watch(trigger)?;
@@ -120,6 +127,12 @@ pub async fn run(arguments: Arguments, role: Role) -> anyhow::Result<Exit> {
     }
     if dashboard.is_exported() {
         sampler::poll_other_queues(&broker, &dashboard, &mut monitoring)?;
+    }
+    if let Some(retention) = background_marker_retention(&config) {
+        let inbox = store.inbox(&config)?;
+        let home = store.home.clone();
+        let table = config.inbox.table.clone();
+        monitoring.spawn(async move { match purge_markers(&inbox, &home, &table, retention).await {} });
     }
     // Delete the expired records of an idempotent API in the background.
     let mut purging = JoinSet::new();

@@ -8,7 +8,7 @@ use consign_testkit::postgres;
 use consign_testkit::servers::closed_port;
 use consign_testkit::sql::Sql;
 
-use crate::harness::command::{run_json, set_up};
+use crate::harness::command::{doctor_finding, run_json, set_up};
 use crate::harness::rabbitmq::RabbitMqClient;
 use crate::harness::{Broker, Child, Deployment, WAIT_LIMIT, assert_contains};
 
@@ -95,8 +95,31 @@ async fn the_first_event_of_a_new_outbox_reaches_a_queue_and_doctor_has_no_warni
     deployment.insert_event("first", "OrderPaid", r#"{"z":1,"a":2}"#).await;
     let _relay = Child::start("relay", &folder.join("consign.toml"), &[]);
     deployment.until_sent(WAIT_LIMIT, 1).await;
+    // A quorum queue updates its count with a delay.
+    let is_reported = async || doctor_finding(&deployment.config, "queue-unread").is_some();
+    deployment.eventually(WAIT_LIMIT, "doctor reports the queue that nothing reads", is_reported).await;
     let rabbitmq = RabbitMqClient::open(deployment.broker).await;
     let taken = rabbitmq.take(name).await;
     rabbitmq.delete(std::slice::from_ref(name), &[]).await;
     assert_eq!(taken.unwrap().body, br#"{"z":1,"a":2}"#);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs the script program"]
+async fn on_a_terminal_init_asks_again_for_a_server_that_fails_and_proposes_order() {
+    let folder = tempfile::tempdir().unwrap();
+    let answers = "mysql://app@127.0.0.1:$CLOSED/shop\nsqlite:shop.db\nperhaps\n\namqp://127.0.0.1:$CLOSED\n\n\
+                   embedded:q.db\n\n";
+    let program = env!("CARGO_BIN_EXE_consign");
+    let script = format!("printf \"{answers}\" | /usr/bin/script -qec \"'{program}' init\" /dev/null");
+
+    let (code, output) = shell(&script, folder.path(), "");
+
+    assert_eq!(code, 0, "{output}");
+    let failures =
+        ["cannot connect to the store mysql://app@127.0.0.1:", "Answer yes or no", "cannot use the broker"];
+    assert_contains(&output, &failures);
+    let config = std::fs::read_to_string(folder.path().join("consign.toml")).unwrap();
+    assert_contains(&config, &["sqlite:shop.db", "mode = \"ordered\"", "type = \"embedded\""]);
+    assert!(!config.contains("mysql") && !config.contains("amqp"), "{config}");
 }

@@ -222,7 +222,11 @@ fn read_credentials(checker: &mut Checker<'_>, section: &str, raw: &Keys) -> Cre
     }
     for (index, file) in raw.signing_files.iter().enumerate() {
         let key = key(&format!("signing_files[{index}]"));
-        match checker.secret(&key, file).filter(|_| checker.is_own()).map(|secret| secret.expose().parse()) {
+        match checker
+            .secret(&key, file)
+            .filter(|_| checker.needs_secrets(&key))
+            .map(|secret| secret.expose().parse())
+        {
             Some(Ok(signing)) => credentials.signing.push(signing),
             Some(Err(why)) => checker.reject(&key, format!("{file} {why}")),
             None => {}

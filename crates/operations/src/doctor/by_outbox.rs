@@ -11,7 +11,7 @@ use consign_config::{Config, topology};
 use consign_core::finding::{Finding, Severity};
 use consign_store::diagnostic::counted;
 
-use super::{config_findings, consumer_findings, stuck_events};
+use super::{config_findings, consumer_findings, event_findings, growth};
 use crate::internal::is_unavailable;
 
 /// Like [`findings`](super::findings), and says which outbox each finding is about. It uses the connections of `store`
@@ -30,7 +30,7 @@ pub async fn findings_by_outbox(
     match opened {
         Ok(store) => {
             findings.extend(internal::findings_by_outbox(&store, config).await?);
-            let checks = for_each_outbox(&config.outboxes, |outbox| stuck_events(config, &store, outbox));
+            let checks = for_each_outbox(&config.outboxes, |outbox| event_findings(config, &store, outbox));
             for (outbox, stuck) in checks.await {
                 let (found, destinations) = match stuck {
                     Err(error) if config.outboxes.len() > 1 => {
@@ -60,6 +60,7 @@ pub async fn findings_by_outbox(
         ))),
     }
     findings.extend(topology::check(config).await?.into_iter().map(general));
+    findings.extend(growth::queue_findings(config).await.into_iter().map(general));
     // Drop the "fine" finding of a provider that accepts connections but fails requests.
     findings.retain(|(_, finding)| finding.code != "provider" || !failing.contains(&finding.subject));
     Ok(findings)

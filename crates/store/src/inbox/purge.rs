@@ -6,6 +6,7 @@
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use consign_core::ports::StoreError;
 use futures_util::FutureExt;
@@ -73,6 +74,15 @@ impl<D: Backend> Inbox<D> {
         purge: &PurgeMarkers,
         mut observe: impl FnMut(&PurgeReport) -> ControlFlow<()> + Send,
     ) -> Result<PurgeReport, StoreError> {
+        self.purge_pages(purge, |report, _| observe(report).map_continue(|()| Duration::ZERO)).await
+    }
+
+    /// After each page, `next` gets the page's duration, and stops the purge or says how long to pause.
+    async fn purge_pages(
+        &self,
+        purge: &PurgeMarkers,
+        mut next: impl FnMut(&PurgeReport, Duration) -> ControlFlow<(), Duration> + Send,
+    ) -> Result<PurgeReport, StoreError> {
         let (statements, applied_before, cutoff_micros) = self.prepare_purge(purge).await?;
         let page_size = purge.page.clamp(1, PAGE_MAX);
         let mut report = PurgeReport::default();
@@ -83,6 +93,7 @@ impl<D: Backend> Inbox<D> {
             if remaining == 0 {
                 return Ok(report);
             }
+            let began = Instant::now();
             let found = self
                 .read_page(&statements, applied_before.clone(), after.take(), page_size, remaining)
                 .await?;
@@ -103,8 +114,10 @@ impl<D: Backend> Inbox<D> {
                 report.finished = true;
                 return Ok(report);
             }
-            if observe(&report).is_break() {
-                return Ok(report);
+            match next(&report, began.elapsed()) {
+                ControlFlow::Break(()) => return Ok(report),
+                ControlFlow::Continue(Duration::ZERO) => {}
+                ControlFlow::Continue(pause) => tokio::time::sleep(pause).await,
             }
             after = found.last;
         }
@@ -236,6 +249,21 @@ impl<D: Backend> Inbox<D> {
         });
         unit.await
     }
+}
+
+/// Like [`Inbox::purge_markers`], and pauses after each page for as long as `pause_after` says for its duration.
+pub async fn purge_markers_with_pauses(
+    inbox: &Inbox,
+    purge: &PurgeMarkers,
+    pause_after: fn(Duration) -> Duration,
+) -> Result<PurgeReport, StoreError> {
+    inbox.purge_pages(purge, |_, took| ControlFlow::Continue(pause_after(took))).await
+}
+
+/// Returns the time of the oldest marker in the first page, if `purge` would delete it.
+pub async fn find_old_marker(inbox: &Inbox, purge: &PurgeMarkers) -> Result<Option<String>, StoreError> {
+    let (statements, applied_before, _) = inbox.prepare_purge(purge).await?;
+    Ok(inbox.read_page(&statements, applied_before, None, purge.page, u64::MAX).await?.oldest)
 }
 
 impl Statements {

@@ -36,20 +36,36 @@ pub async fn section(
     database: Option<&Database>,
     name: &str,
 ) -> anyhow::Result<Destination> {
-    let given = draft.ask(
-        arguments.broker.as_deref(),
-        &format!("Where do events go ({KINDS})?"),
-        "--broker URL, or --push-to URL to do without a broker",
-        None,
-    )?;
-    let scheme = draft.resolved(&given).split(':').next().unwrap_or_default().to_owned();
+    let question = format!("Where do events go ({KINDS})?");
+    let flag = "--broker URL, or --push-to URL to do without a broker";
+    let mut given = draft.ask(arguments.broker.as_deref(), &question, flag, None)?;
+    loop {
+        let before = draft.clone();
+        match write_and_check(draft, arguments, database, name, &given).await {
+            Ok(destination) => return Ok(destination),
+            Err(error) => {
+                *draft = before;
+                given = draft.ask_again(error, &question)?;
+            }
+        }
+    }
+}
+
+async fn write_and_check(
+    draft: &mut Draft,
+    arguments: &Arguments,
+    database: Option<&Database>,
+    name: &str,
+    given: &str,
+) -> anyhow::Result<Destination> {
+    let scheme = draft.resolved(given).split(':').next().unwrap_or_default().to_owned();
     reject_unused_flags(draft, arguments, &scheme)?;
     if let Some(broker) = Broker::of(&scheme)
-        && poller::section(draft, arguments, database, broker, &given).await?
+        && poller::section(draft, arguments, database, broker, given).await?
     {
         return Ok(Destination::Existing);
     }
-    write_new(draft, arguments, &given, name).await?;
+    write_new(draft, arguments, given, name).await?;
     check(draft).await.map(|()| Destination::New)
 }
 
@@ -68,7 +84,8 @@ async fn write_new(
     let url = draft.resolved(given).to_owned();
     let ask_name = |draft: &Draft, what: &str| {
         let question = format!("What is the name of the {what}?");
-        let default = format!("{database}-events");
+        let is_fifo = draft.is_ordered && (url.starts_with("sqs") || url.starts_with("sns"));
+        let default = format!("{database}-events{}", if is_fifo { ".fifo" } else { "" });
         draft.ask(
             arguments.name.as_deref().or(arguments.poller.queue.as_deref()),
             &question,
@@ -86,17 +103,25 @@ async fn write_new(
             server(draft, arguments, "rabbitmq", given)?;
             draft.add(&format!(
                 "exchange = {{ name = {name}, type = \"topic\" }}\n\n\
-                 # Keeps every event until a consumer takes it. Give each consuming service a queue like this one.\n\
+                 # Keeps every event until a consumer takes it. Give each consuming service a queue like this one, and\n\
+                 # keep no queue that nothing reads.\n\
                  [[destination.main.queue]]\nname = {name}\nbindings = [\"#\"]    # or event types, such as \"OrderPaid\"\n\
                  # RabbitMQ moves a message here if it is rejected, or after 20 redeliveries.\n\
                  dead_letter_queue = {dead}"
             ));
+            if draft.is_ordered {
+                draft.add("single_active_consumer = true    # two active consumers would reorder the events");
+            }
         }
         ("rocketmq" | "rocketmqs", _) => {
             let name = ask_name(draft, "topic and its first consumer group")?;
             server(draft, arguments, "rocketmq", given)?;
+            if draft.is_ordered {
+                draft.set("message_type", "fifo");
+            }
+            let kind = if draft.is_ordered { ", type = \"fifo\"" } else { "" };
             draft.add(&format!(
-                "topic = [{{ name = {0} }}]\ngroup = [{{ name = {0}, topic = {0} }}]",
+                "topic = [{{ name = {0}{kind} }}]\ngroup = [{{ name = {0}, topic = {0} }}]",
                 quoted(&name)
             ));
             topic = Some(name);

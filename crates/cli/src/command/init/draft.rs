@@ -30,6 +30,8 @@ pub struct Draft {
     pub debezium: Option<Vec<Column>>,
     /// Set for a source table.
     pub survey: Option<SourceSurvey>,
+    /// Whether the user wants a new outbox to keep the order of each aggregate.
+    pub is_ordered: bool,
     /// The process's variables, and those of `unset`.
     environment: Environment,
     file: PathBuf,
@@ -50,6 +52,7 @@ impl Draft {
             unset: BTreeMap::new(),
             debezium: None,
             survey: None,
+            is_ordered: false,
             environment,
             file: file.into(),
             yes,
@@ -96,6 +99,21 @@ impl Draft {
         stdin().is_terminal() && stderr().is_terminal()
     }
 
+    pub fn can_ask(&self) -> bool {
+        !self.yes && Self::has_terminal()
+    }
+
+    /// Shows why a server's URL does not work, and asks for another. Returns `error` if it cannot ask.
+    pub fn ask_again(&self, error: anyhow::Error, question: &str) -> anyhow::Result<String> {
+        if !self.can_ask() || error.is::<Usage>() {
+            return Err(error);
+        }
+        for line in format!("{error:#}").lines() {
+            eprintln!("{}", printable(line));
+        }
+        self.ask(None, question, "", None)
+    }
+
     /// Returns the value of a flag if it was `given`. Otherwise asks, or takes the default with `--yes`. If it cannot
     /// ask, the error tells the user to pass `flag`.
     pub fn ask(
@@ -108,7 +126,7 @@ impl Draft {
         if let Some(answer) = given.or(default.filter(|_| self.yes)) {
             return Ok(answer.into());
         }
-        if self.yes || !Self::has_terminal() {
+        if !self.can_ask() {
             let or = default.map(|default| format!(", or --yes to accept {default:?}")).unwrap_or_default();
             bail!(Usage(format!(
                 "an answer is needed, and nothing was written. {question}\nPass {flag}{or}."

@@ -33,6 +33,9 @@ pub async fn section(draft: &mut Draft, arguments: &Arguments, url: &str) -> any
     draft.add("\n# Gets every event in a POST request. The handler deduplicates by the header webhook-id.\n[[consumer]]");
     draft.set("name", arguments.name.as_deref().unwrap_or("app"));
     draft.set("push_to", url);
+    if draft.is_ordered {
+        draft.set("ordered", true);
+    }
     let config = draft.config()?;
     for (_, destination) in config.direct_consumers() {
         // The user may not have written the handler yet.

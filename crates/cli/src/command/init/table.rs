@@ -10,7 +10,7 @@ use consign_store::introspection::Column;
 use consign_store::mapping::{Identifier, OutboxMapping};
 
 use super::draft::{Draft, Usage, usage};
-use super::{Arguments, columns, source};
+use super::{Arguments, columns, production, source};
 
 /// The standard columns that only a table in consign's own layout has.
 const OWN_COLUMNS: [&str; 4] = ["lease_token", "locked_until", "last_outcome", "destination"];
@@ -84,8 +84,15 @@ pub async fn section(
     let Some(database) = database.filter(|_| !found.is_empty()) else {
         confirm_new_table(draft, arguments, &table, &names)?;
         write_new_table(draft, arguments, place, &table)?;
+        production::sections(draft, arguments, database).await?;
         return Ok(Vec::new());
     };
+    ensure!(
+        arguments.ordered.is_none(),
+        Usage(format!(
+            "--ordered applies only to a new table, but {table} exists: remove it, and set mode = \"ordered\" in [relay]"
+        ))
+    );
     // Services often have equal database and table names, and equal ids would be skipped as duplicates.
     let mut hasher = DefaultHasher::new();
     (format!("{place:?}"), &table).hash(&mut hasher);

@@ -37,6 +37,10 @@ impl Child {
     pub fn with_arguments(arguments: &[&str], config: &Path, environment: &[(&str, &str)]) -> Self {
         let log = config.with_file_name(format!("{}-{}.log", arguments[0], random_name()));
         let mut command = Command::new(PROGRAM);
+        // Tests share the machine, and so cannot all use the address that `consign init` writes.
+        if std::fs::read_to_string(config).is_ok_and(|text| text.contains("listen = \"127.0.0.1:9185\"")) {
+            command.env("CONSIGN__DASHBOARD__LISTEN", "127.0.0.1:0");
+        }
         command.args(arguments).args(["--config", path_text(config)]).envs(environment.iter().copied());
         Self(Process::spawn(&mut command, log).expect("cannot start consign"))
     }

@@ -18,9 +18,14 @@ on_both! {
 }
 super::on_sqlite! {
     purge_requires_a_target_and_an_age
+    markers_are_purged_in_the_background_only_on_request
+    doctor_reports_tables_that_only_grow
     an_interrupted_purge_stops_between_batches_and_reports_progress
 }
-super::on_postgres! { markers_are_purged_only_beyond_the_horizon }
+super::on_postgres! {
+    markers_are_purged_only_beyond_the_horizon
+    markers_are_purged_in_the_background_only_on_request
+}
 
 async fn old_markers(deployment: &Deployment, count: u32) {
     deployment
@@ -157,6 +162,48 @@ async fn an_interrupted_purge_stops_between_batches_and_reports_progress(deploym
     assert!(left > 0);
     assert_eq!(document["purged"], i64::from(MARKERS) - left, "{document}");
     assert!(stderr.contains(&format!("stopped after {}", document["purged"])), "{stderr}");
+}
+
+async fn markers_are_purged_in_the_background_only_on_request(deployment: Deployment) {
+    const POINTS: &str = "SELECT points FROM points_account WHERE user_id = 7";
+    const MARKERS: &str = "SELECT COUNT(*) FROM consumed_operation";
+    old_markers(&deployment, 1500).await;
+    let retention = ("CONSIGN__INBOX__RETENTION_DAYS", "30");
+    let keeping = Child::start("run", &deployment.config, &[retention]);
+    deployment.insert_payment("e-1", 1, 7, 100).await;
+    deployment.until(WAIT_LIMIT, POINTS, 100).await;
+    drain(keeping).await;
+    assert_eq!(deployment.number(MARKERS).await, 1501);
+
+    let purging =
+        Child::start("run", &deployment.config, &[retention, ("CONSIGN__INBOX__BACKGROUND_PURGE", "true")]);
+
+    deployment.until(WAIT_LIMIT, MARKERS, 1).await;
+    let cutoffs = "SELECT COUNT(*) FROM consign_progress WHERE consumer_name = 'consign:purge-cutoff'";
+    assert_eq!(deployment.number(cutoffs).await, 1);
+    // The recent marker still deduplicates.
+    deployment.insert_payment("e-1-again", 1, 7, 100).await;
+    deployment.insert_payment("e-2", 2, 7, 1).await;
+    deployment.until(WAIT_LIMIT, MARKERS, 2).await;
+    drain(purging).await;
+    assert_eq!(deployment.number(POINTS).await, 101);
+}
+
+async fn doctor_reports_tables_that_only_grow(deployment: Deployment) {
+    let growing = || {
+        let report = run_json(&["doctor"], &deployment.config, 0);
+        let findings = report["findings"].as_array().unwrap().iter();
+        let warnings = findings.filter(|finding| finding["code"] == "table-only-grows");
+        warnings.map(|finding| finding["subject"].as_str().unwrap().to_owned()).collect::<Vec<_>>()
+    };
+    assert_eq!(growing(), [""; 0]);
+    old_sent_rows(&deployment, 3).await;
+    old_markers(&deployment, 3).await;
+    assert_eq!(growing(), ["outbox_event", "consumed_operation"]);
+
+    deployment.append_config("\n[[outbox]]\nretention_days = 36500\n[inbox]\nretention_days = 36500\n");
+
+    assert_eq!(growing(), [""; 0]);
 }
 
 async fn old_sent_rows(deployment: &Deployment, count: u32) {

@@ -141,7 +141,7 @@ async fn open(
             options.connections_max = store.connections;
             let server = postgres::Database::open(&options)?;
             if reach == Reach::Home {
-                server.reach().await.context(connect_failure(url))?;
+                server.reach().await.with_context(|| connect_failure(url))?;
             }
             Ok(server.into())
         }
@@ -155,7 +155,7 @@ async fn open(
             options.connections_max = store.connections;
             let server = mysql::Database::open(&options)?;
             if reach == Reach::Home {
-                server.reach().await.context(connect_failure(url))?;
+                server.reach().await.with_context(|| connect_failure(url))?;
             }
             Ok(server.into())
         }
@@ -167,13 +167,12 @@ async fn open(
 }
 
 /// Most commands do not show the config's findings, so this repeats one that explains a denied login.
-fn connect_failure(url: &ConnectionUrl) -> &'static str {
-    match url.password.as_ref().map(Secret::expose) {
-        Some(password) if password.trim() != password => {
-            "cannot connect to the store, whose password begins or ends with white space"
-        }
-        _ => "cannot connect to the store",
-    }
+fn connect_failure(url: &ConnectionUrl) -> String {
+    let hint = match url.password.as_ref().map(Secret::expose) {
+        Some(password) if password.trim() != password => ", whose password begins or ends with white space",
+        _ => "",
+    };
+    format!("cannot connect to the store {url}{hint}")
 }
 
 /// The first IAM token waits for the AWS credentials. A driver asks for its password synchronously, and would block a

@@ -1,0 +1,58 @@
+//! Writes the settings that a new outbox needs in production: retention, order and health checks.
+
+use consign_store::Database;
+use consign_store::mapping::{Identifier, MarkerMapping};
+
+use super::Arguments;
+use super::draft::Draft;
+
+/// Adds a retention to `[[outbox]]`, which must be the last section, and then writes further sections.
+pub async fn sections(
+    draft: &mut Draft,
+    arguments: &Arguments,
+    database: Option<&Database>,
+) -> anyhow::Result<()> {
+    draft.add(
+        "retention_days = 7    # the relay deletes sent events after this time, which ends their replay",
+    );
+    draft.is_ordered = ask_about_order(draft, arguments)?;
+    if draft.is_ordered {
+        draft.add(
+            "\n# Publishes the events of each aggregate_id one at a time. A failed event holds back the later ones.\n\
+             [relay]\nmode = \"ordered\"",
+        );
+    } else {
+        draft.add("# Events are published in no order. docs/guides/ordering.md shows how to keep one.");
+    }
+    // The markers in an existing table may belong to a service that needs them for longer.
+    let markers = Identifier::table(MarkerMapping::TABLE).expect("the constant is a valid table name");
+    let has_markers = match database {
+        Some(database) => !database.table_columns(markers).await?.is_empty(),
+        None => false,
+    };
+    if !has_markers {
+        draft.add(
+            "\n# The deduplication records of this config's consumers. A duplicate is recognized for this long.\n\
+             [inbox]\nretention_days = 30\nbackground_purge = true",
+        );
+    }
+    draft.add(
+        "\n# Serves `consign health`, /readyz, /metrics and the web pages. Each process needs its own address.\n\
+         [dashboard]\nlisten = \"127.0.0.1:9185\"",
+    );
+    Ok(())
+}
+
+fn ask_about_order(draft: &Draft, arguments: &Arguments) -> anyhow::Result<bool> {
+    const QUESTION: &str = "Must the events of one aggregate, such as an order, arrive in the order of their INSERTs? \
+         A failed event then holds back the later ones (yes or no)";
+    // A script does not get a mode that it has not asked for.
+    let given = arguments.ordered.as_deref().or_else(|| (!draft.can_ask()).then_some("no"));
+    loop {
+        match draft.ask(given, QUESTION, "--ordered yes", Some("yes"))?.to_ascii_lowercase().as_str() {
+            "yes" | "y" => return Ok(true),
+            "no" | "n" => return Ok(false),
+            _ => eprintln!("Answer yes or no."),
+        }
+    }
+}

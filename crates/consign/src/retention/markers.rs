@@ -1,0 +1,58 @@
+//! Purges old markers in the background, in one process at a time.
+//!
+//! No index sorts the markers by age, so each pass reads all of them.
+
+use std::convert::Infallible;
+use std::time::Duration;
+
+use consign_store::internal::purge_markers_with_pauses;
+use consign_store::record::PurgeMarkers;
+use consign_store::{Database, Inbox};
+use tokio::time::sleep;
+
+use super::{STEP_ROWS_MAX, pause_after};
+use crate::problems::new_reporter;
+
+/// The pause between two passes, and the duration of the lease that keeps other processes from starting one.
+const INTERVAL: Duration = Duration::from_hours(1);
+/// How often the lease is renewed during a pass, and how often other processes try to take it.
+const LEASE_INTERVAL: Duration = Duration::from_mins(5);
+
+/// Deletes the markers in `table` that are older than `retention`. The future can be dropped at any time.
+pub async fn purge_markers(inbox: &Inbox, home: &Database, table: &str, retention: Duration) -> Infallible {
+    let subject = format!("purge {table}");
+    let process = new_reporter();
+    let hold = || home.hold(&subject, &process, "", INTERVAL);
+    let purge = PurgeMarkers { retention, page: STEP_ROWS_MAX, limit: None };
+    loop {
+        // The lease only saves work, so the pass also runs if the lease cannot be stored.
+        if hold().await == Ok(false) {
+            sleep(LEASE_INTERVAL).await;
+            continue;
+        }
+        let renewing = async {
+            loop {
+                sleep(LEASE_INTERVAL).await;
+                let _ = hold().await;
+            }
+        };
+        let purged = tokio::select! {
+            purged = purge_markers_with_pauses(inbox, &purge, pause_after) => purged,
+            never = renewing => never,
+        };
+        match purged {
+            Ok(report) => {
+                tracing::info!(
+                    table,
+                    rows = report.purged,
+                    "purged markers older than their retention period"
+                );
+                sleep(INTERVAL).await;
+            }
+            Err(error) => {
+                tracing::warn!(table, %error, "cannot purge old markers; retrying in five minutes");
+                sleep(LEASE_INTERVAL).await;
+            }
+        }
+    }
+}

@@ -1,0 +1,126 @@
+//! Finds tables that nothing purges, and queues that nothing reads.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use consign_config::internal::background_marker_retention;
+use consign_config::parts::Store;
+use consign_config::{Config, DestinationConfig, OutboxConfig};
+use consign_core::finding::Finding;
+use consign_core::route::DestinationName;
+use consign_store::diagnostic::counted;
+use consign_store::internal::find_old_marker;
+use consign_store::record::PurgeMarkers;
+use consign_store::retention::Retention;
+
+use crate::dead::dead_letter_queues;
+use crate::places::query_within;
+
+/// How long a row may outlive its purpose before it shows that nothing purges the table.
+const GRACE: Duration = Duration::from_hours(7 * 24);
+const SAMPLED_ROWS: u32 = 1_000;
+const BROKER_TIMEOUT: Duration = Duration::from_secs(10);
+/// An embedded queue does not know its consumers, so only a backlog of this size suggests that it has none.
+const EMBEDDED_BACKLOG: u64 = 10_000;
+
+/// Warns of old sent events. Other findings report a table that cannot be read.
+pub(super) async fn outbox_finding(config: &Config, store: &Store, outbox: &OutboxConfig) -> Option<Finding> {
+    if !config.produces() {
+        return None;
+    }
+    let table = store.outbox(outbox).ok()?;
+    let before = table.before(outbox.retention.unwrap_or(config.inbox.replay_horizon) + GRACE).await.ok()?;
+    let oldest = table.look_at_sent(&before, None, SAMPLED_ROWS).await.ok()?.oldest?;
+    let fix = if outbox.retention.is_some() {
+        "start a relay, or look for \"purge failed\" in its log; `consign purge --sent --yes` deletes them at once"
+    } else {
+        "set retention_days in [[outbox]], such as 7, or 36500 to keep them on purpose"
+    };
+    let text = format!("the table only grows: it still has events that were sent at {oldest}");
+    Some(Finding::warning("table-only-grows", &outbox.table, text, fix))
+}
+
+/// Warns of old markers among the first ones in key order.
+pub(super) async fn marker_finding(config: &Config, store: &Store) -> Option<Finding> {
+    if !config.needs_markers() {
+        return None;
+    }
+    let retention = config.inbox.retention.unwrap_or_else(|| config.horizon.total()).saturating_add(GRACE);
+    let purge = PurgeMarkers { retention, page: SAMPLED_ROWS, limit: None };
+    let oldest = find_old_marker(&store.inbox(config).ok()?, &purge).await.ok()??;
+    let fix = if background_marker_retention(config).is_some() {
+        "start consign, or look for \"cannot purge\" in its log; `consign purge --markers --yes` deletes them at once"
+    } else {
+        "set retention_days in [inbox], such as 30, and background_purge = true; or set retention_days = 36500 to \
+         keep them on purpose"
+    };
+    let text = format!("the table only grows: it still has markers that were written at {oldest}");
+    Some(Finding::warning("table-only-grows", &config.inbox.table, text, fix))
+}
+
+/// Warns of queues with messages and no consumer. Kafka, RocketMQ and SQS delete old messages by themselves.
+pub(super) async fn queue_findings(config: &Config) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    for (name, destination) in &config.destinations {
+        // The topology's findings report a broker that is unreachable.
+        let backlogs = unread_backlogs(destination, queues_without_consumer(config, name));
+        for (queue, messages) in query_within(BROKER_TIMEOUT, backlogs).await.unwrap_or_default() {
+            findings.push(Finding::warning(
+                "queue-unread",
+                format!("destination {name}, queue {queue:?}"),
+                format!(
+                    "the queue has {} and no consumer, so it only grows; an event that reaches no other queue still \
+                     counts as sent",
+                    counted(messages, "message")
+                ),
+                "start its consumer, or remove the queue from the config and delete it",
+            ));
+        }
+    }
+    findings
+}
+
+/// Returns the declared queues that no consumer of the config reads, except those for dead letters.
+fn queues_without_consumer<'c>(config: &'c Config, name: &DestinationName) -> Vec<&'c str> {
+    let destination = &config.destinations[name];
+    let mut queues = destination.queue_names();
+    let mut in_use: BTreeSet<String> =
+        queues.iter().filter_map(|queue| destination.dead_letter_queue(queue)).map(str::to_owned).collect();
+    for consumer in &config.consumers {
+        in_use.extend((consumer.source == *name).then(|| consumer.queue.clone()));
+        if consumer.dead_letter.as_ref().is_some_and(|route| route.destination == *name) {
+            in_use.extend(dead_letter_queues(config, consumer));
+        }
+    }
+    queues.retain(|queue| !in_use.contains(*queue));
+    queues
+}
+
+async fn unread_backlogs<'q>(
+    destination: &DestinationConfig,
+    queues: Vec<&'q str>,
+) -> anyhow::Result<Vec<(&'q str, u64)>> {
+    let mut backlogs = Vec::new();
+    match destination {
+        DestinationConfig::RabbitMq(_) => {
+            let counter = destination.create_inspector()?.and_then(|it| it.create_counter());
+            let Some(mut counter) = counter else { return Ok(backlogs) };
+            for queue in queues {
+                let depth = counter.read_depth(queue).await?;
+                let unread = depth.filter(|depth| depth.consumers == Some(0) && depth.messages > 0);
+                backlogs.extend(unread.map(|depth| (queue, depth.messages)));
+            }
+        }
+        DestinationConfig::Embedded(file) if file.path.exists() && !queues.is_empty() => {
+            let Some(inspector) = destination.create_inspector()? else { return Ok(backlogs) };
+            for entry in inspector.describe_queues(&DestinationName::new("")).await? {
+                let queue =
+                    queues.iter().copied().find(|queue| entry["queue"] == *queue && entry["leased"] == 0);
+                backlogs
+                    .extend(queue.zip(entry["ready"].as_u64().filter(|ready| *ready >= EMBEDDED_BACKLOG)));
+            }
+        }
+        _ => {}
+    }
+    Ok(backlogs)
+}
