@@ -12,6 +12,8 @@ pub use crate::embedded::destination::preview as preview_embedded;
 #[cfg(feature = "http")]
 pub use crate::http::request::preview as preview_http;
 #[cfg(feature = "kafka")]
+pub use crate::kafka::topology::topic_size_limits;
+#[cfg(feature = "kafka")]
 pub use crate::kafka::{destination::record::preview as preview_kafka, inspect::last_records};
 #[cfg(feature = "rabbitmq")]
 pub use crate::rabbitmq::{

@@ -12,7 +12,7 @@ mod connection;
 pub(crate) mod destination;
 pub(crate) mod inspect;
 mod source;
-mod topology;
+pub(crate) mod topology;
 
 pub use admin::Admin;
 pub use administration::Administration;

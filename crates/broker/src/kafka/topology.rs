@@ -97,6 +97,21 @@ impl Admin {
     }
 }
 
+/// Returns the `max.message.bytes` of those topics that exist, and whose settings the user may read.
+pub async fn topic_size_limits(admin: &Admin, topics: Vec<String>) -> BTreeMap<String, usize> {
+    let reading = admin.run("", move |session| {
+        let wanted: Vec<_> = topics.iter().map(|name| ResourceSpecifier::Topic(name)).collect();
+        let described =
+            session.administer(async |client, options| client.describe_configs(&wanted, options).await)?;
+        let limits = topics.iter().zip(described).filter_map(|(name, resource)| {
+            let limit = resource.ok()?.get("max.message.bytes")?.value.as_ref()?.parse().ok()?;
+            Some((name.clone(), limit))
+        });
+        Ok(limits.collect())
+    });
+    reading.await.unwrap_or_default()
+}
+
 impl Topology {
     /// Creates the missing topics, waits for their leaders, and returns their number. It is safe to repeat.
     ///

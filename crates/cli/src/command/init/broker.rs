@@ -249,6 +249,7 @@ async fn kafka_topic(draft: &mut Draft, name: &str) -> anyhow::Result<()> {
     };
     let topic = cluster.admin()?.topic_or_default(name).await;
     let topic = topic.context("cannot use --broker, so nothing was written")?;
+    kafka_size_limit(draft, &cluster, vec![name.into()]).await?;
     let partitions = topic.partitions;
     let replicas = topic.replicas;
     draft.add(&format!(
@@ -258,6 +259,25 @@ async fn kafka_topic(draft: &mut Draft, name: &str) -> anyhow::Result<()> {
     if replicas < 3 {
         draft.notes.push(format!(
             "the topic has replicas = {replicas}. In production, use 3 brokers and 3 replicas."
+        ));
+    }
+    Ok(())
+}
+
+/// Writes the size limit that all existing `topics` have, if it is below the default. `doctor` reports other cases.
+#[cfg(feature = "kafka")]
+pub async fn kafka_size_limit(
+    draft: &mut Draft,
+    cluster: &consign_config::KafkaConfig,
+    topics: Vec<String>,
+) -> anyhow::Result<()> {
+    let limits = consign_broker::internal::topic_size_limits(&cluster.admin()?, topics).await;
+    let common = limits.values().max().filter(|limit| Some(*limit) == limits.values().min());
+    if let Some(limit) =
+        common.filter(|limit| Some(**limit) < consign_config::BrokerConfig::message_bytes_max(cluster))
+    {
+        draft.add(&format!(
+            "message_bytes_max = {limit}    # the topic's limit; a larger batch would fail and lose its order"
         ));
     }
     Ok(())

@@ -4,6 +4,7 @@ use consign_testkit::proxy::Cut;
 use consign_testkit::waiting::PATIENCE;
 
 use super::start_service;
+use crate::harness::command::{doctor_finding, set_up};
 use crate::harness::kafka::EXAMPLE;
 use crate::harness::{Deployment, assert_contains, environment, proxied};
 
@@ -67,4 +68,18 @@ async fn an_oversized_event_alone_is_dead_and_its_neighbours_lose_no_attempt() {
         .await;
     assert_contains(&dead[0], &["e-10 ", "the record is too large", "max.message.bytes"]);
     assert_eq!(deployment.records("").len(), 19);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL and Kafka"]
+async fn doctor_reports_a_topic_whose_size_limit_is_lower() {
+    let deployment =
+        without_consumers(("type = \"kafka\"", "type = \"kafka\"\nmessage_bytes_max = 2000000")).await;
+    set_up(&deployment.config);
+    let finding = doctor_finding(&deployment.config, "topic-limit-lower").unwrap();
+    assert_contains(finding["fix"].as_str().unwrap(), &["message_bytes_max = 1048588"]);
+
+    deployment.replace_in_config("2000000", "1048588");
+
+    assert_eq!(doctor_finding(&deployment.config, "topic-limit-lower"), None);
 }

@@ -2,7 +2,7 @@
 
 use consign::adapters::AnyBroker;
 use consign_broker::admin::{BrokerAdmin, Inspector};
-use consign_broker::internal::{WireMessage, last_records, preview_kafka};
+use consign_broker::internal::{WireMessage, last_records, preview_kafka, topic_size_limits};
 use consign_broker::kafka::{Admin, Administration, DestinationOptions, Group, Topology};
 use consign_core::delivery::Message;
 use consign_core::event::Event;
@@ -20,6 +20,29 @@ impl KafkaConfig {
     /// Returns a client for topics, groups and offsets. It does not connect yet.
     pub fn admin(&self) -> anyhow::Result<Admin> {
         Ok(Admin::new(self.options.connect.clone())?)
+    }
+
+    /// The client fills batches up to `message_bytes_max`, and Kafka applies a topic's limit to a whole batch.
+    async fn size_limit_findings(&self, at: At<'_>) -> anyhow::Result<Vec<Finding>> {
+        let own = self.options.message_bytes_max;
+        let topics = self.topics.iter().map(|topic| topic.name.clone()).collect();
+        let limits = topic_size_limits(&self.admin()?, topics).await;
+        let lower = limits.into_iter().filter(|(_, limit)| *limit < own && at.config.produces());
+        let finding = |(topic, limit)| {
+            Finding::warning(
+                "topic-limit-lower",
+                format!("topic {topic:?}"),
+                format!(
+                    "the topic accepts {limit} bytes, but the relay sends batches of up to {own}; the events of a \
+                     refused batch are sent again one by one, after later events"
+                ),
+                format!(
+                    "set message_bytes_max = {limit} in [destination.{}], or raise the topic's max.message.bytes",
+                    at.name
+                ),
+            )
+        };
+        Ok(lower.map(finding).collect())
     }
 
     fn destination_options(&self, at: At<'_>) -> DestinationOptions {
@@ -125,6 +148,9 @@ impl BrokerConfig for KafkaConfig {
             let mut findings = administration.check_topology(at.name).await?;
             let is_reachable =
                 findings.iter().all(|it| it.code != "broker-unreachable" || it.severity == Severity::Fine);
+            if is_reachable && !self.topics.is_empty() {
+                findings.extend(self.size_limit_findings(at).await?);
+            }
             if let Some(format) = self.options.debezium.as_ref().filter(|_| is_reachable) {
                 findings.extend(debezium::check_id_prefixes(at));
                 let prefixes = debezium::route_prefixes(at);

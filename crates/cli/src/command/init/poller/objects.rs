@@ -198,6 +198,12 @@ impl Server {
             #[cfg(feature = "kafka")]
             Some(DestinationConfig::Kafka(cluster)) => {
                 let compacted = self.with_finding("topic", names, "topic-compacted").await?;
+                crate::command::init::broker::kafka_size_limit(
+                    draft,
+                    cluster,
+                    names.iter().cloned().collect(),
+                )
+                .await?;
                 let admin = cluster.admin()?;
                 for (name, entry) in names.iter().zip(&mut entries) {
                     let topic = admin.topic_or_default(name).await?;
