@@ -12,8 +12,6 @@ use crate::help::GROUPS;
 
 const PART_START: &str = "<!-- generated from ";
 const PART_END: &str = "<!-- end -->";
-/// The options that the page lists once, instead of under each command.
-const COMMON_OPTIONS: [&str; 2] = ["config", "log-format"];
 
 /// spring-projects/spring-modulith#818: documented defaults can drift from the code.
 #[test]
@@ -23,16 +21,7 @@ fn the_config_page_matches_the_definitions_of_the_keys() {
 
 #[test]
 fn the_commands_page_matches_the_definitions_of_the_commands() {
-    let mut cli = Cli::command().disable_help_subcommand(true).disable_help_flag(true);
-    cli.build();
-    let visible = cli.get_subcommands().filter(|command| !command.is_hide_set());
-    let mut parts: BTreeMap<_, _> =
-        visible.map(|command| (full_name(command), format_command(command))).collect();
-    let common = cli.find_subcommand("run").unwrap().get_arguments().filter(|option| is_common(option));
-    parts.insert("the common options".into(), format_options(common));
-    parts.insert("help::GROUPS".into(), format_groups());
-
-    check_page("commands.md", parts);
+    check_page("commands.md", BTreeMap::from([("help::GROUPS".into(), format_groups(&Cli::command()))]));
 }
 
 #[test]
@@ -119,76 +108,15 @@ fn repository() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().nth(2).unwrap()
 }
 
-fn format_groups() -> String {
-    let mut table = String::from("| Task | Commands |\n|---|---|\n");
+fn format_groups(cli: &Command) -> String {
+    let mut table = String::from("| Task | Command | Purpose |\n|---|---|---|\n");
     for (task, names) in GROUPS {
-        let links: Vec<_> = names.iter().map(|name| format!("[`{name}`](#consign-{name})")).collect();
-        writeln!(table, "| {task} | {} |", links.join(", ")).unwrap();
+        // Only the first row of a group names its task.
+        let tasks = std::iter::once(task).chain(std::iter::repeat(""));
+        for (task, name) in tasks.zip(names) {
+            let purpose = cli.find_subcommand(name).unwrap().get_about().unwrap();
+            writeln!(table, "| {task} | `{name}` | {purpose} |").unwrap();
+        }
     }
     table
-}
-
-/// Returns the purpose, usage and options of a command, or those of its subcommands.
-fn format_command(command: &Command) -> String {
-    let mut text = format!("{}.\n\n", escape(&command.get_about().unwrap().to_string()));
-    if !command.has_subcommands() {
-        let usage = command.clone().render_usage().to_string();
-        let options = format_options(command.get_arguments().filter(|option| !is_common(option)));
-        write!(text, "    {}\n\n{options}\n", usage.trim_start_matches("Usage: ")).unwrap();
-    }
-    for subcommand in command.get_subcommands().filter(|subcommand| !subcommand.is_hide_set()) {
-        let section = format_command(subcommand);
-        write!(text, "#### `{}`\n\n{}\n\n", full_name(subcommand), section.trim_end()).unwrap();
-    }
-    text
-}
-
-/// Returns a table of the visible options, or nothing if there are none.
-fn format_options<'a>(options: impl Iterator<Item = &'a Arg>) -> String {
-    let rows: String = options.filter(|option| !option.is_hide_set()).map(format_option).collect();
-    if rows.is_empty() { rows } else { format!("| Option | Default | Meaning |\n|---|---|---|\n{rows}") }
-}
-
-fn format_option(option: &Arg) -> String {
-    let help = option.get_long_help().or(option.get_help());
-    let help = help.unwrap_or_else(|| panic!("{option} needs a doc comment")).to_string();
-    // A default that the command computes is written at the end of the help text.
-    let (meaning, default) = match help.strip_suffix(']').and_then(|help| help.split_once(" [default: ")) {
-        Some((meaning, default)) => (meaning, escape(default)),
-        None => (help.as_str(), format_fixed_default(option)),
-    };
-    let mut meaning = format!("{}.", escape(meaning.trim_end_matches('.')));
-    let values = option.get_possible_values().into_iter().filter(|value| !value.is_hide_set());
-    let values = values.map(|value| match value.get_help() {
-        Some(help) => format!("`{}` ({help})", value.get_name()),
-        None => format!("`{}`", value.get_name()),
-    });
-    let values: Vec<_> = values.collect();
-    if !values.is_empty() {
-        write!(meaning, " Values: {}.", values.join(", ")).unwrap();
-    }
-    if let Some(variable) = option.get_env() {
-        write!(meaning, " Variable: `{}`.", variable.display()).unwrap();
-    }
-    format!("| `{}` | {default} | {meaning} |\n", option.to_string().replace('|', "\\|"))
-}
-
-fn format_fixed_default(option: &Arg) -> String {
-    match option.get_default_values().first() {
-        Some(value) if option.get_action().takes_values() => format!("`{}`", value.display()),
-        _ => String::new(),
-    }
-}
-
-fn full_name(command: &Command) -> String {
-    command.get_bin_name().unwrap().to_owned()
-}
-
-fn is_common(option: &Arg) -> bool {
-    option.get_long().is_some_and(|name| COMMON_OPTIONS.contains(&name))
-}
-
-/// Makes help text fit into one cell of a Markdown table.
-fn escape(text: &str) -> String {
-    text.split_whitespace().collect::<Vec<_>>().join(" ").replace('|', "\\|")
 }
