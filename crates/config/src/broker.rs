@@ -196,6 +196,13 @@ pub trait BrokerConfig: Send + Sync + 'static {
     /// Returns the names of the queues that consumers can read.
     fn queue_names(&self) -> Vec<&str>;
 
+    /// Returns those of `queues` that have messages and no consumer, each with its number of messages. A broker that
+    /// deletes old messages by itself returns none.
+    #[doc(hidden)]
+    fn unread_backlogs<'a>(&'a self, _queues: Vec<&'a str>) -> Work<'a, Vec<(&'a str, u64)>> {
+        Box::pin(async { Ok(Vec::new()) })
+    }
+
     /// Returns the topic that a consumer group reads.
     fn topic_of(&self, _group: &str) -> Option<&str> {
         None

@@ -327,7 +327,7 @@ impl Config {
             checker.syntax = consign_core::declared::Syntax::Postgres;
         }
         let outboxes = outbox::outboxes(checker, raw.outbox, store.as_ref());
-        push::check_outbox(checker, raw.inbox.push_outbox.as_deref(), &outboxes);
+        push::check_outbox(checker, raw.inbox.push_outbox.as_deref(), &outboxes, &raw.consumer);
         let inbox = store::read_inbox(checker, raw.inbox);
         horizon::check_sent_retention(checker, &outboxes, &inbox);
         outbox::source::check(checker, &outboxes, &raw.relay.mode);

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use consign::service::assembly::RelayOptions;
+use consign_core::finding::Finding;
 use consign_store::SourceTable;
 use consign_store::ids::{IdSettings, UuidBytes};
 use consign_store::mapping::{Identifier, InvalidStatuses, Statuses};
@@ -11,6 +12,7 @@ use consign_store::retention::OnSent;
 
 use super::checker::{Checker, Named};
 use super::database::Database;
+use super::internal::login_key;
 use super::raw::{RawOutbox, Word};
 use super::server::{inherit_from_store, server_url};
 use super::store::{DAYS_MAX, StoreConfig, columns, days, sqlite_file};
@@ -111,6 +113,9 @@ pub fn outboxes(
             );
         }
     }
+    if let Some(store) = store {
+        different_places(checker, &outboxes, store);
+    }
     let names: Vec<&str> = outboxes.iter().map(|outbox| outbox.name.as_str()).collect();
     checker.unique(&names, |index| format!("{}.name", keys[index]));
     different_prefixes(checker, &outboxes);
@@ -170,6 +175,47 @@ fn ids(checker: &mut Checker<'_>, key: &str, prefix: Option<String>, bytes: &str
         }
     }
     IdSettings { prefix, bytes }
+}
+
+/// Reports outboxes whose URLs differ, but lead to one table. Their relays would publish each other's events.
+fn different_places(checker: &mut Checker<'_>, outboxes: &[OutboxConfig], store: &StoreConfig) {
+    const FIX: &str = "give each outbox its own table";
+    let mut owners = BTreeMap::new();
+    for (index, outbox) in outboxes.iter().enumerate() {
+        let Some(place) = place_of(outbox, store) else { continue };
+        let other = *owners.entry(place).or_insert(outbox);
+        if other.database == outbox.database {
+            continue;
+        }
+        let entry = checker.outbox_key(index);
+        let key = format!("{entry}.table");
+        let text = format!(
+            "outboxes {:?} and {:?} have different URLs, but the same table",
+            other.name, outbox.name
+        );
+        if checker.has(&format!("{entry}.each")) {
+            checker.reject(&key, format!("{text}: {FIX}"));
+        } else {
+            checker.add_finding(Finding::warning("outbox-table-shared", key, text, FIX));
+        }
+    }
+}
+
+/// Returns the server, database, schema and name of an outbox's table, as far as the config shows them.
+fn place_of(outbox: &OutboxConfig, store: &StoreConfig) -> Option<[String; 4]> {
+    let database = outbox.database.as_ref().unwrap_or(&store.database);
+    let Database::MySql { url, .. } = database else { return None };
+    let table = Identifier::table(&outbox.table).ok()?;
+    let server = login_key(database)?.server.replace("localhost:", "127.0.0.1:");
+    let (name, schema) = if url.is_postgres() {
+        // Each role can have its own search path.
+        let default = format!("{:?}", (&url.user, &url.query));
+        (url.path.as_deref(), table.schema().map_or(default, str::to_owned))
+    } else {
+        // On MySQL, a qualified name overrides the URL's database.
+        (table.schema().or(url.path.as_deref()), String::new())
+    };
+    Some([server, name?.into(), schema, table.local().into()])
 }
 
 /// Rejects two outboxes with the same `id_prefix`, whose event ids could collide.

@@ -37,9 +37,25 @@ pub fn select_order(checker: &mut Checker<'_>, raw: &mut Raw) {
 }
 
 /// Validates `inbox.push_outbox`. A push is stored in the transaction of its marker, and so in the same database.
-pub fn check_outbox(checker: &mut Checker<'_>, name: Option<&str>, outboxes: &[OutboxConfig]) {
+pub fn check_outbox(
+    checker: &mut Checker<'_>,
+    name: Option<&str>,
+    outboxes: &[OutboxConfig],
+    consumers: &[RawConsumer],
+) {
     const KEY: &str = "inbox.push_outbox";
-    let Some(name) = name else { return };
+    let Some(name) = name else {
+        // Removing a value from `each` must not take the pushes of other outboxes with it.
+        let default = outboxes.iter().position(|outbox| outbox.database.is_none());
+        if default.is_some_and(|index| checker.has(&format!("{}.each", checker.outbox_key(index))))
+            && consumers.iter().any(|consumer| consumer.push_to.is_some() && !direct::is_direct(consumer))
+        {
+            let text =
+                "required with `each` and `push_to`: add an [[outbox]] for the pushes, and name it here";
+            checker.reject(KEY, text);
+        }
+        return;
+    };
     let names: Vec<&str> = outboxes.iter().map(|outbox| outbox.name.as_str()).collect();
     checker.known(KEY, name, &names, "add an [[outbox]] with this name");
     if outboxes.iter().any(|outbox| outbox.name == name && outbox.database.is_some()) {

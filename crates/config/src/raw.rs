@@ -249,7 +249,7 @@ sections! {
         /// database or broker outage, because an outage uses up no attempts.
         pub replay_horizon_days: u64 = 7,
         /// The name of the outbox that stores the messages of `push_to`. It must be in the database of `[store]`.
-        /// Default: the first such outbox.
+        /// Default: the first such outbox, unless it comes from `each`.
         pub push_outbox: Option<String>,
     }
 

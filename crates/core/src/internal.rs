@@ -32,10 +32,14 @@ pub const OUTBOX_HEADER: &str = "consign-outbox";
 /// Gives the event the header [`OUTBOX_HEADER`], in place of any that its producer wrote. A push keeps the header of the
 /// message that it stands for.
 pub fn name_outbox(claim: &mut Claim, outbox: &str) {
-    if claim.event.pushed_by().is_none() {
-        let headers = &mut std::sync::Arc::make_mut(&mut claim.event).headers;
-        headers.retain(|(name, _)| !name.eq_ignore_ascii_case(OUTBOX_HEADER));
-        headers.push((OUTBOX_HEADER.into(), outbox.into()));
+    name_outbox_of_event(std::sync::Arc::make_mut(&mut claim.event), outbox);
+}
+
+/// Like [`name_outbox`], for an event that is not claimed.
+pub fn name_outbox_of_event(event: &mut crate::event::Event, outbox: &str) {
+    if event.pushed_by().is_none() {
+        event.headers.retain(|(name, _)| !name.eq_ignore_ascii_case(OUTBOX_HEADER));
+        event.headers.push((OUTBOX_HEADER.into(), outbox.into()));
     }
 }
 

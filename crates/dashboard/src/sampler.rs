@@ -501,7 +501,11 @@ async fn count_open(
     consumers: &[String],
     gauges: &[Arc<Gauge>],
 ) -> Result<Vec<Option<f64>>, StoreError> {
-    let open = inbox.open_deliveries().await?;
+    let open = match inbox.open_deliveries().await {
+        // `migrate` creates these tables only for a config with consumers.
+        Err(StoreError::Schema(_)) if !config.consumes() => return Ok(Vec::new()),
+        open => open?,
+    };
     let dead_pushes = match inbox.pushes() {
         Some(outbox) => push::count(config, outbox, "DEAD").await?.pushes,
         None => BTreeMap::new(),

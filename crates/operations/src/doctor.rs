@@ -1,7 +1,8 @@
 //! The checks of `consign doctor`.
 
 use consign_config::parts::Store;
-use consign_config::{Config, OutboxConfig, Reads};
+use consign_config::{Config, ConsumerConfig, OutboxConfig, Reads};
+use consign_core::declared::BindingSource;
 use consign_core::failure::FailureReason;
 use consign_core::finding::Finding;
 use consign_core::ports::StoreError;
@@ -29,6 +30,8 @@ fn config_findings(config: &Config) -> Vec<Finding> {
     let mut findings = vec![Finding::fine("config", "config", summary.join(", "))];
     findings.extend(config.findings.iter().cloned());
     findings.extend(colliding_ids_finding(config));
+    findings.extend(nested_prefix_finding(config));
+    findings.extend(colliding_keys_findings(config));
     findings
 }
 
@@ -64,6 +67,54 @@ fn colliding_ids_finding(config: &Config) -> Option<Finding> {
         "give each [[outbox]] its own id_prefix while no event is pending, or write id_prefix = \"\" if its ids are \
          unique anyway, as random UUIDs are",
     ))
+}
+
+/// Warns if one prefix begins another, as in `acme-` and `acme-eu-`.
+fn nested_prefix_finding(config: &Config) -> Option<Finding> {
+    let mut prefixes: Vec<&str> = id_prefixes(config).collect();
+    prefixes.sort_unstable();
+    let [short, long] = prefixes.array_windows().find(|[short, long]| long.starts_with(short))?;
+    Some(Finding::warning(
+        "outbox-ids-may-collide",
+        "config",
+        format!(
+            "the id_prefix {short:?} begins the id_prefix {long:?}, so two events can get the same id, and a consumer \
+             that deduplicates by id then applies only one"
+        ),
+        "end the prefixes with a character that none has elsewhere, as in \"{each}:\", while no event is pending",
+    ))
+}
+
+/// If outboxes need prefixes for their event ids, their business keys can probably be equal too.
+fn colliding_keys_findings(config: &Config) -> impl Iterator<Item = Finding> {
+    let has_tenants = id_prefixes(config).nth(1).is_some();
+    config.own_consumers().filter(move |_| has_tenants).filter_map(|ConsumerConfig { consumer, .. }| {
+        let is_from_header = |name| {
+            consumer.bindings().get(name).is_some_and(|it| matches!(it.source, BindingSource::Header(_)))
+        };
+        let is_distinct = consumer.key().names().any(|name| name == "event_id" || is_from_header(name));
+        (!is_distinct).then(|| {
+            Finding::warning(
+                "key-lacks-outbox",
+                consumer.name(),
+                format!(
+                    "the key {:?} does not name the outbox: if two outboxes produce the same key, only one of their \
+                     events is applied",
+                    consumer.key().as_str()
+                ),
+                "unless the key is unique across all outboxes, add bind.outbox = { header = \"consign-outbox\", type = \
+                 \"string\" } and start the key with {outbox}:, while no message is pending",
+            )
+        })
+    })
+}
+
+fn id_prefixes(config: &Config) -> impl Iterator<Item = &str> {
+    config
+        .outboxes
+        .iter()
+        .filter_map(|outbox| outbox.ids.prefix.as_deref())
+        .filter(|prefix| !prefix.is_empty())
 }
 
 /// Returns the findings about an outbox's stuck and old events, and the destinations at which events fail.

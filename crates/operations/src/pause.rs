@@ -10,6 +10,8 @@ pub use consign_store::pause::{Pausable, Pause};
 use consign_store::record::Audit;
 use futures_util::future::join_all;
 
+pub(crate) mod places;
+
 /// Returns the names in the config that can be paused.
 pub fn names(config: &Config, kind: Pausable) -> Vec<&str> {
     if kind == Pausable::Consumer {

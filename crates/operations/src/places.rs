@@ -8,11 +8,12 @@ use std::time::Duration;
 
 use consign_broker::envelope;
 pub use consign_config::QueueInfo;
-use consign_config::internal::OutboxReader;
+use consign_config::internal::{OutboxReader, Sharing};
 use consign_config::{Config, ConnectionUrl, ConsumerConfig, Database, Environment, OutboxConfig, parts};
 use consign_core::declared::MessageFormat;
 use consign_core::delivery::{Message, Position};
 use consign_core::event::Event;
+use consign_core::internal::name_outbox_of_event;
 use consign_core::operation::{Comparison, Operation};
 use consign_core::ports::StoreError;
 use consign_store::internal::{KeyRecords, read_key};
@@ -201,10 +202,21 @@ pub(crate) fn name(neighbour: Option<&String>, own: &str) -> String {
     neighbour.map_or_else(|| own.to_owned(), |neighbour| format!("{neighbour}/{own}"))
 }
 
+/// Returns the value of the header `consign-outbox` that the relays of `config` give the messages of `outbox`.
+pub(crate) fn outbox_header<'o>(config: &Config, outbox: &'o str) -> Option<&'o str> {
+    Sharing::of(config).names_outboxes.then_some(outbox)
+}
+
 impl Receiver {
     /// Builds the message that the consumer would receive for `event`, and parses it. Properties that vary
-    /// between deliveries do not affect the result.
-    pub fn read(&self, event: &Event) -> (Message, Result<Operation, String>) {
+    /// between deliveries do not affect the result. `outbox` is the result of [`outbox_header`].
+    pub fn read(&self, event: &Event, outbox: Option<&str>) -> (Message, Result<Operation, String>) {
+        let named = outbox.map(|outbox| {
+            let mut named = event.clone();
+            name_outbox_of_event(&mut named, outbox);
+            named
+        });
+        let event = named.as_ref().unwrap_or(event);
         let message = Message {
             id: Some(event.id.as_str().to_owned()),
             message_type: Some(event.event_type.clone()).filter(|event_type| !event_type.is_empty()),

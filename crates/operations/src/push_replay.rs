@@ -40,6 +40,8 @@ enum Obstacle {
 /// Replays the pushes of the events of one replay, and counts them.
 pub struct PushReplay {
     config: Arc<Config>,
+    /// The name of the outbox whose events are replayed.
+    origin: String,
     /// The consumers with `push_to`, also those of other services.
     receivers: Vec<Receiver>,
     /// The outbox of this service's pushes, and its time at the start. A push that is sent later is not sent again.
@@ -51,7 +53,7 @@ pub struct PushReplay {
 }
 
 impl PushReplay {
-    pub async fn open(config: &Arc<Config>, store: &Store) -> anyhow::Result<Self> {
+    pub async fn open(config: &Arc<Config>, store: &Store, origin: &str) -> anyhow::Result<Self> {
         let mut receivers = Vec::new();
         let neighbours = places::load_other_services(config);
         let others = neighbours.iter().filter_map(|(name, config)| Some((Some(name), config.as_ref().ok()?)));
@@ -78,7 +80,14 @@ impl PushReplay {
             let now = opened.moment(Duration::ZERO).await?;
             outbox = Some((opened, now));
         }
-        Ok(Self { config: Arc::clone(config), receivers, outbox, replayed: 0, skipped: BTreeMap::new() })
+        Ok(Self {
+            config: Arc::clone(config),
+            origin: origin.into(),
+            receivers,
+            outbox,
+            replayed: 0,
+            skipped: BTreeMap::new(),
+        })
     }
 
     /// Replays the pushes of the events `ids` in the outbox `from`. Without `audit`, only counts them.
@@ -115,7 +124,7 @@ impl PushReplay {
                 *self.skipped.entry((index, obstacle)).or_default() += pushes as u64;
             }
         };
-        let mut pushes = find_pushes(&self.config, receiver, events);
+        let mut pushes = find_pushes(&self.config, &self.origin, receiver, events);
         let (Ok(inbox), Some((outbox, started)), false) = (&receiver.inbox, &self.outbox, pushes.is_empty())
         else {
             skip(Obstacle::OtherService, pushes.len());
@@ -182,16 +191,16 @@ impl PushReplay {
 /// Returns the messages that a consumer makes of the events that it receives, by the ids of their pushes.
 fn find_pushes(
     config: &Config,
+    outbox: &str,
     receiver: &Receiver,
     events: &[Event],
 ) -> BTreeMap<String, (Message, Operation)> {
     let is_received = |event: &&Event| {
-        let mut reaches =
-            config.outboxes.iter().map(|it| reach::reaches_consumer(config, &it.name, event, receiver));
-        event.pushed_by().is_none() && reaches.any(|reach| reach != Reach::Misses)
+        event.pushed_by().is_none()
+            && reach::reaches_consumer(config, outbox, event, receiver) != Reach::Misses
     };
     let pushes = events.iter().filter(is_received).filter_map(|event| {
-        let (message, operation) = receiver.read(event);
+        let (message, operation) = receiver.read(event, places::outbox_header(config, outbox));
         Some((receiver.pushed_id(&message)?, (message, operation.ok()?)))
     });
     pushes.collect()

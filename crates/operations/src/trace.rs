@@ -11,14 +11,17 @@
 use std::time::{Duration, SystemTime};
 
 use consign_config::Config;
+use consign_core::delivery::Message;
 use consign_core::delivery::Position;
 use consign_core::event::{Event, EventId};
 use consign_core::internal::REPROCESSED_HEADER;
+use consign_core::operation::Operation;
 use consign_core::route::Route;
 use consign_store::Outbox;
 use consign_store::trace::TracedEvent;
 use futures_util::future::join_all;
 
+use crate::places::outbox_header;
 use crate::places::{Places, Receiver, Sender, TIMEOUT, query, query_within};
 use crate::reach::{self, Reach};
 
@@ -138,7 +141,10 @@ impl Tracer<'_> {
             let journey = Journey { event_id, copies, is_old, contents: self.contents };
             match reach::reaches_consumer(config, &sender.outbox.name, event, receiver) {
                 Reach::Misses => {}
-                reach => consumer_traces.push(effect(self.places, receiver, reach, event, journey, position)),
+                reach => {
+                    let read = receiver.read(event, outbox_header(config, &sender.outbox.name));
+                    consumer_traces.push(effect(self.places, receiver, reach, read, journey, position));
+                }
             }
         }
         let effects = join_all(consumer_traces).await;
@@ -217,11 +223,10 @@ async fn effect(
     places: &Places,
     receiver: &Receiver,
     reach: Reach,
-    event: &Event,
+    (mut message, operation): (Message, Result<Operation, String>),
     journey: Journey<'_>,
     position: Option<Position>,
 ) -> (Report, Option<String>) {
-    let (mut message, operation) = receiver.read(event);
     let to = Addressee {
         name: &receiver.name,
         queue: &receiver.consumer.queue,

@@ -7,7 +7,7 @@ use consign_config::internal::{MigrationPlan, load_for_databases, open_store_for
 use consign_config::{Config, ConfigArguments, parts};
 use consign_core::finding::Finding;
 use consign_core::ports::StoreError;
-use consign_operations::internal::unfilled_marker_columns;
+use consign_operations::internal::{StoredPauses, unfilled_marker_columns};
 use consign_operations::output::{self, Exit, Progress};
 use consign_store::diagnostic::counted;
 use consign_store::{Migration, Rebuilds};
@@ -87,11 +87,13 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
         }
     }
     let rebuilds = decide(&arguments, rebuilding)?;
+    let pauses = StoredPauses::read(&config, &store).await;
     let mut progress = Progress::start();
     let show = |done, all| progress.update(|| format!("migrated {done} of {all} sets of tables"));
     let (statements, failed) = plan.apply(rebuilds, show).await;
     drop(progress);
     failures.extend(failed.into_iter().map(reworded));
+    failures.extend(pauses.copy_to_new_databases().await);
     if !statements.is_empty() || unfilled.is_empty() && failures.is_empty() {
         report(&statements);
     }

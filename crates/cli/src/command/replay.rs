@@ -268,7 +268,7 @@ impl Replay {
             until: Some(window.until.clone()),
         };
         let pace = Pace::new(Some(arguments.rate))?;
-        let pushes = PushReplay::open(config, store).await?;
+        let pushes = PushReplay::open(config, store, &table.name).await?;
         Ok(Self { outbox, pushes, filter, window, after, rate: arguments.rate, pace, dated_by })
     }
 

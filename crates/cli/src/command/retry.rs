@@ -1,7 +1,8 @@
 //! `consign retry`: ends the backoff of events that wait for their next attempt.
 
 use anyhow::ensure;
-use consign_config::{ConfigArguments, parts};
+use consign_config::ConfigArguments;
+use consign_config::internal::open_store_for_outboxes;
 use consign_core::route::DestinationName;
 use consign_operations::dead::{LetterId, letter};
 use consign_operations::output::{Decisions, Exit, Form};
@@ -59,7 +60,7 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
         config, ids, event_type, destination, error, outbox, limit, dry_run, actor, json, ..
     } = arguments;
     let config = config.load()?;
-    let store = parts::open_store(&config).await?;
+    let store = open_store_for_outboxes(&config).await?;
     let mut decisions = Decisions::new(Form::of(json));
     // Select the events of each outbox, by id or else by the filters. `more` is set if `--limit` cut a list.
     let mut chosen = Vec::new();
@@ -85,9 +86,14 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
         criteria.error = error;
         criteria.destination = destination.map(|name| DestinationFilter::new(name, &config.routes));
         for outbox in config.outboxes.iter().filter(|outbox| only.is_none_or(|only| only == *outbox)) {
-            let (ids, has_more) = retry::matching(&store.outbox(outbox)?, &criteria, limit).await?;
-            more |= has_more;
-            chosen.push((outbox, ids));
+            match retry::matching(&store.outbox(outbox)?, &criteria, limit).await {
+                Ok((ids, has_more)) => {
+                    more |= has_more;
+                    chosen.push((outbox, ids));
+                }
+                Err(error) if config.outboxes.len() == 1 => return Err(error),
+                Err(error) => decisions.failed(format!("outbox/{}", outbox.name), &error),
+            }
         }
     }
     // Make the selected events due now.

@@ -97,9 +97,10 @@ async fn the_first_event_of_a_new_outbox_reaches_a_queue_and_doctor_has_no_warni
     deployment.until_sent(WAIT_LIMIT, 1).await;
     // A quorum queue updates its count with a delay.
     let is_reported = async || doctor_finding(&deployment.config, "queue-unread").is_some();
-    deployment.eventually(WAIT_LIMIT, "doctor reports the queue that nothing reads", is_reported).await;
+    deployment.eventually(WAIT_LIMIT, "doctor reports the queue that nothing reads", &is_reported).await;
     let rabbitmq = RabbitMqClient::open(deployment.broker).await;
     let taken = rabbitmq.take(name).await;
+    deployment.eventually(WAIT_LIMIT, "doctor accepts the empty queue", async || !is_reported().await).await;
     rabbitmq.delete(std::slice::from_ref(name), &[]).await;
     assert_eq!(taken.unwrap().body, br#"{"z":1,"a":2}"#);
 }

@@ -8,6 +8,7 @@ use crate::harness::command::{doctor_finding, run_command, run_json, set_up};
 use crate::harness::{Broker, Child, Database, Deployment, WAIT_LIMIT};
 use crate::operations::pushes::Handler;
 
+mod collisions;
 mod failures;
 mod resources;
 
@@ -244,8 +245,12 @@ async fn pushes_move_to_a_named_outbox_and_those_already_stored_are_delivered() 
          source = \"main\"\nqueue = \"all\"\npush_to = \"{}\"\n",
         handler.url
     );
-    let deployment = tenants(Database::Sqlite, "[1]", &consumer).await;
+    let deployment =
+        tenants(Database::Sqlite, "[1]", &format!("[inbox]\npush_outbox = \"tenant-1\"\n{consumer}")).await;
     let config = &deployment.config;
+    let unnamed =
+        deployment.copy_config("unnamed.toml", |text| text.replace("push_outbox = \"tenant-1\"", ""));
+    run_command(&["run"], &unnamed).assert_rejected(2, &["inbox.push_outbox: required"]);
     let store_push = async |id: &str, table: &str| {
         insert(&deployment, "outbox_1", id, "NEW").await;
         let sent = format!("SELECT COUNT(*) FROM outbox_1 WHERE event_id = '{id}' AND status = 'SENT'");
@@ -260,7 +265,7 @@ async fn pushes_move_to_a_named_outbox_and_those_already_stored_are_delivered() 
     };
     store_push("before", "outbox_1").await;
 
-    deployment.append_config("[inbox]\npush_outbox = \"pushes\"\n");
+    deployment.replace_in_config("push_outbox = \"tenant-1\"", "push_outbox = \"pushes\"");
     store_push("after", "outbox_pushes").await;
     let mut relay = Child::start("relay", config, &[]);
     until_sent(&deployment, "outbox_pushes", 1).await;

@@ -7,6 +7,7 @@ use anyhow::Context;
 use consign::adapters::AnyDestination;
 use consign::consumer::{ConflictPolicy, ConsumerSettings, DeadLetters};
 use consign::partitions::RelayOutbox;
+use consign::pause::Pauses;
 use consign::retention::RetentionPeriods;
 use consign::service::assembly::{
     AnyConsumer, ConsumerSpec, InboxSpec, Monitor, RelayMode, RelayOptions, RelaySpec, ServiceSpec,
@@ -37,8 +38,9 @@ impl Broker {
         }
         if let Some(inbox) = inbox {
             let consumers = config.own_consumers().map(|consumer| self.describe_consumer(config, consumer));
-            let mut inbox =
-                InboxSpec::new(inbox, consumers.collect::<anyhow::Result<_>>()?, store.pauses(None));
+            // Without consumers, the database of `[store]` may have no table for pauses.
+            let pauses = if config.consumes() { store.pauses(None) } else { Pauses::none() };
+            let mut inbox = InboxSpec::new(inbox, consumers.collect::<anyhow::Result<_>>()?, pauses);
             inbox.filter = SharedFilter::new(filter);
             inbox.unhandled_patience = config.inbox.stray_patience;
             spec.inbox = Some(inbox);

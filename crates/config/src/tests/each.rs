@@ -83,3 +83,23 @@ fn a_reload_may_add_and_remove_outboxes_but_not_change_one() {
         Difference::NeedsRestart(vec!["outbox[0].on_sent".into()])
     );
 }
+
+#[test]
+fn outboxes_whose_urls_lead_to_one_table_are_reported() {
+    let read = |outboxes: &str| {
+        let text = format!("store.url = 'mysql://app@localhost/shop'\n{outboxes}");
+        crate::Config::read("consign.toml", &text, ".".as_ref(), &crate::Environment::default())
+    };
+    let is_shared = |second: &str| {
+        let config = read(&format!("[[outbox]]\n[[outbox]]\nname = 'other'\n{second}")).unwrap();
+        config.findings.iter().any(|finding| finding.code == "outbox-table-shared")
+    };
+
+    let error = read(
+        "[[outbox]]\neach = [1, 2]\nname = 't{each}'\nurl = 'mysql://db/t{each}'\ntable = 'shared.events'",
+    );
+
+    assert!(error.unwrap_err().to_string().contains("different URLs, but the same table"));
+    assert!(is_shared("url = 'mysql://app@127.0.0.1:3306/shop'"));
+    assert!(!is_shared("url = 'mysql://app@127.0.0.1:3306/shop'\ntable = 'other'"));
+}

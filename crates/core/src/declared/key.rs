@@ -1,6 +1,7 @@
 //! Key templates: how a business key is formed from a message's values.
 
 use crate::declared::binding::{BindingSource, Bindings, Fields};
+use crate::internal::OUTBOX_HEADER;
 use crate::value::{Value, ValueType};
 
 /// The template of a business key, such as `order:{order_id}:paid`. Placeholders are binding names.
@@ -175,7 +176,8 @@ impl KeyTemplate {
         self.names().any(|used| used == name)
     }
 
-    /// Checks that every placeholder names a required, non-JSON binding that is read from the payload.
+    /// Checks that every placeholder names a required, non-JSON binding that is read from the payload, or from
+    /// the header `consign-outbox`.
     pub fn check(&self, bindings: &Bindings) -> Result<(), InvalidKey> {
         let template = || self.text.clone();
         for part in &self.parts {
@@ -185,7 +187,8 @@ impl KeyTemplate {
                 return Err(InvalidKey::UnknownName { template: template(), name: name.clone(), fix });
             }
             let Some(binding) = bindings.get(name) else { continue };
-            if matches!(binding.source, BindingSource::Header(_)) {
+            // The relay writes the outbox's name, which is the same in all duplicates.
+            if matches!(&binding.source, BindingSource::Header(header) if header != OUTBOX_HEADER) {
                 return Err(InvalidKey::Header { template: template(), name: name.clone() });
             }
             if !binding.required {

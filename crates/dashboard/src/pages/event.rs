@@ -58,8 +58,8 @@ pub async fn replay(visit: &Visit<'_>) -> Answer {
     let outbox = visit.outbox()?;
     let config = visit.config;
     let store = visit.store(Some(outbox)).await?;
+    let mut pushes = PushReplay::open(&visit.site.dashboard.latest_config(), store, &outbox.name).await?;
     let outbox = store.outbox(outbox)?;
-    let mut pushes = PushReplay::open(&visit.site.dashboard.latest_config(), store).await?;
     let replayed = horizon::replay(config, config.inbox.replay_horizon, &outbox, id, &visit.audit()).await?;
     // The trace on the next page shows a push that could not be replayed.
     pushes.replay(&outbox, &[replayed], Some(&visit.audit())).await?;

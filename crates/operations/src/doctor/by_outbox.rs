@@ -12,7 +12,7 @@ use consign_core::finding::{Finding, Severity};
 use consign_store::diagnostic::counted;
 
 use super::{config_findings, consumer_findings, event_findings, growth};
-use crate::internal::is_unavailable;
+use crate::internal::{StoredPauses, is_unavailable};
 
 /// Like [`findings`](super::findings), and says which outbox each finding is about. It uses the connections of `store`
 /// if there is one.
@@ -46,6 +46,7 @@ pub async fn findings_by_outbox(
                 findings.extend(found.into_iter().map(|finding| (Some(outbox.name.clone()), finding)));
                 failing.extend(destinations);
             }
+            findings.extend(StoredPauses::read(config, &store).await.findings().into_iter().map(general));
             match consumer_findings(config, &store).await {
                 // An earlier finding reports the outage.
                 Err(error) if has_shards(config) && is_unavailable(&error) => {}

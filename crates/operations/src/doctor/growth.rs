@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use consign_config::internal::background_marker_retention;
 use consign_config::parts::Store;
-use consign_config::{Config, DestinationConfig, OutboxConfig};
+use consign_config::{Config, OutboxConfig};
 use consign_core::finding::Finding;
 use consign_core::route::DestinationName;
 use consign_store::diagnostic::counted;
@@ -20,8 +20,6 @@ use crate::places::query_within;
 const GRACE: Duration = Duration::from_hours(7 * 24);
 const SAMPLED_ROWS: u32 = 1_000;
 const BROKER_TIMEOUT: Duration = Duration::from_secs(10);
-/// An embedded queue does not know its consumers, so only a backlog of this size suggests that it has none.
-const EMBEDDED_BACKLOG: u64 = 10_000;
 
 /// Warns of old sent events. Other findings report a table that cannot be read.
 pub(super) async fn outbox_finding(config: &Config, store: &Store, outbox: &OutboxConfig) -> Option<Finding> {
@@ -58,12 +56,12 @@ pub(super) async fn marker_finding(config: &Config, store: &Store) -> Option<Fin
     Some(Finding::warning("table-only-grows", &config.inbox.table, text, fix))
 }
 
-/// Warns of queues with messages and no consumer. Kafka, RocketMQ and SQS delete old messages by themselves.
+/// Warns of queues with messages and no consumer.
 pub(super) async fn queue_findings(config: &Config) -> Vec<Finding> {
     let mut findings = Vec::new();
     for (name, destination) in &config.destinations {
         // The topology's findings report a broker that is unreachable.
-        let backlogs = unread_backlogs(destination, queues_without_consumer(config, name));
+        let backlogs = destination.unread_backlogs(queues_without_consumer(config, name));
         for (queue, messages) in query_within(BROKER_TIMEOUT, backlogs).await.unwrap_or_default() {
             findings.push(Finding::warning(
                 "queue-unread",
@@ -94,33 +92,4 @@ fn queues_without_consumer<'c>(config: &'c Config, name: &DestinationName) -> Ve
     }
     queues.retain(|queue| !in_use.contains(*queue));
     queues
-}
-
-async fn unread_backlogs<'q>(
-    destination: &DestinationConfig,
-    queues: Vec<&'q str>,
-) -> anyhow::Result<Vec<(&'q str, u64)>> {
-    let mut backlogs = Vec::new();
-    match destination {
-        DestinationConfig::RabbitMq(_) => {
-            let counter = destination.create_inspector()?.and_then(|it| it.create_counter());
-            let Some(mut counter) = counter else { return Ok(backlogs) };
-            for queue in queues {
-                let depth = counter.read_depth(queue).await?;
-                let unread = depth.filter(|depth| depth.consumers == Some(0) && depth.messages > 0);
-                backlogs.extend(unread.map(|depth| (queue, depth.messages)));
-            }
-        }
-        DestinationConfig::Embedded(file) if file.path.exists() && !queues.is_empty() => {
-            let Some(inspector) = destination.create_inspector()? else { return Ok(backlogs) };
-            for entry in inspector.describe_queues(&DestinationName::new("")).await? {
-                let queue =
-                    queues.iter().copied().find(|queue| entry["queue"] == *queue && entry["leased"] == 0);
-                backlogs
-                    .extend(queue.zip(entry["ready"].as_u64().filter(|ready| *ready >= EMBEDDED_BACKLOG)));
-            }
-        }
-        _ => {}
-    }
-    Ok(backlogs)
 }

@@ -28,6 +28,7 @@ use super::sorted::{Entry, Sorted, Weight};
 use super::walk::{Segment, Window, events_kept};
 use super::{Reconciler, TIMEOUT, key};
 use crate::external::DeadQueue;
+use crate::places::outbox_header;
 use crate::places::{QueueInfo, Receiver, Sender};
 use crate::reach::{self, Reach};
 use crate::trace::judge::{ConsumerState, PARTLY_APPLIED, state_of};
@@ -158,7 +159,7 @@ fn events(
         };
         // The marker's age depends on the first publish, while the latest publish may still be in flight.
         let weight = at_most.min(window.weigh(walked.age)).min(window.weigh(walked.rest));
-        let (key, value) = match receiver.read(event).1 {
+        let (key, value) = match receiver.read(event, outbox_header(&producer, &outbox_name)).1 {
             Ok(Operation { key, comparison, .. }) => (key::plain(key), compared(comparison)),
             Err(_) => (key::unmatched(format!("(unreadable event {})", event.id), &number), Cell::Null),
         };
@@ -302,7 +303,8 @@ async fn verdicts_of(
         // Read the events again, parse them as the consumer would, and look them up in its tables.
         let mut rows = sender.store.clone()?.revisit_rows(&ids).await?;
         rows.retain(|row| row.walked.is_sent);
-        let read: Vec<_> = rows.iter().map(|row| receiver.read(&row.walked.event)).collect();
+        let outbox = outbox_header(&sender.config, &sender.outbox.name);
+        let read: Vec<_> = rows.iter().map(|row| receiver.read(&row.walked.event, outbox)).collect();
         let asked: Vec<_> =
             read.iter().map(|(message, operation)| (message, operation.as_ref().ok())).collect();
         let mut traced = receiver.inbox.clone()?.trace_all(receiver.consumer.consumer.name(), &asked).await?;

@@ -114,6 +114,7 @@ impl Leadership {
                     // A token that is still in the row means that the previous leader did not resign.
                     this.leader().begin(token, asked.plus(this.length), known.token.is_some());
                     tracing::info!(
+                        table = %this.outbox.mapping().table(),
                         relay = this.relay,
                         expired = known.relay,
                         "this relay is now the leader of the outbox"

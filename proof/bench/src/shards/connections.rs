@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use consign_operations::output::Progress;
 use sqlx::Connection;
-use tokio::time::{sleep, timeout};
+use tokio::time::{interval, sleep, timeout};
 
 use super::deployment::{Deployment, Events, Layout, Relay};
 use super::server::Server;
@@ -100,9 +100,11 @@ async fn measure(server: &Server, databases: u32, arguments: &Arguments) -> anyh
 async fn stay_idle(relay: &mut Relay, seconds: u32) -> anyhow::Result<()> {
     relay.until_ready().await?;
     let mut progress = Progress::start();
+    let mut ticks = interval(Duration::from_secs(1));
+    ticks.tick().await;
     for second in 0..seconds {
         progress.update(|| format!("idle for {second} of {seconds} s"));
-        sleep(Duration::from_secs(1)).await;
+        ticks.tick().await;
     }
     relay.process.check()
 }

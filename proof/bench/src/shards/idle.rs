@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use anyhow::ensure;
 use consign_operations::output::Progress;
 use sqlx::Connection;
-use tokio::time::sleep;
+use tokio::time::{interval, sleep};
 
 use super::counting_proxy::CountingProxy;
 use super::deployment::{Deployment, Events, Layout, Relay};
@@ -60,9 +60,11 @@ pub(super) async fn measure(server: &Server, arguments: &Arguments) -> anyhow::R
 async fn count_statements(proxy: &CountingProxy, activity: &str, seconds: u32) -> Vec<u32> {
     let mut progress = Progress::start();
     let mut counts = Vec::new();
+    let mut ticks = interval(Duration::from_secs(1));
+    ticks.tick().await;
     proxy.take_count();
     for second in 1..=seconds {
-        sleep(Duration::from_secs(1)).await;
+        ticks.tick().await;
         let count = proxy.take_count();
         progress.update(|| format!("{activity}: {count} statements in second {second} of {seconds}"));
         counts.push(count);

@@ -3,7 +3,8 @@
 use consign_store::retention::Retention;
 use std::time::Duration;
 
-use consign_config::parts::{self, Store};
+use consign_config::internal::open_store_for_outboxes;
+use consign_config::parts::Store;
 use consign_config::{Config, OutboxConfig};
 use consign_core::ports::StoreError;
 use consign_operations::age;
@@ -60,16 +61,25 @@ pub async fn run(config: &Config, purge: &Purge) -> anyhow::Result<Exit> {
             return Ok(Exit::Usage);
         }
     };
-    let store = parts::open_store(config).await?;
+    let store = open_store_for_outboxes(config).await?;
     let pace = Pace::new(None)?;
     let mut totals = Totals { finished: true, ..Totals::default() };
+    let mut has_failure = false;
     for (outbox, age) in &ages {
-        totals.finished = purge_outbox(&store, outbox, *age, purge, &pace, &mut totals).await?;
+        match purge_outbox(&store, outbox, *age, purge, &pace, &mut totals).await {
+            Ok(finished) => totals.finished = finished,
+            Err(error) if ages.len() == 1 => return Err(error),
+            Err(error) => {
+                output::print_error(format_args!("outbox {:?}: {error:#}", outbox.name));
+                has_failure = true;
+            }
+        }
         if !totals.finished {
             break;
         }
     }
-    print_totals(&totals, &ages, purge)
+    let exit = print_totals(&totals, &ages, purge)?;
+    Ok(if has_failure { Exit::Failed } else { exit })
 }
 
 /// Returns the age from which the outbox's sent rows are purged.

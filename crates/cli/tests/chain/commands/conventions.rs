@@ -24,9 +24,10 @@ fn commands_behave_as_shell_users_expect() {
         ("consign migrate && consign status", "oldest_pending_seconds", false),
         ("consign status --config consign.toml 2>&1", "error: consign.toml:1: cannot be read", false),
         ("script -qc 'consign status' /dev/null", "\x1b[1mdead\x1b[0m", true),
-        ("script -qc 'consign doctor' /dev/null", "\x1b[32mfine\x1b[0m", true),
+        ("script -qc 'consign doctor --all' /dev/null", "\x1b[32mfine\x1b[0m", true),
+        ("CONSIGN_LOG=off script -qc 'consign doctor' /dev/null", "3 checks found no problem", false),
         ("script -qc $'consign sql --config \\e[2J' /dev/null", "\x1b[31merror\x1b[0m: \\u{1b}[2J", true),
-        ("NO_COLOR=1 script -qc 'consign doctor' /dev/null", "fine", false),
+        ("NO_COLOR=1 script -qc 'consign doctor --all' /dev/null", "fine", false),
         ("CONSIGN_LOG=off script -qc 'consign status --json' /dev/null", "\"dead\": 0", false),
         (
             "CONSIGN_LOG=off consign status --watch 2>log | true; echo \"${PIPESTATUS[0]}$(<log).\"",

@@ -50,6 +50,22 @@ impl BrokerConfig for EmbeddedConfig {
         Ok(Some(Box::new(self.to_administration())))
     }
 
+    fn unread_backlogs<'a>(&'a self, queues: Vec<&'a str>) -> Work<'a, Vec<(&'a str, u64)>> {
+        /// The file does not know its consumers, so only a backlog of this size suggests that a queue has none.
+        const BACKLOG: u64 = 10_000;
+        Box::pin(async move {
+            if queues.is_empty() || !self.path.exists() {
+                return Ok(Vec::new());
+            }
+            let counts = self.to_administration().open_file().await?.counts().await?;
+            let backlog = |queue| {
+                let counts = counts.iter().find(|counts| counts.queue == queue)?;
+                (counts.ready >= BACKLOG && counts.leased == 0).then_some((queue, counts.ready))
+            };
+            Ok(queues.into_iter().filter_map(backlog).collect())
+        })
+    }
+
     fn create_inspector(&self) -> anyhow::Result<Option<Box<dyn Inspector>>> {
         Ok(Some(Box::new(self.to_administration())))
     }

@@ -129,6 +129,20 @@ impl BrokerConfig for RabbitMqConfig {
         Ok(Some(Box::new(topology::to_administration(self, at)?)))
     }
 
+    fn unread_backlogs<'a>(&'a self, queues: Vec<&'a str>) -> Work<'a, Vec<(&'a str, u64)>> {
+        Box::pin(async move {
+            let mut backlogs = Vec::new();
+            let counter = self.create_inspector()?.and_then(|inspector| inspector.create_counter());
+            let Some(mut counter) = counter else { return Ok(backlogs) };
+            for queue in queues {
+                let depth = counter.read_depth(queue).await?;
+                let unread = depth.filter(|depth| depth.consumers == Some(0) && depth.messages > 0);
+                backlogs.extend(unread.map(|depth| (queue, depth.messages)));
+            }
+            Ok(backlogs)
+        })
+    }
+
     fn create_inspector(&self) -> anyhow::Result<Option<Box<dyn Inspector>>> {
         Ok(Some(Box::new(Administration::new(self.connect()?, Topology::default()))))
     }

@@ -1,0 +1,85 @@
+//! Outboxes whose keys, ids or tables collide, and what a new or an unavailable database does to the others.
+
+use super::{config, insert, tenants};
+use crate::harness::command::{doctor_finding, run_command, run_json, set_up};
+use crate::harness::{Broker, Child, Database, Deployment, WAIT_LIMIT};
+
+#[tokio::test(flavor = "multi_thread")]
+async fn equal_business_keys_of_two_tenants_are_both_applied_with_the_suggested_key() {
+    let consumer = "[[consumer]]\nname = \"billing\"\nsource = \"main\"\nqueue = \"all\"\nkey = \"order:{event_type}\"\n\
+                    compare = []\nstatement = [{ sql = \"INSERT INTO invoice VALUES (:event_id)\" }]\n";
+    let deployment = tenants(Database::Sqlite, "[1, 2]", consumer).await;
+    let config = &deployment.config;
+    deployment.run("CREATE TABLE invoice (event_id TEXT)").await;
+    assert!(doctor_finding(config, "key-lacks-outbox").is_some());
+
+    let binding = "bind.outbox = { header = \"consign-outbox\", type = \"string\" }";
+    deployment.replace_in_config("key = \"order:", &format!("{binding}\nkey = \"{{outbox}}:order:"));
+    insert(&deployment, "outbox_1", "paid", "NEW").await;
+    insert(&deployment, "outbox_2", "paid", "NEW").await;
+    let mut running = Child::start("run", config, &[]);
+    deployment.until(WAIT_LIMIT, "SELECT COUNT(*) FROM invoice", 2).await;
+    running.drain(WAIT_LIMIT).await;
+
+    assert_eq!(doctor_finding(config, "key-lacks-outbox"), None);
+    run_command(&["trace", "t2-paid"], config).assert_stdout(0, &["tenant-2:order:Paid was applied"]);
+    let check = &run_json(&["reconcile", "--grace", "0s"], config, 0)["checks"][0];
+    assert_eq!(crate::operations::reconcile::counts(check), [2, 2, 0, 0, 0, 0]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn doctor_warns_of_a_prefix_that_begins_another() {
+    let deployment = tenants(Database::Sqlite, "[\"acme\", \"acme_eu\"]", "").await;
+    deployment.replace_in_config("t{each}-", "{each}_");
+    assert!(doctor_finding(&deployment.config, "outbox-ids-may-collide").is_some());
+
+    deployment.replace_in_config("\"{each}_\"", "\"{each}:\"");
+
+    assert_eq!(doctor_finding(&deployment.config, "outbox-ids-may-collide"), None);
+}
+
+/// Creates a deployment with a SQLite file for each value of `each`.
+fn with_files(each: &str) -> Deployment {
+    let deployment = Deployment::on_sqlite(Broker::Embedded);
+    let outbox = format!(
+        "[[outbox]]\neach = {each}\nname = \"tenant-{{each}}\"\nurl = \"sqlite:{{each}}.db\"\nid_prefix = \"\"\n"
+    );
+    deployment.write_config(&config(&deployment, &outbox));
+    set_up(&deployment.config);
+    deployment
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_new_database_inherits_a_pause_and_doctor_reports_one_that_lacks_it() {
+    let deployment = with_files("[1]");
+    let config = &deployment.config;
+    let old = deployment.copy_config("old.toml", |text| text);
+    run_command(&["pause", "--destination", "main"], config).assert_success();
+    deployment.replace_in_config("each = [1]", "each = [1, 2]");
+
+    run_command(&["migrate"], config).assert_success();
+
+    assert_eq!(doctor_finding(config, "pause-incomplete"), None);
+    run_command(&["resume", "--destination", "main"], &old).assert_success();
+    assert!(doctor_finding(config, "pause-incomplete").is_some(), "the new database is still paused");
+    run_command(&["resume", "--destination", "main"], config).assert_success();
+    assert_eq!(doctor_finding(config, "pause-incomplete"), None);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn purge_and_retry_work_for_the_outboxes_after_a_failing_one() {
+    let deployment = tenants(Database::Sqlite, "[1, 2]", "").await;
+    deployment
+        .run(
+            "DROP TABLE outbox_1; INSERT INTO outbox_2 (event_id, event_type, status, available_at, created_at, sent_at)
+             VALUES ('old', 'Paid', 'SENT', {long_ago}, {long_ago}, {long_ago})",
+        )
+        .await;
+
+    let purge = run_command(&["purge", "--sent", "--older-than", "30d", "--yes"], &deployment.config);
+    let retry = run_command(&["retry", "--all"], &deployment.config);
+
+    purge.assert_stderr(1, &["tenant-1"]);
+    assert_eq!(deployment.number("SELECT COUNT(*) FROM outbox_2").await, 0);
+    retry.assert_stderr(1, &["outbox/tenant-1", "retried 0 events"]);
+}
