@@ -1,6 +1,7 @@
 //! Pauses and resumes destinations and consumers.
 
 use anyhow::{Context, bail};
+use consign_config::internal::has_shards;
 use consign_config::parts::Store;
 use consign_config::{Config, ConsumerConfig};
 use consign_core::ports::StoreError;
@@ -30,16 +31,15 @@ pub fn together<'c>(config: &'c Config, kind: Pausable, name: &'c str) -> Vec<&'
         .collect()
 }
 
-/// Returns all pauses, or `None` if the table is missing. An outbox's own database is skipped if it is unavailable.
+/// Returns all pauses, or `None` if the table is missing. If there are several databases, the unavailable ones are
+/// skipped.
 pub async fn list(config: &Config, store: &Store) -> Result<Option<Vec<Pause>>, StoreError> {
     let mut all = Vec::<Pause>::new();
     let mut has_table = true;
     for &kind in Pausable::ALL {
         let places = store.pause_places(config, kind);
         let answers = join_all(places.iter().map(|(_, database)| database.pauses())).await;
-        for ((outbox, _), answer) in places.into_iter().zip(answers) {
-            let is_elsewhere =
-                config.outboxes.iter().any(|it| Some(&*it.name) == outbox && it.database.is_some());
+        for answer in answers {
             match answer {
                 Ok(mut pauses) => {
                     pauses
@@ -47,7 +47,7 @@ pub async fn list(config: &Config, store: &Store) -> Result<Option<Vec<Pause>>, 
                     all.append(&mut pauses);
                 }
                 Err(error) if is_missing(&error) => has_table = false,
-                Err(StoreError::Unavailable(_)) if is_elsewhere => {}
+                Err(StoreError::Unavailable(_)) if has_shards(config) => {}
                 Err(error) => return Err(error),
             }
         }

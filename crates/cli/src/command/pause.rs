@@ -1,6 +1,7 @@
 //! `consign pause` and `consign resume`: stop and continue a destination or a consumer in all processes.
 
-use consign_config::{ConfigArguments, parts};
+use consign_config::ConfigArguments;
+use consign_config::internal::open_store_for_outboxes;
 use consign_operations::output::{self, Exit};
 use consign_operations::pause::{self, Pausable};
 use serde_json::json;
@@ -35,7 +36,7 @@ pub async fn run(arguments: Arguments, paused: bool) -> anyhow::Result<Exit> {
     let config = arguments.config.load()?;
     let kind = if arguments.consumer.is_some() { Pausable::Consumer } else { Pausable::Destination };
     let name = arguments.consumer.or(arguments.destination).unwrap_or_default();
-    let store = parts::open_store(&config).await?;
+    let store = open_store_for_outboxes(&config).await?;
     let (changed, text) =
         pause::set((&config, &store), kind, &name, paused, &arguments.actor.audit()).await?;
     let kind = kind.word();

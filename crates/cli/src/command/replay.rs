@@ -8,7 +8,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::bail;
-use consign_config::parts::{self, Store};
+use consign_config::internal::open_store_for_outboxes;
+use consign_config::parts::Store;
 use consign_config::{Config, ConfigArguments, OutboxConfig};
 use consign_core::event::EventId;
 use consign_operations::internal::{PushReplay, push_replay_commands};
@@ -130,7 +131,7 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
             "note: published rows of {table} are not kept, so only events that moved to {retries} can be replayed"
         );
     }
-    let store = parts::open_store(&config).await?;
+    let store = open_store_for_outboxes(&config).await?;
     let mut replay = Replay::open(&store, &config, outbox, &arguments).await?;
     let plan = replay.plan(&config, arguments.dry_run).await?;
     let Some(plan) = plan else {

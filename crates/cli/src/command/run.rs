@@ -146,6 +146,8 @@ pub async fn run(arguments: Arguments, role: Role) -> anyhow::Result<Exit> {
     } else {
         None
     };
+    // The connections of an outbox close when a reload removes it, so only the relays may keep the store.
+    drop(store);
     let serving = serve(&config, opened, &broker, controls, &dashboard, clock);
     let exit = transactions::run_alongside(checker, Box::pin(serving)).await?;
     if let Some(ended) = purging.join_next().await {
@@ -227,8 +229,8 @@ async fn serve(
     let filter = Arc::new(AnyFilter::open(config)?);
     let monitor = Arc::clone(dashboard);
     let spec = broker.describe_service(config, &store, Vec::new(), inbox, Arc::clone(&filter), monitor)?;
-    let start = |checked| Relays::start(config, store, checked, broker, dashboard, clock);
-    let relays = outbox.as_ref().map(start).transpose()?;
+    let start = |checked| Relays::start(config, store, &checked, broker, dashboard, clock);
+    let relays = outbox.map(start).transpose()?;
     let relaying = async {
         match relays {
             Some(relays) => relays.run(reloads, shutdown.clone()).await,

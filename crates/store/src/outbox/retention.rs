@@ -63,7 +63,8 @@ impl<D: Backend> Retention for Outbox<D> {
     }
 
     async fn purge_attempts(&self, before: &str, rows: u32) -> Result<PurgeStep, StoreError> {
-        if !self.prepared().await?.log.exists() {
+        // Other outboxes share the log, so it is purged even if this one's table is missing.
+        if self.prepared().await.is_ok_and(|prepared| !prepared.log.exists()) {
             return Ok(PurgeStep::default());
         }
         let before = before.to_owned();

@@ -7,7 +7,7 @@ use consign_store::Inbox;
 
 use super::Role;
 use consign_config::Config;
-use consign_config::internal::{first_usable_outbox, set_up_outboxes};
+use consign_config::internal::{first_usable_outbox, has_shards, set_up_outboxes};
 use consign_config::parts::{self, Reach, Store};
 use consign_dashboard::Dashboard;
 
@@ -45,7 +45,11 @@ async fn prepare(config: &Config, role: Role) -> anyhow::Result<Opened> {
     }
     // A relay for several outboxes can start with any one database. Consumers need the one in `[store]`.
     let only_relays = !(role.consumes() && config.consumes()) && config.transaction.is_none();
-    let reach = if only_relays && config.outboxes.len() > 1 { Reach::Nothing } else { Reach::Home };
+    let reach = if only_relays && (config.outboxes.len() > 1 || has_shards(config)) {
+        Reach::Nothing
+    } else {
+        Reach::Home
+    };
     let store = parts::open_store_to(config, reach).await?;
     // `migrate` creates no outbox for a config that only consumes. If one exists, its rows may still name a destination.
     let has_one_outbox = matches!(&config.outboxes[..], [only] if only.database.is_none());

@@ -83,6 +83,47 @@ async fn an_unavailable_database_fails_only_its_own_migration_and_not_the_readin
     until_sent(&shard, "outbox_event", 1).await;
     until_readiness(&home, &relay, &["ready\n", "store: is unavailable"]).await;
     assert_eq!(run_json(&["status"], &home.config, 1)["outbox"][0]["sent"], 1);
+    run_command(&["replay", "--outbox", "far", "--id", "far", "--dry-run"], &home.config).assert_success();
+    run_command(&["pause", "--destination", "main"], &home.config).assert_stderr(1, &["outbox \"near\""]);
+    assert_eq!(shard.number("SELECT COUNT(*) FROM consign_pause").await, 1);
     home_proxy.heal();
     relay.drain(WAIT_LIMIT).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_shared_attempt_log_is_purged_although_the_first_table_is_missing() {
+    let deployment = tenants(Database::Sqlite, "[1, 2]", "").await;
+    deployment
+        .run(
+            "DROP TABLE outbox_1; INSERT INTO consign_attempt (event_id, lease_token, relay, recorded_at, outcome)
+             VALUES ('old', 't', 'r', {long_ago}, 'fenced')",
+        )
+        .await;
+
+    let _relay = Child::start("relay", &deployment.config, &[]);
+
+    deployment.until(WAIT_LIMIT, "SELECT COUNT(*) FROM consign_attempt", 0).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL"]
+async fn the_connections_of_a_removed_database_are_closed() {
+    let home = Deployment::new(Database::Postgres, Broker::Embedded).await;
+    let shard = Deployment::new(Database::Postgres, Broker::Embedded).await;
+    let name = &shard.name;
+    let far =
+        format!("[[outbox]]\nname = \"far\"\nurl = \"{}?application_name={name}\"\n", shard.store_url());
+    let kept = format!("[[outbox]]\nname = \"kept\"\nurl = \"{}?application_name=kept\"\n", home.store_url());
+    home.write_config(&config(&home, &format!("{far}{kept}")));
+    crate::harness::command::set_up(&home.config);
+    let relay = Child::monitored("run", &home.config, &[]);
+    insert(&shard, "outbox_event", "far", "NEW").await;
+    until_sent(&shard, "outbox_event", 1).await;
+    let sessions = format!("SELECT COUNT(*) FROM pg_stat_activity WHERE application_name = '{name}'");
+    assert!(shard.number(&sessions).await > 0);
+
+    home.replace_in_config(&far, "");
+    relay.send_sighup();
+
+    shard.until(WAIT_LIMIT, &sessions, 0).await;
 }

@@ -185,7 +185,7 @@ fn unreadable_finding(outbox: &OutboxConfig, error: &anyhow::Error) -> Finding {
         "store-unavailable",
         format!("outbox {:?}", outbox.name),
         format!("{error:#}"),
-        "start the outbox's database, or correct its url and password",
+        "start the outbox's database, correct its url and password, or grant the privilege that the error names",
     )
 }
 
