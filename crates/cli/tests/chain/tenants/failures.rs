@@ -127,3 +127,27 @@ async fn the_connections_of_a_removed_database_are_closed() {
 
     shard.until(WAIT_LIMIT, &sessions, 0).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_sqlite_file_that_cannot_be_opened_stops_no_other_outbox() {
+    let deployment = Deployment::on_sqlite(Broker::Embedded);
+    let outboxes =
+        "[[outbox]]\nname = \"far\"\nurl = \"sqlite:far/tenant.db\"\n[[outbox]]\nname = \"near\"\n";
+    deployment.write_config(&config(&deployment, outboxes));
+    let [mounted, away] = ["far", "away"].map(|name| deployment.folder.path().join(name));
+    std::fs::create_dir(&mounted).unwrap();
+    crate::harness::command::set_up(&deployment.config);
+    std::fs::rename(&mounted, &away).unwrap();
+
+    let relay = Child::monitored("run", &deployment.config, &[]);
+    insert(&deployment, "outbox_event", "near", "NEW").await;
+
+    until_sent(&deployment, "outbox_event", 1).await;
+    until_readiness(&deployment, &relay, &["ready\n", "far"]).await;
+    assert_eq!(run_json(&["status", "--outbox", "near"], &deployment.config, 0)["outbox"][0]["sent"], 1);
+    std::fs::rename(&away, &mounted).unwrap();
+    let has_recovered = async || {
+        relay.get("/readyz").await.is_some_and(|body| body.contains("ready\n") && !body.contains("far"))
+    };
+    deployment.eventually(WAIT_LIMIT, "the outbox recovers", has_recovered).await;
+}

@@ -97,10 +97,16 @@ impl Database {
 
     /// Opens a file. Fails with [`StoreError::Contended`] if other processes keep it locked for too long.
     pub async fn open_with(path: impl AsRef<Path>, options: Options) -> Result<Self, StoreError> {
-        let path = path.as_ref().to_path_buf();
         if options.creation == Creation::IfMissing {
-            create_private_file(&path);
+            create_private_file(path.as_ref());
         }
+        let database = Self::unconnected(path.as_ref().to_path_buf(), &options);
+        database.check_connection(Access::Write).await?;
+        Ok(database)
+    }
+
+    /// Returns a database that opens its file on first use, and reports any error only then.
+    pub(crate) fn unconnected(path: PathBuf, options: &Options) -> Self {
         let connect = SqliteConnectOptions::new()
             .filename(&path)
             .create_if_missing(options.creation == Creation::IfMissing)
@@ -114,9 +120,7 @@ impl Database {
         let readers = pool(options.readers_max.max(1), acquire, Access::Read).connect_lazy_with(connect);
         let busy_timeout = options.busy_timeout;
         let poller = Mutex::default();
-        let database = Self { shared: Arc::new(Shared { path, busy_timeout, writer, readers, poller }) };
-        database.check_connection(Access::Write).await?;
-        Ok(database)
+        Self { shared: Arc::new(Shared { path, busy_timeout, writer, readers, poller }) }
     }
 
     /// Opens a file read-only. The file is not created, changed, or switched to WAL mode.
