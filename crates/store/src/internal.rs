@@ -23,9 +23,3 @@ pub use crate::outbox::source::listing::source_statements;
 pub use crate::outbox::source::trace::has_ignored_row;
 pub use crate::outbox::source::{take_marking_failure, waiting_rows};
 pub use crate::table::introspection::catalog::check_not_hidden;
-
-/// Returns a SQLite database whose operations fail until its file exists and can be opened.
-#[cfg(feature = "sqlite")]
-pub fn unconnected_sqlite(path: &std::path::Path) -> crate::Database {
-    crate::sqlite::Database::unconnected(path.into(), &crate::sqlite::Options::default()).into()
-}

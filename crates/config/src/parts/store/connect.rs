@@ -5,7 +5,7 @@ use std::sync::{Arc, OnceLock};
 
 use anyhow::Context;
 use consign_socket::password::Password;
-use consign_store::internal::{Servers, unconnected_sqlite};
+use consign_store::internal::Servers;
 use consign_store::retention::Keeping;
 use consign_store::{Outbox, mysql, postgres, sqlite};
 
@@ -96,7 +96,7 @@ async fn open_within_bound(
 ) -> anyhow::Result<consign_store::Database> {
     let opened = match (open(database, store, Reach::Nothing).await, database) {
         // As with a server that is down, only the work on this outbox fails.
-        (Err(_), Database::Sqlite { path }) => unconnected_sqlite(path),
+        (Err(_), Database::Sqlite { path }) => sqlite::internal::unconnected(path).into(),
         (opened, _) => opened?,
     };
     Ok(login_key(database).map_or_else(|| opened.clone(), |key| servers.share(&opened, &key)))
