@@ -72,12 +72,16 @@ async fn binary_and_integer_ids_are_published_and_accepted_in_text_form() {
     deployment.run(TABLES).await;
     let undecided = config(&deployment, "undecided.toml", "");
     run_command(&["topology", "apply"], &undecided).assert_success();
-    let refused = run_command(&["relay"], &undecided);
+    // The relay refuses the outbox with numbers as ids, and keeps running for the other.
+    let mut partial = Child::start("relay", &undecided, &[]);
+    deployment.until(WAIT_LIMIT, "SELECT COUNT(*) FROM outbox WHERE status <> 'SENT'", 0).await;
+    partial.until_logged(WAIT_LIMIT, "the outbox cannot be relayed").await;
+    partial.drain(WAIT_LIMIT).await;
     let doctor = run_command(&["doctor"], &undecided).stdout;
-    for said in [&refused.stderr, &doctor] {
+    for said in [&partial.log(), &doctor] {
         assert_contains(said, &["outbox_events.id", "id_prefix = "]);
     }
-    assert_ne!(refused.code, 0);
+    assert_eq!(deployment.number("SELECT COUNT(*) FROM outbox_events WHERE status = 'NEW'").await, 60);
 
     let config = config(&deployment, "decided.toml", "id_prefix = \"orders-\"");
     let relay = Child::start("relay", &config, &[]);
