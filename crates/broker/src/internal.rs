@@ -19,6 +19,7 @@ pub use crate::kafka::{destination::record::preview as preview_kafka, inspect::l
 pub use crate::rabbitmq::{
     properties::SETTABLE as AMQP_PROPERTIES,
     publisher::{binding_failure, keep_bindings, preview as preview_rabbitmq},
+    resend::{ResendFailure, resend as resend_to_rabbitmq},
 };
 #[cfg(feature = "rocketmq")]
 pub use crate::rocketmq::destination::preview as preview_rocketmq;

@@ -25,6 +25,7 @@ pub(crate) mod properties;
 pub(crate) mod publisher;
 mod rebinding;
 mod requeue;
+pub(crate) mod resend;
 mod server;
 mod topology;
 

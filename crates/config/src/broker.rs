@@ -13,7 +13,7 @@ use std::time::{Duration, SystemTime};
 
 use consign::adapters::{AnyBroker, AnyDestination};
 use consign_broker::admin::{BrokerAdmin, Inspector};
-use consign_broker::internal::WireMessage;
+use consign_broker::internal::{ResendFailure, WireMessage};
 use consign_core::delivery::{Message, Position};
 use consign_core::event::Event;
 use consign_core::finding::Finding;
@@ -405,11 +405,27 @@ pub trait BrokerConfig: Send + Sync + 'static {
     }
 }
 
-/// What `consign preview` needs from each type. It is not part of [`BrokerConfig`], because that trait is API.
+/// What `consign preview` and a repair need from each type. It is not part of [`BrokerConfig`],
+/// because that trait is API.
 pub(crate) trait Preview: Sync {
     /// Builds the message that the relay would publish with this route key, or says why it could not. Does not
     /// connect.
     fn preview(&self, at: At<'_>, event: &Event, key: &str) -> Result<WireMessage, String>;
+
+    /// Returns whether the type implements `resend_to_queue`.
+    fn can_address_queue(&self) -> bool {
+        false
+    }
+
+    /// See [`crate::internal::resend_to_queue`].
+    fn resend_to_queue<'a>(
+        &'a self,
+        at: At<'a>,
+        _queue: &'a str,
+        _events: &'a [(Event, String)],
+    ) -> Work<'a, Vec<Result<(), ResendFailure>>> {
+        Box::pin(async move { anyhow::bail!("destination {} cannot publish to a single queue", at.name) })
+    }
 
     /// Returns the newest records of a topic, or `None` if reading them would take them from their consumers.
     fn last_records<'a>(&'a self, _topic: &'a str, _count: u16) -> Work<'a, Option<Vec<Message>>> {

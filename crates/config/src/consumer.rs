@@ -15,6 +15,7 @@ use crate::push::direct::is_direct;
 use crate::schema::{PayloadSchema, Validated};
 use crate::text;
 
+pub mod applied;
 mod declared;
 mod guard;
 mod handling;

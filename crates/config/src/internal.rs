@@ -3,13 +3,14 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use consign_broker::internal::WireMessage;
+use consign_broker::internal::{ResendFailure, WireMessage};
 use consign_core::delivery::Message;
 use consign_core::event::Event;
 use consign_core::route::Route;
 
 use crate::broker::{At, DestinationConfig};
 use crate::checker::Owner;
+pub use crate::consumer::applied::{Applied, AppliedTable};
 pub use crate::parts::service::describe_relay;
 pub use crate::parts::store::connect::{OutboxReader, has_shards, open_store_for_outboxes, with_outboxes_of};
 pub use crate::parts::store::findings::{OutboxFinding, findings_by_outbox};
@@ -70,6 +71,25 @@ pub fn unchanged_outboxes(before: &Config, after: &Config) -> BTreeSet<String> {
 pub fn preview(config: &Config, event: &Event, route: &Route) -> Result<WireMessage, String> {
     let name = &route.destination;
     config.destinations[name].previewer().preview(At { config, name }, event, &route.key)
+}
+
+/// Returns where the service behind a consumer records its messages, if the config says so.
+pub fn applied<'c>(config: &'c Config, consumer: &str) -> Option<&'c Applied> {
+    config.settings().applied.get(consumer)
+}
+
+/// Returns whether the destination supports [`resend_to_queue`].
+pub fn can_address_queue(destination: &DestinationConfig) -> bool {
+    destination.previewer().can_address_queue()
+}
+
+/// Publishes events, each with its route key, to one queue only. If the whole call fails, nothing was published.
+pub async fn resend_to_queue(
+    at: At<'_>,
+    queue: &str,
+    events: &[(Event, String)],
+) -> anyhow::Result<Vec<Result<(), ResendFailure>>> {
+    at.config.destinations[at.name].previewer().resend_to_queue(at, queue, events).await
 }
 
 /// Returns the newest records of a topic, or `None` if reading them would take them from their consumers.

@@ -321,6 +321,7 @@ impl Config {
         push::select_order(checker, &mut raw);
         let mut written = Written::of(&raw);
         written.record_outbox_entries(checker, has_each);
+        written.settings.applied = consumer::applied::read_applied(checker, &raw);
         // The database and its tables.
         let store = store::read_store(checker, raw.store);
         if store.as_ref().is_some_and(|store| store.database.postgres_url().is_some()) {

@@ -74,7 +74,8 @@ pub mod source;
 pub mod word;
 
 pub use consumer::{
-    RawBinding, RawCompare, RawConsumer, RawDeadLetter, RawGuard, RawHistory, RawStatement, RawTombstone,
+    RawApplied, RawBinding, RawCompare, RawConsumer, RawDeadLetter, RawGuard, RawHistory, RawStatement,
+    RawTombstone,
 };
 pub use dashboard::{LISTEN, RawDashboard, RawProxy, RawToken};
 pub use each::Each;

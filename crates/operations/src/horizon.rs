@@ -25,17 +25,10 @@ pub fn refusal(config: &Config, oldest: &str) -> String {
     )
 }
 
-/// Replays one sent event, unless it is older than `horizon`. Only `consign replay` can override this check.
-pub async fn replay(
-    config: &Config,
-    horizon: Duration,
-    outbox: &Outbox,
-    event_id: &str,
-    audit: &Audit,
-) -> anyhow::Result<EventId> {
-    let found = outbox.revisit(&[event_id]).await?.pop().context("the outbox has no such event")?;
+/// Fails if an event of this age may not be sent again.
+pub(crate) fn check_age(config: &Config, horizon: Duration, age: Option<Duration>) -> anyhow::Result<()> {
     ensure!(
-        found.age.is_some_and(|age| age <= horizon),
+        age.is_some_and(|age| age <= horizon),
         "{}; check whether its consumers have applied it, and use `consign replay --force` if not",
         refusal(
             config,
@@ -45,6 +38,19 @@ pub async fn replay(
             )
         ),
     );
+    Ok(())
+}
+
+/// Replays one sent event, unless it is older than `horizon`. Only `consign replay` can override this check.
+pub async fn replay(
+    config: &Config,
+    horizon: Duration,
+    outbox: &Outbox,
+    event_id: &str,
+    audit: &Audit,
+) -> anyhow::Result<EventId> {
+    let found = outbox.revisit(&[event_id]).await?.pop().context("the outbox has no such event")?;
+    check_age(config, horizon, found.age)?;
     if let Some(why) =
         crate::effects::withheld(config, outbox, std::slice::from_ref(&found.event.id)).await?.values().next()
     {

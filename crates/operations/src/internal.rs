@@ -12,6 +12,8 @@ pub use crate::doctor::by_outbox::{Shown, findings_by_outbox, select_findings};
 pub use crate::pause::places::StoredPauses;
 use crate::places::QueryError;
 pub use crate::push_replay::{PushReplay, push_replay_commands};
+pub use crate::reconcile::outcome::Unverified;
+pub use crate::reconcile::repair::review::{Hold, Risk, review_repairs};
 use crate::trace::report::{Gap, Reason};
 
 /// Passes on the result of a query on one half of consign's tables, the outbox or the inbox. If the config does not use

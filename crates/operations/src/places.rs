@@ -1,15 +1,17 @@
 //! Read-only access to the outboxes, inboxes and queues ("places") of this service and of its neighbours, the
 //! services in `[database.NAME]`. A failure of one place does not affect the others.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
 use consign_broker::envelope;
 pub use consign_config::QueueInfo;
-use consign_config::internal::{OutboxReader, Sharing};
-use consign_config::{Config, ConnectionUrl, ConsumerConfig, Database, Environment, OutboxConfig, parts};
+use consign_config::internal::{OutboxReader, Sharing, applied};
+use consign_config::{
+    Config, ConnectionUrl, ConsumerConfig, Database, Environment, OutboxConfig, StoreConfig, parts,
+};
 use consign_core::declared::MessageFormat;
 use consign_core::delivery::{Message, Position};
 use consign_core::event::Event;
@@ -37,6 +39,8 @@ pub struct QueryError {
 
 /// All outboxes and consumers reachable from a config. A neighbour's are named `DATABASE/NAME`.
 pub struct Places {
+    /// The config of this service.
+    pub(crate) config: Arc<Config>,
     pub(crate) senders: Vec<Sender>,
     pub(crate) receivers: Vec<Receiver>,
     pub(crate) handlers: Vec<Handler>,
@@ -45,6 +49,7 @@ pub struct Places {
 }
 
 /// An outbox and its connection.
+#[derive(Clone)]
 pub(crate) struct Sender {
     pub name: String,
     /// `None` for this service's own outboxes.
@@ -70,12 +75,21 @@ pub(crate) struct Receiver {
 pub(crate) struct Handler {
     /// The consumer's name, qualified like [`Receiver::name`].
     pub name: String,
+    /// The consumer's name in its own config.
+    pub consumer: String,
     /// The consumer name in the handler's markers.
     pub marker_name: String,
     pub config: Arc<Config>,
     /// Whether the consumer has no queue, and so no [`Receiver`].
     pub is_direct: bool,
     pub inbox: Answer<Inbox>,
+}
+
+impl Sender {
+    /// Returns the event's id without its prefix, if that is a number.
+    pub fn serial_of(&self, event: &Event) -> Option<i64> {
+        event.id.as_str().strip_prefix(self.outbox.ids.prefix.as_deref().unwrap_or_default())?.parse().ok()
+    }
 }
 
 impl Handler {
@@ -107,28 +121,43 @@ impl Places {
             }
             receivers.push(async move {
                 let inbox = query_within(timeout, parts::inbox_to_look(config)).await;
+                let elsewhere = open_other_inboxes(config, timeout).await;
+                let inbox_of_service = |consumer: &str| {
+                    marker_database(config, consumer).map_or(&inbox, |name| &elsewhere[name]).clone()
+                };
                 let receivers = config.consumers.iter().map(|consumer| Receiver {
                     name: name(neighbour, consumer.consumer.name()),
                     config: Arc::clone(config),
                     consumer: consumer.clone(),
-                    inbox: inbox.clone(),
+                    inbox: if consumer.is_external() {
+                        inbox_of_service(consumer.consumer.name())
+                    } else {
+                        inbox.clone()
+                    },
                 });
                 let of_queues = config.push_consumers().map(|consumer| (consumer.consumer.name(), false));
                 let pushing =
                     of_queues.chain(config.direct_consumers().map(|(consumer, _)| (consumer, true)));
                 let handlers = pushing.map(|(consumer, is_direct)| Handler {
                     name: name(neighbour, consumer),
+                    consumer: consumer.to_owned(),
                     marker_name: format!("{consumer}:pushed"),
                     config: Arc::clone(config),
                     is_direct,
-                    inbox: inbox.clone(),
+                    inbox: inbox_of_service(consumer),
                 });
                 (receivers.collect::<Vec<_>>(), handlers.collect::<Vec<_>>())
             });
         }
         let (senders, receivers) = tokio::join!(join_all(senders), join_all(receivers));
         let (receivers, handlers): (Vec<_>, Vec<_>) = receivers.into_iter().unzip();
-        Self { senders, receivers: receivers.concat(), handlers: handlers.concat(), neighbours }
+        Self {
+            config: Arc::clone(config),
+            senders,
+            receivers: receivers.concat(),
+            handlers: handlers.concat(),
+            neighbours,
+        }
     }
 
     /// Returns the handler of the consumer with this qualified name, if it has `push_to`.
@@ -156,6 +185,35 @@ impl Places {
             && self.receivers.iter().all(|receiver| receiver.inbox.is_ok())
             && self.handlers.iter().all(|handler| handler.inbox.is_ok())
             && self.neighbours.values().all(Result::is_ok)
+    }
+}
+
+/// Returns the `[database.NAME]` in which the service behind a consumer writes markers, if `applied` names one.
+fn marker_database<'c>(config: &'c Config, consumer: &str) -> Option<&'c str> {
+    applied(config, consumer).filter(|applied| applied.table.is_none())?.database.as_deref()
+}
+
+/// Opens the marker table of each [`marker_database`].
+async fn open_other_inboxes(config: &Config, timeout: Duration) -> BTreeMap<String, Answer<Inbox>> {
+    let mut consumers: Vec<&str> = config.consumers.iter().map(|it| it.consumer.name()).collect();
+    consumers.extend(config.direct_consumers().map(|(name, _)| name));
+    let names: BTreeSet<&str> = consumers.iter().filter_map(|it| marker_database(config, it)).collect();
+    let mut inboxes = Vec::new();
+    for name in names {
+        let opening = Box::pin(async move {
+            parts::inbox_to_look(&Config { store: store_of(config, name)?, ..config.clone() }).await
+        });
+        inboxes.push(async move { (name.to_owned(), query_within(timeout, opening).await) });
+    }
+    join_all(inboxes).await.into_iter().collect()
+}
+
+/// Returns the connection settings of a `[database.NAME]` of `config`.
+pub(crate) fn store_of(config: &Config, name: &str) -> Answer<StoreConfig> {
+    match &config.neighbours[name].store {
+        Some(store) => Ok(store.clone()),
+        // A section without a URL has a config.
+        None => Ok(load_other_services(config)[name].clone()?.store.clone()),
     }
 }
 

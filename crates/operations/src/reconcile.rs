@@ -8,38 +8,47 @@
 //!
 //! Keys are sorted here, on disk, so collations and indexes do not matter (`docs/internals/decisions/0016`).
 //!
-//! - Checks: `effects` for each consumer, `provider` for each HTTP provider, `declared` for those in the
+//! - Checks: `consumer` for each consumer, `provider` for each HTTP provider, `declared` for those in the
 //!   config.
+//! - A consumer's check combines `effects` (markers), `foreign` (records of the user's service) and `push`.
+//! - `recipient` says which events a consumer or handler expects, and `records` looks them up by index.
 //! - `key` pairs rows, `equality` compares values, `outcome` holds results, and [`repair`] makes safe
 //!   repairs.
 //! - `walk` scans one side, `sorted` sorts its keys, and `folder` stores finished work.
 
+use std::collections::BTreeMap;
 use std::num::NonZeroU32;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use anyhow::Context;
 use consign_config::Config;
 use consign_config::reconcile::DeclaredCheck;
-use consign_core::route::DestinationName;
 use consign_store::Database;
+use consign_store::reconcile::NAMED_MAX;
 
-use crate::places::{self, Places, QueryError, Receiver};
+use crate::places::{self, Places, QueryError, Sender};
 
+mod consumer;
 mod declared;
 mod effects;
 mod equality;
 mod folder;
+mod foreign;
 mod key;
-mod outcome;
+pub(crate) mod outcome;
 mod provider;
 mod push;
+mod recipient;
+mod records;
 pub mod repair;
 mod sorted;
 mod walk;
 
 use folder::{Folder, Work};
+use outcome::Unverified;
 pub use outcome::{Checked, Discrepancy, Kind, Outcome, Place};
+use records::Recipient;
 
 /// Timeout for connecting to a database or broker.
 const TIMEOUT: Duration = Duration::from_secs(30);
@@ -59,16 +68,17 @@ pub struct Options {
 pub struct Reconciler<'r> {
     config: &'r Config,
     places: Places,
+    recipients: Vec<Recipient>,
+    /// By check. [`Outcome`] is API, and cannot gain a field for it.
+    unverified: Mutex<BTreeMap<String, Unverified>>,
     options: Options,
     /// Called with a progress line after each page.
     progress: &'r (dyn Fn(String) + Sync),
 }
 
 enum Check<'c> {
-    /// The comparison of a consumer's markers with the sent events.
-    Effects(&'c Receiver),
-    /// The pushes of a consumer without a queue, which has this name and destination.
-    Direct(&'c str, &'c DestinationName),
+    /// The comparison of the sent events with the records of a consumer and of its push handler.
+    Consumer,
     /// A `[[reconcile.check]]` of the config.
     Declared(&'c DeclaredCheck),
     /// The HTTP calls to a destination.
@@ -121,7 +131,15 @@ impl<'r> Reconciler<'r> {
         if options.checks.is_empty() {
             options.checks = checks(config);
         }
-        Self { config, places: Places::open(config, TIMEOUT).await, options, progress }
+        let places = Places::open(config, TIMEOUT).await;
+        Self {
+            config,
+            recipients: Recipient::all(&places),
+            places,
+            unverified: Mutex::default(),
+            options,
+            progress,
+        }
     }
 
     /// Runs the checks in sequence and records each in `history`. Finished work stays in the work folder if
@@ -144,14 +162,22 @@ impl<'r> Reconciler<'r> {
         for (number, name) in self.options.checks.iter().enumerate() {
             let finished = format!("outcome-{number}");
             // The interrupted run has already finished this check.
-            if let Some(outcome) = folder.read(&finished)? {
+            if let Some((outcome, unverified)) = folder.read(&finished)? {
+                self.keep_unverified(name, unverified);
                 all.push(Checked { name: name.clone(), outcome: Ok(outcome) });
                 continue;
             }
             let keys = folder.inner(&number.to_string())?;
-            let outcome = self.compare(name, &keys).await.map_err(|error| format!("{error:#}"));
+            let mut unverified = Unverified::default();
+            let outcome =
+                self.compare(name, &keys, &mut unverified).await.map_err(|error| format!("{error:#}"));
             consign_failpoint::pass("reconcile.after_second_look");
-            let found = outcome.iter().flat_map(|outcome| &outcome.named).map(Discrepancy::record).collect();
+            let named = outcome.as_ref().map_or(&[][..], |outcome| &outcome.named);
+            let found = unverified
+                .records()
+                .chain(named.iter().map(Discrepancy::record))
+                .take(NAMED_MAX as usize)
+                .collect();
             let counts = outcome.as_ref().map(|outcome| outcome.counts).map_err(Clone::clone);
             if let Err(error) = history.record_run(name, counts, found).await {
                 tracing::warn!(
@@ -160,7 +186,8 @@ impl<'r> Reconciler<'r> {
                 );
             }
             if let Ok(outcome) = &outcome {
-                folder.write(&finished, outcome)?;
+                folder.write(&finished, &(outcome, &unverified))?;
+                self.keep_unverified(name, unverified);
                 keys.remove()?;
             }
             all.push(Checked { name: name.clone(), outcome });
@@ -172,14 +199,24 @@ impl<'r> Reconciler<'r> {
         Ok(all)
     }
 
+    fn keep_unverified(&self, check: &str, unverified: Unverified) {
+        self.unverified.lock().unwrap_or_else(PoisonError::into_inner).insert(check.to_owned(), unverified);
+    }
+
+    /// Returns the outboxes that a recipient reads from, each with its index in `Places::senders`.
+    fn senders_of(&self, recipient: &Recipient) -> Vec<(usize, &Sender)> {
+        self.places.senders.iter().enumerate().filter(|(_, sender)| recipient.reads_from(sender)).collect()
+    }
+
     /// Runs the check `name`, with `folder` for its sorted keys.
-    async fn compare(&self, name: &str, folder: &Folder) -> anyhow::Result<Outcome> {
+    async fn compare(
+        &self,
+        name: &str,
+        folder: &Folder,
+        unverified: &mut Unverified,
+    ) -> anyhow::Result<Outcome> {
         match self.check(name)? {
-            Check::Effects(receiver) if receiver.consumer.push_to().is_some() => {
-                push::check(self, receiver, folder).await
-            }
-            Check::Effects(receiver) => effects::check(self, receiver, folder).await,
-            Check::Direct(name, destination) => push::check_direct(self, name, destination, folder).await,
+            Check::Consumer => Box::pin(consumer::check(self, name, folder, unverified)).await,
             Check::Declared(check) => declared::check(self, check, folder).await,
             Check::Provider(destination) => provider::check(self, destination).await,
             Check::Unread(failure) => Err(failure.clone().into()),
@@ -190,8 +227,7 @@ impl<'r> Reconciler<'r> {
     fn check(&self, name: &str) -> anyhow::Result<Check<'_>> {
         let declared =
             self.config.reconcile.checks.iter().find(|check| check.name == name).map(Check::Declared);
-        let effects =
-            || self.places.receivers.iter().find(|receiver| receiver.name == name).map(Check::Effects);
+        let consumer = self.recipients.iter().any(|it| it.check == name).then_some(Check::Consumer);
         let unread =
             || self.places.neighbours.get(name.split_once('/')?.0)?.as_ref().err().map(Check::Unread);
         let provider = self
@@ -199,11 +235,9 @@ impl<'r> Reconciler<'r> {
             .providers()
             .find(|(own, _)| provider::name(own) == name)
             .map(|(own, _)| Check::Provider(own.as_str()));
-        let direct = self.config.direct_consumers().find(|(own, _)| *own == name);
         declared
             .or(provider)
-            .or(direct.map(|(own, destination)| Check::Direct(own, destination)))
-            .or_else(effects)
+            .or(consumer)
             .or_else(unread)
             .with_context(|| format!("there is no check {name:?}"))
     }

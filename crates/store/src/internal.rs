@@ -8,6 +8,8 @@ pub use crate::inbox::purge::{find_old_marker, purge_markers_with_pauses};
 pub use crate::inbox::skip::skip_parked;
 pub use crate::inbox::trace::{KeyRecords, is_provisional, read_key};
 pub use crate::inbox::unfilled::unfilled_column_findings;
+pub use crate::operators::audit::{audit_subject, note_all};
+pub use crate::operators::lookup::{FoundKey, KeyLookup};
 pub use crate::operators::source::contradictions::{
     Contradiction, ContradictionKind, contradiction_findings, find_contradictions,
 };
@@ -18,6 +20,7 @@ pub use crate::operators::source::spellings::{
 };
 pub use crate::outbox::exclusive::{is_leader, yield_leadership};
 pub use crate::outbox::idle::{WatchedTable, quiet_since, record_activity, watch_idle_tables};
+pub use crate::outbox::resend::{read_as_published, read_sequences};
 pub use crate::outbox::source::latest::{LatestEvents, LatestRow, latest_events};
 pub use crate::outbox::source::listing::source_statements;
 pub use crate::outbox::source::trace::has_ignored_row;

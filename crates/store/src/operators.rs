@@ -4,6 +4,7 @@ pub(crate) mod audit;
 pub mod criteria;
 pub mod destination;
 pub mod history;
+pub(crate) mod lookup;
 pub mod pause;
 mod process;
 pub mod reconcile;

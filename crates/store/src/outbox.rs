@@ -51,6 +51,7 @@ pub(crate) mod push;
 mod read_back;
 pub(crate) mod rejected_rows;
 mod replay;
+pub(crate) mod resend;
 mod retention;
 pub mod row;
 mod sample;

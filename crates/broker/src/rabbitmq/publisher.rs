@@ -60,7 +60,7 @@ impl DestinationOptions {
         }
     }
 
-    fn mapping(&self) -> Mapping {
+    pub(super) fn mapping(&self) -> Mapping {
         Mapping {
             exchange: self.exchange.clone(),
             content_type: self.content_type.clone(),

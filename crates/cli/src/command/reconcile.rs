@@ -4,10 +4,11 @@ use std::num::NonZeroU32;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use consign::shutdown::shutdown;
+use consign::shutdown::{Shutdown, shutdown};
 use consign_config::parts::{self, Store};
 use consign_config::{Config, ConfigArguments};
 use consign_operations::age;
+use consign_operations::internal::{Hold, Risk, review_repairs};
 use consign_operations::output::{self, Exit, Form, Progress};
 use consign_operations::reconcile::repair::{self, REPAIRS_MAX};
 use consign_operations::reconcile::{self, Checked, Options, Reconciler};
@@ -48,12 +49,16 @@ pub struct Arguments {
     /// Show which discrepancies can be repaired.
     #[arg(long)]
     repair: bool,
-    /// With --repair: make the repairs, at most 100 per run.
+    /// With --repair: make the repairs, at most 50,000 for each check.
     #[arg(long, requires = "repair")]
     yes: bool,
     /// With --repair: repair even if a check has more than 1,000 discrepancies, or more than 1 % of its keys.
+    /// Up to 100 lost events usually need no --force.
     #[arg(long, requires = "repair")]
     force: bool,
+    /// With --repair: also send the events that are held back because of this risk. May be repeated.
+    #[arg(long = "allow", value_name = "RISK", value_delimiter = ',', requires = "repair")]
+    allowed: Vec<Risk>,
     /// List recent runs instead of starting one.
     #[arg(long, conflicts_with_all = ["repair", "continues", "grace", "rows_per_second"])]
     history: bool,
@@ -94,9 +99,12 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
         all = Box::pin(reconciler.run(&store.home)) => all?,
         () = stop.requested() => anyhow::bail!("stopped: run the same command with --continue to resume"),
     };
-    let (repairs, repair_exit) =
-        if arguments.repair { arguments.repair(&reconciler, &store, &all).await } else { (Vec::new(), None) };
-    report::print(&all, &repairs, grace, form)?;
+    let (repairs, repair_exit) = if arguments.repair {
+        arguments.repair(&reconciler, &store, &all, &mut stop).await
+    } else {
+        (Vec::new(), None)
+    };
+    report::print(&reconciler, &all, &repairs, grace, form)?;
     let is_consistent =
         all.iter().flat_map(|checked| &checked.outcome).all(|outcome| outcome.counts.discrepancies() == 0);
     // A failed check decides the exit code first, then a rejected or failed repair, then a discrepancy.
@@ -136,14 +144,24 @@ impl Arguments {
         reconciler: &'r Reconciler<'_>,
         store: &Store,
         all: &'r [Checked],
+        stop: &mut Shutdown,
     ) -> (Vec<Repaired<'r>>, Option<Exit>) {
         let mut plan = reconciler.plan(all);
-        let refusal = repair::refusal(all, &plan).filter(|_| !self.force);
-        if plan.len() > REPAIRS_MAX {
-            output::print_note(format_args!(
-                "one run makes at most {REPAIRS_MAX} repairs: run the command again, or use `consign replay`"
+        let reviewed = tokio::select! {
+            reviewed = Box::pin(review_repairs(reconciler, store, &mut plan, &self.allowed)) => reviewed,
+            () = stop.requested() => Err(anyhow::anyhow!("the command was stopped")),
+        };
+        if let Err(error) = reviewed {
+            output::print_error(format_args!(
+                "cannot check whether the repairs are safe, so none was made: {error:#}"
             ));
-            plan.truncate(REPAIRS_MAX);
+            return (Vec::new(), Some(Exit::Failed));
+        }
+        let refusal = repair::refusal(all, &plan).filter(|_| !self.force);
+        if all.iter().flat_map(|checked| &checked.outcome).any(|outcome| outcome.named.len() >= REPAIRS_MAX) {
+            output::print_note(format_args!(
+                "one run makes at most {REPAIRS_MAX} repairs for a check: run the command again, or use `consign replay`"
+            ));
         }
         let mut exit = None;
         match (refusal, self.yes) {
@@ -158,7 +176,8 @@ impl Arguments {
             }
             (None, true) => {
                 let results = reconciler.repair(store, &plan, &self.actor.audit()).await;
-                exit = results.iter().any(Result::is_err).then_some(Exit::Failed);
+                let mut errors = results.iter().filter_map(|result| result.as_ref().err());
+                exit = errors.any(|error| !error.is::<Hold>()).then_some(Exit::Failed);
                 return (plan.into_iter().zip(results.into_iter().map(Some)).collect(), exit);
             }
         }

@@ -149,7 +149,7 @@ async fn a_record_is_pushed_to_a_service_and_left_for_an_external_consumer() {
         .unwrap();
     assert_eq!(read, "{\"order\":1}\n");
     run_command(&["reconcile", "--check", "billing", "--grace", "0s"], &deployment.config)
-        .assert_stdout(3, &["e-1"]);
+        .assert_stdout(0, &["not verified", "no record"]);
 }
 
 /// <https://github.com/robinhood/faust/issues/682>: later records are done while the first is still running.

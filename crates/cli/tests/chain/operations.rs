@@ -18,6 +18,8 @@ mod push_settings;
 pub mod pushes;
 mod readiness;
 pub mod reconcile;
+mod reconcile_records;
+mod reconcile_repair;
 mod reconcile_values;
 mod replay;
 mod search;

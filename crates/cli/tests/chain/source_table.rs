@@ -210,6 +210,8 @@ async fn trace_replay_reconcile_and_the_dashboard_see_the_kept_rows() {
     service.until_deliveries("duplicate", 1).await;
     deployment.until(WAIT_LIMIT, "SELECT COUNT(*) FROM consign_copy", 0).await;
     drain(service).await;
+    // The application's clean-up job leaves a marker without an event.
+    deployment.run("DELETE FROM outbox WHERE id = 1").await;
     run_command(&["reconcile"], config).assert_success();
     deployment.run("INSERT INTO outbox VALUES (4, '1', 'Paid', '4', datetime('now', '-1 hour'), datetime('now', '-1 hour'))").await;
     run_command(&["reconcile"], config).assert_stdout(3, &["n-4"]);

@@ -36,20 +36,23 @@ sections! {
         /// string, before `schema` and `bind` apply.
         pub unwrap_json: bool,
         /// `true` means that your service reads the queue and writes the markers, and consign never reads it.
-        /// The only other keys are `name`, `source`, `queue`, `group`, `events`, `key`, `bind`, `fingerprint`
-        /// and the `compare` keys, which serve `trace` and `reconcile`. The queue may be a stream, and cannot
+        /// The only other keys are `name`, `source`, `queue`, `group`, `events`, `key`, `bind`, `fingerprint`,
+        /// `applied` and the `compare` keys, which serve `trace` and `reconcile`. The queue may be a stream, and cannot
         /// be shared with a consumer that consign runs.
         pub external: bool,
         /// The URL of your service's endpoint, or the name of an HTTP destination. It needs no route. A message
         /// from `source` goes through the first outbox in the `[store]` database, and `message_bytes_max` is then at
         /// most 1048576, which is also its default. Without `source`, the only other keys are `name`, `events`,
-        /// `signing_files`, `ordered`, `attempts_max` and `retry_delay_seconds`.
+        /// `signing_files`, `ordered`, `applied`, `attempts_max` and `retry_delay_seconds`.
         pub push_to: Option<String>,
         /// With a URL in `push_to`: files with the keys that sign each request, as for an HTTP destination.
         pub signing_files: Vec<String>,
         /// With `push_to`: pushes a message only after the previous one of its aggregate has succeeded. `relay.mode`
         /// then defaults to `"ordered"`, and can have no other value.
         pub ordered: bool,
+        /// With `external` or `push_to`: [where your service records](#applied) the messages that it has applied.
+        /// Default: the marker table in the `[store]` database.
+        pub applied: Option<RawApplied>,
         /// Maximum unacknowledged messages.
         pub prefetch: u64 = Subscription::PREFETCH.get().into(),
         /// The consumer stops receiving when its unacknowledged payloads reach this size, which bounds its
@@ -104,6 +107,20 @@ sections! {
         /// [What to do](#consumertombstone) with a record whose value is null. Without it, such a record has
         /// an empty payload, which is not JSON.
         pub tombstone: Option<RawTombstone>,
+    }
+
+    pub struct RawApplied {
+        /// The name of a `[database.NAME]`. Default: this service's database.
+        pub database: Option<String>,
+        /// A table or view with a row for each applied message. Default: the marker table, as a client package
+        /// writes it.
+        pub table: Option<String>,
+        /// Required with `table`. One indexed column in braces, such as `"{message_id}"`. It holds the consumer's
+        /// `key`, which is the event id by default, or the `webhook-id` of a push.
+        pub key: Option<String>,
+        /// An SQL condition that selects this consumer's rows of `table`.
+        #[serde(rename = "where")]
+        pub condition: Option<String>,
     }
 
     pub struct RawTombstone {

@@ -163,3 +163,22 @@ fn only_a_consumer_that_deduplicates_by_id_compares_content_by_default() {
         );
     }
 }
+
+#[test]
+fn a_wrong_applied_is_rejected_at_its_key() {
+    for (keys, expected) in [
+        (
+            "key = '{event_id}'\nstatements = 'none'\napplied = { table = 't', key = '{id}' }",
+            "applied: applies only",
+        ),
+        ("external = true\napplied = {}", "applied: names no records"),
+        ("external = true\napplied.database = 'erp'", "applied.database: "),
+        ("external = true\napplied.table = 't'", "applied.key: "),
+        ("external = true\napplied = { table = 't', key = '{a}:{b}' }", "applied.key: must be one column"),
+        ("external = true\napplied.where = 'TRUE'", "applied.where: applies only to a table"),
+    ] {
+        let found = error_messages(&pushing(keys));
+
+        assert!(found.iter().any(|error| error.contains(expected)), "{keys}: {found:?}");
+    }
+}

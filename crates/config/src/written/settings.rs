@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use consign_core::route::DestinationName;
 
+use crate::consumer::applied::Applied;
 use crate::push::direct::is_direct;
 use crate::raw::Raw;
 use crate::{Config, push};
@@ -36,6 +37,8 @@ pub struct Settings {
     pub url_consumers: BTreeSet<String>,
     /// The destination of each consumer that has `push_to` and no `source`.
     pub direct_consumers: BTreeMap<String, DestinationName>,
+    /// The validated `applied` of each consumer that has one.
+    pub applied: BTreeMap<String, Applied>,
     /// Whether a consumer of a queue has `ordered = true`.
     pub has_ordered_consumer: bool,
     /// The files with the credentials of HTTP providers, as they are written.

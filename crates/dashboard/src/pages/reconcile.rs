@@ -1,7 +1,8 @@
 //! The latest result of each check, and a page with one check's discrepancies and history.
 
+use consign_operations::internal::Unverified;
 use consign_operations::reconcile::checks;
-use consign_store::reconcile::Run;
+use consign_store::reconcile::{DiscrepancyRecord, Run};
 use hyper::header::REFRESH;
 use maud::{Markup, html};
 
@@ -18,6 +19,15 @@ use crate::schedule::RunState;
 /// Number of runs shown in a check's history.
 const RUNS: u32 = 20;
 
+struct ShownRun {
+    check: String,
+    run: Option<Run>,
+    /// The run's first row in `consign_discrepancy`, which says if something was not verified.
+    first_row: Option<DiscrepancyRecord>,
+    /// The rows of earlier runs are not kept.
+    is_latest: bool,
+}
+
 pub async fn show(visit: &Visit<'_>) -> Answer {
     if let Some(check) = visit.field("check") {
         return show_check(visit, check).await;
@@ -27,7 +37,9 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
     let database = &visit.store(None).await?.home;
     let mut last_runs = Vec::new();
     for check in checks(visit.config) {
-        last_runs.push((database.runs(&check, 1).await?.pop(), check));
+        let run = database.runs(&check, 1).await?.pop();
+        let first_row = database.discrepancies(&check, 0, 1).await?.pop();
+        last_runs.push(ShownRun { check, run, first_row, is_latest: true });
     }
     let is_running = matches!(state, RunState::Running(_));
     let content = html! {
@@ -43,7 +55,7 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
             RunState::Running(line) => (Level::Warning.notice(html! { (visit.say("Reconciliation is running. ", "正在对账。")) (line) })),
             RunState::Failed(why) => (Level::Bad.notice(prose_with_links(visit, why.as_str()))),
         }
-        (render_runs(visit, last_runs.iter().map(|(run, check)| (check.as_str(), run.as_ref()))))
+        (render_runs(visit, &last_runs))
         @if !is_running && !last_runs.is_empty() {
             form method="post" action=(visit.link("reconcile", &[])) { (actions(visit, &[("run", visit.say("Run now", "立即对账"))])) }
         }
@@ -63,13 +75,23 @@ async fn show_check(visit: &Visit<'_>, check: &str) -> Answer {
     let database = &visit.store(None).await?.home;
     let from: u32 = visit.field("from").and_then(|from| from.parse().ok()).unwrap_or(0);
     let found = database.discrepancies(check, from, ROWS).await?;
-    let history = database.runs(check, RUNS).await?;
+    let mut first_row = database.discrepancies(check, 0, 1).await?.pop();
+    let mut history = Vec::new();
+    for run in database.runs(check, RUNS).await? {
+        let is_latest = history.is_empty();
+        history.push(ShownRun {
+            check: check.to_owned(),
+            run: Some(run),
+            first_row: first_row.take(),
+            is_latest,
+        });
+    }
     let rows = found.iter().map(|found| {
         // These details quote business values, which the user may not be allowed to see.
         let shows_values = found.kind == "different" && found.place.is_none();
         [
             text(found.kind.as_str()),
-            search_link(visit, Some(&found.key)),
+            search_link(visit, Some(found.key.as_str()).filter(|key| !key.is_empty())),
             event_link(visit, found.event_id.as_deref()),
             text(found.place.as_deref()),
             prose_with_links(
@@ -89,14 +111,19 @@ async fn show_check(visit: &Visit<'_>, check: &str) -> Answer {
         @if found.is_empty() { p.notice { (visit.say("No discrepancies are recorded.", "这里没有差异记录。")) } }
         @if found.len() == ROWS as usize { p { a rel="next" href=(next) { (visit.say("Next page", "下一页")) } } }
         h2 { (visit.say("History", "历史")) }
-        (render_runs(visit, history.iter().map(|run| (check, Some(run)))))
+        (render_runs(visit, &history))
         (equivalent_command(visit, &["reconcile", "--check", check, "--repair"]))
     };
     Ok(frame::page(visit, check, &content))
 }
 
-fn render_runs<'r>(visit: &Visit<'_>, runs: impl Iterator<Item = (&'r str, Option<&'r Run>)>) -> Markup {
-    let rows = runs.map(|(check, run)| {
+fn render_runs(visit: &Visit<'_>, runs: &[ShownRun]) -> Markup {
+    let rows = runs.iter().map(|ShownRun { check, run, first_row, is_latest }| {
+        let check = check.as_str();
+        let run = run.as_ref();
+        let warning = |label: &str, row: &DiscrepancyRecord| {
+            Level::Warning.mark(html! { (label) (prose_with_links(visit, row.detail.as_str())) })
+        };
         let outcome = run.map(|run| run.outcome.as_ref());
         let result = match outcome {
             None => Level::Warning.mark(visit.say("never run", "从未运行")),
@@ -104,7 +131,16 @@ fn render_runs<'r>(visit: &Visit<'_>, runs: impl Iterator<Item = (&'r str, Optio
             Some(Ok(counts)) if counts.discrepancies() > 0 => {
                 Level::Bad.mark(visit.say("discrepancies", "有差异"))
             }
-            Some(Ok(_)) => Level::Good.mark(visit.say("consistent", "一致")),
+            Some(Ok(_)) => match first_row {
+                Some(row) if row.kind == Unverified::NOT_VERIFIED => {
+                    warning(visit.say("not verified: ", "未验证："), row)
+                }
+                Some(row) if row.kind == Unverified::UNMATCHED => {
+                    warning(visit.say("unmatched: ", "未匹配："), row)
+                }
+                _ if *is_latest => Level::Good.mark(visit.say("consistent", "一致")),
+                _ => text(visit.say("no discrepancy found", "未发现差异")),
+            },
         };
         let counts = outcome.and_then(Result::ok);
         let count_cell = |count: Option<u64>| text(count.map(|count| format_number(real(count))).as_deref());

@@ -1,4 +1,4 @@
-//! The built-in check of a consumer: every sent event has a marker with the same content, and every marker
+//! The comparison of markers: every sent event has a marker with the same content, and every marker
 //! has an event. The scans only find candidates, which are then rechecked with the rules of `trace`.
 //!
 //! 1. Scan the markers (the right side) and the events (the left side), and sort both by business key.
@@ -36,8 +36,20 @@ use crate::trace::judge::{ConsumerState, PARTLY_APPLIED, state_of};
 /// Number of candidates rechecked together. Their payloads are held in memory.
 const BATCH: u32 = 256;
 
+/// Which one-sided keys are reported. Different contents and flawed markers always are.
+#[derive(Clone, Copy)]
+pub struct Scope {
+    pub missing: bool,
+    pub extra: bool,
+}
+
 /// Checks the consumer `receiver` against all outboxes. `folder` keeps the work, so that a run can resume.
-pub async fn check(run: &Reconciler<'_>, receiver: &Receiver, folder: &Folder) -> anyhow::Result<Outcome> {
+pub async fn check(
+    run: &Reconciler<'_>,
+    receiver: &Receiver,
+    scope: Scope,
+    folder: &Folder,
+) -> anyhow::Result<Outcome> {
     let name = &receiver.name;
     // Markers may lack an event if it was a transaction message, or is in an unreadable config's outbox.
     let has_other_producers = run.config.reconcile.fed_by_others.contains(name)
@@ -58,21 +70,12 @@ pub async fn check(run: &Reconciler<'_>, receiver: &Receiver, folder: &Folder) -
     // Scan markers first. Each marker's event was committed earlier, so the second scan cannot miss it.
     let right = run.walk(&format!("{name}, markers"), &markers, folder.inner("right")?).await?;
     let left = run.walk(&format!("{name}, events"), &events, folder.inner("left")?).await?;
-    let mut outcome = compare(left, right, folder).await?;
+    // The application owns a source table, and may delete sent rows at any time.
+    let has_source_table = senders.iter().any(|(_, sender)| sender.outbox.append_only.is_some());
+    let scope = Scope { extra: scope.extra && !has_source_table, ..scope };
+    let mut outcome = compare(left, right, scope, folder).await?;
     consign_failpoint::pass("reconcile.after_compare");
     recheck(run, receiver, folder, &mut outcome).await?;
-    // Messages of which the consumer has no record may still be in its queue. The broker is asked about the
-    // first, and its answer is applied to all.
-    let is_nowhere = |found: &Discrepancy| found.place == Some(Place::Nowhere);
-    let first = outcome.named.iter().find(|found| is_nowhere(found)).and_then(Discrepancy::event_id);
-    if let Some(first) = first
-        && let Some(why) = may_be_queued(receiver, first).await
-    {
-        for found in outcome.named.iter_mut().filter(|found| is_nowhere(found)) {
-            found.place = Some(Place::Queued);
-            found.detail.clone_from(&why);
-        }
-    }
     Ok(outcome)
 }
 
@@ -192,7 +195,12 @@ fn content(values: impl IntoIterator<Item = Cell>) -> Cell {
 }
 
 /// Counts the keys and writes the candidate discrepancies to a file.
-async fn compare(mut events: Sorted, mut markers: Sorted, folder: &Folder) -> anyhow::Result<Outcome> {
+async fn compare(
+    mut events: Sorted,
+    mut markers: Sorted,
+    scope: Scope,
+    folder: &Folder,
+) -> anyhow::Result<Outcome> {
     let mut outcome = Outcome::default();
     let mut candidates = folder.draft("suspects")?;
     while let Some(key) = events.next_key(&markers) {
@@ -225,12 +233,14 @@ async fn compare(mut events: Sorted, mut markers: Sorted, folder: &Folder) -> an
         while let Some(event) = events.next_of(&key).await? {
             heaviest = heaviest.max(Some(event.weight));
             match &marker {
-                None => candidate(Kind::Missing, event)?,
+                None if scope.missing => candidate(Kind::Missing, event)?,
                 Some(marker) if marker.value != event.value => candidate(Kind::Different, event)?,
-                Some(_) => {}
+                Some(_) | None => {}
             }
         }
-        if let (Some(marker), None) = (marker, heaviest) {
+        if let (Some(marker), None) = (marker, heaviest)
+            && (scope.extra || marker.value.is_err())
+        {
             candidate(Kind::Extra, marker)?;
         }
         outcome.counts.left += u64::from(heaviest > Some(Weight::Unsent));
@@ -316,11 +326,9 @@ async fn verdicts_of(
             let verdict = match (verdict(receiver, id, operation, found), &row.problem) {
                 (None, _) => continue,
                 // Leave the place empty, so that `--repair` does not try to replay the event.
-                (Some((Kind::Missing, None | Some(Place::Nowhere), _)), Some(problem)) => (
-                    Kind::Missing,
-                    None,
-                    format!("the event is SENT, but no relay can publish it again: {problem}"),
-                ),
+                (Some((Kind::Missing, None | Some(Place::Nowhere), _)), Some(problem)) => {
+                    (Kind::Missing, None, describe_unpublishable(problem))
+                }
                 (Some(verdict), _) => verdict,
             };
             verdicts.insert(Origin::Event(number, id.to_owned()), verdict);
@@ -410,33 +418,29 @@ fn verdict(
             Some(Place::Dead),
             format!("the message was dead-lettered{}", see("dead show delivery:", record)),
         ),
-        ConsumerState::Nowhere => match (operation, &receiver.consumer.dead_letter) {
-            (Err(refusal), _) => {
+        ConsumerState::Nowhere => match operation {
+            Err(refusal) => {
                 (Kind::Missing, None, format!("the consumer cannot parse the message: {refusal}"))
             }
-            (Ok(_), None) if let Some(queue) = DeadQueue::of(&receiver.config, &receiver.consumer) => {
-                let detail = format!(
-                    "the message is in neither the consumer's database nor its queue; if it is in {}, run `{}`",
-                    queue.name,
-                    queue.requeue_command()
-                );
-                (Kind::Missing, Some(Place::Nowhere), detail)
-            }
-            (Ok(_), None) => (
-                Kind::Missing,
-                Some(Place::Nowhere),
-                "the message is in neither the consumer's database nor its queue".into(),
-            ),
-            (Ok(_), Some(route)) => {
-                let detail = format!(
-                    "the message is in neither the consumer's database nor its queue; it may be among the \
-                     dead letters published with the key {:?}",
-                    route.key
-                );
-                (Kind::Missing, Some(Place::Nowhere), detail)
-            }
+            Ok(_) => (Kind::Missing, Some(Place::Nowhere), describe_lost(receiver)),
         },
     })
+}
+
+/// Describes a message of which the consumer has no record, with the place of its dead letters in the broker.
+pub fn describe_lost(receiver: &Receiver) -> String {
+    const LOST: &str = "the message is in neither the consumer's database nor its queue";
+    if let Some(route) = &receiver.consumer.dead_letter {
+        format!("{LOST}; it may be among the dead letters published with the key {:?}", route.key)
+    } else if let Some(queue) = DeadQueue::of(&receiver.config, &receiver.consumer) {
+        format!("{LOST}; if it is in {}, run `{}`", queue.name, queue.requeue_command())
+    } else {
+        LOST.into()
+    }
+}
+
+pub fn describe_unpublishable(problem: &str) -> String {
+    format!("the event is SENT, but no relay can publish it again: {problem}")
 }
 
 /// Returns an explanation if the event may still be in the consumer's queue.

@@ -1,8 +1,15 @@
 //! The result of a check.
 
+use std::sync::PoisonError;
+
+use consign_store::diagnostic::counted;
 use consign_store::reconcile::{Counts, DiscrepancyRecord, NAMED_MAX};
 use consign_store::walk::Position;
 use serde::{Deserialize, Serialize};
+
+use super::Reconciler;
+use super::foreign::LookedUp;
+use super::repair::REPAIRS_MAX;
 
 #[derive(Clone, Debug)]
 pub struct Checked {
@@ -15,7 +22,7 @@ pub struct Checked {
 pub struct Outcome {
     #[serde(with = "CountsOnDisk")]
     pub counts: Counts,
-    /// The first discrepancies, in the order of their keys.
+    /// The first [`NAMED_MAX`] discrepancies, followed by further lost events up to [`REPAIRS_MAX`] in all.
     pub named: Vec<Discrepancy>,
 }
 
@@ -74,6 +81,9 @@ pub(super) enum Origin {
     /// The event id stored in a marker.
     Marker(String),
     Row(Position),
+    /// Like `Event`, for a push that the handler has no record of.
+    Push(usize, String),
+    Lookup(Box<LookedUp>),
 }
 
 impl Outcome {
@@ -85,7 +95,23 @@ impl Outcome {
             Kind::Extra => &mut self.counts.extra,
             Kind::Different => &mut self.counts.different,
         } += 1;
-        if self.named.len() < NAMED_MAX as usize {
+        self.list(found);
+    }
+
+    /// Adds the discrepancies and skipped keys of another comparison, but not its totals.
+    pub(super) fn add_findings(&mut self, other: Self) {
+        self.counts.missing += other.counts.missing;
+        self.counts.extra += other.counts.extra;
+        self.counts.different += other.counts.different;
+        self.counts.unjudged += other.counts.unjudged;
+        for found in other.named {
+            self.list(found);
+        }
+    }
+
+    fn list(&mut self, found: Discrepancy) {
+        let limit = if found.is_lost() { REPAIRS_MAX } else { NAMED_MAX as usize };
+        if self.named.len() < limit {
             self.named.push(found);
         }
     }
@@ -94,9 +120,13 @@ impl Outcome {
 impl Discrepancy {
     pub fn event_id(&self) -> Option<&str> {
         match &self.origin {
-            Origin::Event(_, id) | Origin::Marker(id) => Some(id),
-            Origin::Unknown | Origin::Row(_) => None,
+            Origin::Event(_, id) | Origin::Push(_, id) | Origin::Marker(id) => Some(id),
+            Origin::Unknown | Origin::Row(_) | Origin::Lookup(_) => None,
         }
+    }
+
+    pub(super) fn is_lost(&self) -> bool {
+        self.place == Some(Place::Nowhere)
     }
 
     pub(super) fn record(&self) -> DiscrepancyRecord {
@@ -108,6 +138,69 @@ impl Discrepancy {
             detail: self.detail.clone(),
             first_seen_at: None,
         }
+    }
+}
+
+/// What a check could not verify. None of it is a discrepancy.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Unverified {
+    /// Why some or all events were not compared, each with its remedy.
+    reasons: Vec<String>,
+    /// The number of events that have no record and may need none. They also count as `unjudged`.
+    pub unmatched: u64,
+    /// The id and the type of the first [`NAMED_MAX`] of them.
+    pub unmatched_events: Vec<(String, String)>,
+}
+
+impl Unverified {
+    /// The kinds of the rows in `consign_discrepancy` that store this. They precede the check's discrepancies.
+    pub const NOT_VERIFIED: &str = "not_verified";
+    pub const UNMATCHED: &str = "unmatched";
+
+    /// Returns the value for a check that `run` has completed.
+    pub fn of(run: &Reconciler<'_>, check: &str) -> Self {
+        run.unverified.lock().unwrap_or_else(PoisonError::into_inner).get(check).cloned().unwrap_or_default()
+    }
+
+    /// Returns why the check is not verified, if so.
+    pub fn reason(&self) -> Option<String> {
+        (!self.reasons.is_empty()).then(|| self.reasons.join("; "))
+    }
+
+    pub fn describe_unmatched(&self) -> Option<String> {
+        let (id, event_type) = self.unmatched_events.first()?;
+        Some(format!(
+            "{} without a record, such as {id} of type {event_type:?}. The service may ignore such events, or \
+             deduplicate them by a key that the config lacks: set the consumer's `events` or `key`",
+            counted(self.unmatched, "event")
+        ))
+    }
+
+    pub(super) fn add_reason(&mut self, reason: String) {
+        if !self.reasons.contains(&reason) {
+            self.reasons.push(reason);
+        }
+    }
+
+    pub(super) fn add_unmatched(&mut self, event_id: String, event_type: String) {
+        self.unmatched += 1;
+        if self.unmatched_events.len() < NAMED_MAX as usize {
+            self.unmatched_events.push((event_id, event_type));
+        }
+    }
+
+    pub(super) fn records(&self) -> impl Iterator<Item = DiscrepancyRecord> {
+        let details = [(Self::NOT_VERIFIED, self.reason()), (Self::UNMATCHED, self.describe_unmatched())];
+        details.into_iter().filter_map(|(kind, detail)| {
+            Some(DiscrepancyRecord {
+                kind: kind.into(),
+                key: String::new(),
+                event_id: None,
+                place: None,
+                detail: detail?,
+                first_seen_at: None,
+            })
+        })
     }
 }
 

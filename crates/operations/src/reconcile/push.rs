@@ -1,57 +1,45 @@
-//! The built-in check of a consumer with `push_to`: the check of its markers, and then of its pushes. A message whose
-//! push the handler has not accepted is missing, although it has a marker. A consumer without a queue has only pushes.
+//! Checks the pushes of a consumer with `push_to`. A push is missing if the handler has not accepted it, or has no
+//! record of it.
 
 use std::sync::Arc;
 
 use anyhow::Context;
 use consign_core::event::{Event, EventId};
-use consign_core::route::DestinationName;
 use consign_store::internal::is_provisional;
 use consign_store::walk::{Cell, OutboxRow, Rows, TypedRow};
 use tokio::time::Instant;
 
 use super::folder::Folder;
-use super::outcome::{Discrepancy, Kind, Origin, Outcome, Place};
+use super::outcome::{Discrepancy, Kind, Origin, Outcome, Place, Unverified};
+use super::records::{Expectation, Recipient};
 use super::sorted::{Entry, Weight};
 use super::walk::{Segment, Window};
-use super::{Reconciler, effects, key};
+use super::{Reconciler, foreign, key};
 use crate::dead::LetterId;
-use crate::places::Receiver;
 use crate::trace::judge::PARTLY_APPLIED;
 
-/// Checks the markers against the sent events, if any outbox is known, and then reports each push that is past
-/// the grace period and neither accepted nor discarded.
-pub async fn check(run: &Reconciler<'_>, receiver: &Receiver, folder: &Folder) -> anyhow::Result<Outcome> {
-    let has_events = run.places.senders.iter().any(|sender| sender.config.publishes());
-    let mut outcome =
-        if has_events { effects::check(run, receiver, folder).await? } else { Outcome::default() };
-    let (number, _) =
-        run.places.push_sender(receiver).context("the consumer has no outbox for its pushes")?;
-    let consumer = receiver.consumer.consumer.name().to_owned();
-    let pushes = segment(run, number, move |event| event.pushed_by() == Some(&consumer))?;
-    // If the markers were not checked, the totals are those of the pushes.
-    add_unaccepted(run, &receiver.name, &[pushes], !has_events, folder, &mut outcome).await?;
-    Ok(outcome)
-}
-
-/// Reports the unaccepted pushes of a consumer without a queue, which are the events that are routed to `destination`.
-pub async fn check_direct(
+/// Compares all pushes (left) with those that the handler has recorded (right).
+pub async fn check(
     run: &Reconciler<'_>,
-    name: &str,
-    destination: &DestinationName,
+    handler: &Recipient,
     folder: &Folder,
+    unverified: &mut Unverified,
 ) -> anyhow::Result<Outcome> {
-    let own = run.places.senders.iter().enumerate().filter(|(_, sender)| sender.neighbour.is_none());
-    let segments = own.map(|(number, sender)| {
-        let config = Arc::clone(&sender.config);
-        let destination = destination.clone();
-        segment(run, number, move |event| {
-            config.routes.resolve(event).is_ok_and(|route| route.destination == destination)
-        })
-    });
-    let segments = segments.collect::<anyhow::Result<Vec<_>>>()?;
+    let mut segments = Vec::new();
+    for (number, sender) in run.senders_of(handler) {
+        let handler = handler.clone();
+        let sender = sender.clone();
+        segments
+            .push(segment(run, number, move |event| handler.expects(&sender, event) == Expectation::Yes)?);
+    }
     let mut outcome = Outcome::default();
-    add_unaccepted(run, name, &segments, true, folder, &mut outcome).await?;
+    add_unaccepted(run, &handler.check, &segments, folder, &mut outcome).await?;
+    let recorded = foreign::check(run, handler, folder, unverified).await?.outcome;
+    outcome.counts.right = recorded.counts.right;
+    outcome.add_findings(recorded);
+    if handler.has_markers() {
+        check_handler(run, &handler.check, folder, &mut outcome).await?;
+    }
     Ok(outcome)
 }
 
@@ -78,13 +66,11 @@ fn segment(
     Ok(Segment::Events(outbox, Arc::new(entry)))
 }
 
-/// Adds each push that is due and still not accepted, or partly applied. With `counts_totals`, also counts all pushes (left) and the accepted
-/// ones (right).
+/// Counts the pushes, and adds each that is due and neither accepted nor discarded.
 async fn add_unaccepted(
     run: &Reconciler<'_>,
     name: &str,
     segments: &[Segment],
-    counts_totals: bool,
     folder: &Folder,
     outcome: &mut Outcome,
 ) -> anyhow::Result<()> {
@@ -92,8 +78,7 @@ async fn add_unaccepted(
     // There is only one side here, so the reader is passed as its own counterpart.
     while let Some(key) = pushes.next_key(&pushes) {
         while let Some(Entry { key, weight, origin, .. }) = pushes.next_of(&key).await? {
-            outcome.counts.left += u64::from(counts_totals);
-            outcome.counts.right += u64::from(counts_totals && weight == Weight::Excused);
+            outcome.counts.left += 1;
             outcome.counts.unjudged += u64::from(weight == Weight::Undecided);
             let (Weight::Due, Origin::Event(number, id)) = (weight, &origin) else { continue };
             let sender = &run.places.senders[*number];
@@ -117,7 +102,7 @@ async fn add_unaccepted(
             outcome.add(Discrepancy { kind: Kind::Missing, key, place: Some(place), detail, origin });
         }
     }
-    check_handler(run, name, folder, outcome).await
+    Ok(())
 }
 
 /// Reports the provisional markers that a client package has left under the handler's name.

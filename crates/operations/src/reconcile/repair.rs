@@ -1,10 +1,14 @@
 //! Repairs discrepancies that `consign reconcile` found. Only two repairs are safe: replaying an event that
 //! never reached a consumer, and appending the missing event of a business row. A repair never changes
 //! business data.
+//!
+//! `review` holds back the lost events that could do harm, with the help of `order` and `journal`. `resend` sends the
+//! others.
 
+use std::collections::{BTreeMap, HashSet};
 use std::time::Duration;
 
-use anyhow::{Context, bail};
+use anyhow::{Context, anyhow, bail};
 use consign_config::parts::Store;
 use consign_config::reconcile::{DeclaredCheck, Source};
 use consign_core::event::EventId;
@@ -13,28 +17,42 @@ use consign_store::reconcile::Counts;
 use consign_store::record::Audit;
 use consign_store::walk::{LackingEvent, Position};
 
-use super::outcome::{Checked, Discrepancy, Kind, Origin, Place};
-use super::{Check, Reconciler, declared, effects};
-use crate::horizon;
-use crate::places::{Receiver, Sender};
+use super::outcome::{Checked, Discrepancy, Kind, Origin};
+use super::records::Recipient;
+use super::{Check, Reconciler, declared};
+use crate::places::Sender;
 
-/// Maximum number of repairs per run.
-pub const REPAIRS_MAX: usize = 100;
+mod journal;
+mod order;
+mod resend;
+pub(crate) mod review;
+
+use review::{Hold, Review, review_repairs};
+
+/// Maximum number of repairs of one check in one run.
+pub const REPAIRS_MAX: usize = 50_000;
 /// With more discrepancies than this, the check is more likely wrong than the data.
 const PLAUSIBLE_DISCREPANCIES_MAX: u64 = 1000;
 /// The same holds if more than one in this many keys has a discrepancy.
 const KEYS_PER_DISCREPANCY_MIN: u64 = 100;
+/// So many lost events are plausible in a table of any size.
+const SMALL_LOSS_MAX: u64 = 100;
+/// The page size of the scans before a repair.
+const SCAN_ROWS: u32 = 500;
 
 /// A planned repair of one discrepancy.
+#[derive(Clone)]
 pub struct Repair<'r> {
     pub check: &'r str,
     pub key: &'r str,
     step: Step<'r>,
+    review: Option<Review>,
 }
 
+#[derive(Clone, Copy)]
 enum Step<'r> {
     /// Publish an event of the outbox `from` again, because the consumer `to` has no trace of it.
-    Replay { event_id: &'r str, from: &'r Sender, to: &'r Receiver },
+    Replay { event_id: &'r str, from: &'r Sender, to: &'r Recipient },
     /// Append the event that `check` expects for a business row.
     Append { check: &'r DeclaredCheck, row: &'r Position },
 }
@@ -48,14 +66,49 @@ impl Repair<'_> {
     }
 }
 
+/// The events of one outbox that one recipient has lost.
+struct Group<'r> {
+    from: &'r Sender,
+    to: &'r Recipient,
+    events: Vec<Lost<'r>>,
+}
+
+struct Lost<'r> {
+    /// The index in the plan.
+    index: usize,
+    id: &'r str,
+}
+
+/// Returns the lost events of a plan. The groups of a recipient are adjacent.
+fn groups<'r>(plan: &[Repair<'r>]) -> Vec<Group<'r>> {
+    let mut groups = BTreeMap::new();
+    for (index, repair) in plan.iter().enumerate() {
+        if let Step::Replay { event_id, from, to } = repair.step {
+            let group =
+                groups.entry((&to.name, &from.name)).or_insert(Group { from, to, events: Vec::new() });
+            group.events.push(Lost { index, id: event_id });
+        }
+    }
+    groups.into_values().collect()
+}
+
+fn audit_of(check: &str, audit: &Audit) -> Audit {
+    let note = audit.detail.as_ref().map(|note| format!(": {note}")).unwrap_or_default();
+    Audit { detail: Some(format!("repair of {check}{note}")), ..audit.clone() }
+}
+
 /// Returns why the plan needs `--force`, if a check has implausibly many discrepancies.
 pub fn refusal(all: &[Checked], plan: &[Repair<'_>]) -> Option<String> {
-    let mut repaired = all.iter().filter(|checked| plan.iter().any(|repair| repair.check == checked.name));
-    repaired.find_map(|Checked { name, outcome }| {
-        let counts @ Counts { left, right, .. } = outcome.as_ref().ok()?.counts;
+    all.iter().find_map(|Checked { name, outcome }| {
+        let repair = plan.iter().find(|repair| repair.check == name && Hold::of(repair).is_none())?;
+        let counts @ Counts { left, right, extra, .. } = outcome.as_ref().ok()?.counts;
         let found = counts.discrepancies();
         let keys = left.max(right);
-        (found > PLAUSIBLE_DISCREPANCIES_MAX || found * KEYS_PER_DISCREPANCY_MIN > keys).then(|| {
+        // A wrong database shows as no records, and a wrong key as extra ones.
+        let is_small_loss =
+            matches!(repair.step, Step::Replay { .. }) && found <= SMALL_LOSS_MAX && right > 0 && extra == 0;
+        let is_implausible = found > PLAUSIBLE_DISCREPANCIES_MAX || found * KEYS_PER_DISCREPANCY_MIN > keys;
+        (is_implausible && !is_small_loss).then(|| {
             let keys = counted(keys, "key");
             format!(
                 "{name} disagrees about {found} of {keys}, so the check may be wrong rather than the \
@@ -76,9 +129,12 @@ impl Reconciler<'_> {
                 .flat_map(|outcome| &outcome.named)
                 .map(|found| (checked.name.as_str(), found))
         });
+        // An event that is listed twice must be sent only once.
+        let mut listed = HashSet::new();
         found
+            .filter(|(check, found)| listed.insert((*check, &found.origin)))
             .filter_map(|(check, found)| {
-                Some(Repair { check, key: &found.key, step: self.step(check, found)? })
+                Some(Repair { check, key: &found.key, step: self.step(check, found)?, review: None })
             })
             .collect()
     }
@@ -86,9 +142,16 @@ impl Reconciler<'_> {
     /// Returns the repair for a discrepancy, if it has one. Another service's outbox is never written.
     fn step<'r>(&'r self, check: &str, found: &'r Discrepancy) -> Option<Step<'r>> {
         match (self.check(check).ok()?, found.kind, &found.origin) {
-            (Check::Effects(to), Kind::Missing, Origin::Event(number, event_id))
-                if found.place == Some(Place::Nowhere) =>
-            {
+            (
+                Check::Consumer,
+                Kind::Missing,
+                Origin::Event(number, event_id) | Origin::Push(number, event_id),
+            ) if found.is_lost() => {
+                let is_push = matches!(found.origin, Origin::Push(..));
+                let to = self
+                    .recipients
+                    .iter()
+                    .find(|it| it.check == check && it.receiver().is_none() == is_push)?;
                 let from = self.places.senders.get(*number).filter(|sender| sender.neighbour.is_none())?;
                 Some(Step::Replay { event_id, from, to })
             }
@@ -97,41 +160,34 @@ impl Reconciler<'_> {
         }
     }
 
-    /// Makes each repair in one transaction with its audit row. Returns an event id or an error for each.
+    /// Makes the repairs, and records each in the audit log. Returns an event id or an error for each. An event that
+    /// could do harm if it were sent again is held back, with an error that says why.
     pub async fn repair(
         &self,
         store: &Store,
         plan: &[Repair<'_>],
         audit: &Audit,
     ) -> Vec<anyhow::Result<EventId>> {
-        // Check the queues first, because a replayed message would look like one that was already waiting.
-        let mut obstacles = Vec::new();
-        for repair in plan {
-            obstacles.push(match repair.step {
-                Step::Replay { event_id, to, .. } => effects::may_be_queued(to, event_id).await,
-                Step::Append { .. } => None,
-            });
-        }
-        let mut results: Vec<anyhow::Result<EventId>> = Vec::new();
-        for (repair, obstacle) in plan.iter().zip(obstacles) {
-            let note = audit.detail.as_ref().map(|note| format!(": {note}")).unwrap_or_default();
-            let audit = Audit { detail: Some(format!("repair of {}{note}", repair.check)), ..audit.clone() };
-            let result = match (&repair.step, obstacle) {
-                (_, Some(why)) => Err(anyhow::anyhow!(why)),
-                // One replay reaches all consumers that missed the event.
-                (Step::Replay { event_id, .. }, None)
-                    if results.iter().flatten().any(|sent| sent.as_str() == *event_id) =>
-                {
-                    Ok(EventId::stored(*event_id))
-                }
-                (Step::Replay { event_id, from, .. }, None) => {
-                    self.replay(store, from, event_id, &audit).await
+        let mut plan = plan.to_vec();
+        let mut resent = resend::Results::new();
+        let resending = Box::pin(async {
+            if plan.iter().any(|repair| repair.review.is_none()) {
+                review_repairs(self, store, &mut plan, &[]).await?;
+            }
+            resend::resend_all(self, store, &plan, audit, &mut resent).await
+        });
+        let failure = resending.await.err().map(|error| format!("{error:#}")).unwrap_or_default();
+        let mut results = Vec::new();
+        for (index, repair) in plan.iter().enumerate() {
+            results.push(match (repair.step, Hold::of(repair)) {
+                (_, Some(hold)) => Err(hold.clone().into()),
+                (Step::Replay { .. }, None) => {
+                    resent.remove(&index).unwrap_or_else(|| Err(anyhow!(failure.clone())))
                 }
                 (Step::Append { check, row }, None) => {
-                    self.append(store, check, (repair.key, row), &audit).await
+                    self.append(store, check, (repair.key, row), &audit_of(repair.check, audit)).await
                 }
-            };
-            results.push(result);
+            });
         }
         results
     }
@@ -141,16 +197,6 @@ impl Reconciler<'_> {
     fn horizon(&self) -> Duration {
         let horizons = self.places.receivers.iter().map(|receiver| receiver.config.inbox.replay_horizon);
         horizons.fold(self.config.inbox.replay_horizon, Duration::min)
-    }
-
-    async fn replay(
-        &self,
-        store: &Store,
-        from: &Sender,
-        event_id: &str,
-        audit: &Audit,
-    ) -> anyhow::Result<EventId> {
-        horizon::replay(self.config, self.horizon(), &store.outbox(&from.outbox)?, event_id, audit).await
     }
 
     async fn append(

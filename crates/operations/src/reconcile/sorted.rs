@@ -20,7 +20,7 @@ use super::outcome::Origin;
 pub const PIECES_MAX: u32 = 200;
 
 /// Format version of the work folder. A run cannot resume from a different version.
-pub const FORMAT: u32 = 2;
+pub const FORMAT: u32 = 3;
 
 /// The key and value of one row.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
@@ -105,11 +105,20 @@ impl Sorted {
         if self.key() == Some(key) { self.next().await } else { Ok(None) }
     }
 
+    /// Skips the entries before `key`, and returns whether the next one has this key.
+    pub async fn skip_to(&mut self, key: &str) -> io::Result<bool> {
+        consume_budget().await;
+        while self.key().is_some_and(|next| next < key) {
+            self.next().await?;
+        }
+        Ok(self.key() == Some(key))
+    }
+
     fn key(&self) -> Option<&str> {
         self.heads.peek().map(|Reverse((entry, _))| entry.key.as_str())
     }
 
-    async fn next(&mut self) -> io::Result<Option<Entry>> {
+    pub async fn next(&mut self) -> io::Result<Option<Entry>> {
         // Yield, so that a relay on the same thread and the Ctrl-C handler can run.
         consume_budget().await;
         let Some(Reverse((entry, piece))) = self.heads.pop() else { return Ok(None) };

@@ -17,6 +17,8 @@ use tokio::time::{Instant, sleep, sleep_until};
 
 use super::Reconciler;
 use super::folder::Folder;
+use super::foreign::LookupScan;
+use super::records::EVENTS_MAX;
 use super::sorted::{self, Entry, PIECES_MAX, Sorted, Weight};
 use crate::places::Sender;
 
@@ -33,6 +35,7 @@ const RETRIES: (u32, Duration) = (3, Duration::from_secs(1));
 pub enum Segment {
     Events(Outbox, Arc<dyn Fn(OutboxRow) -> Option<Entry> + Send + Sync>),
     Rows(Box<TableWalk>, Box<dyn Fn(TypedRow) -> Option<Entry> + Send + Sync>),
+    Lookups(Box<LookupScan>),
 }
 
 /// The range of ages in which a missing counterpart is a discrepancy.
@@ -142,10 +145,16 @@ async fn in_order(folder: &Folder, mut mark: Bookmark) -> anyhow::Result<Sorted>
 
 impl Segment {
     /// Reads a page with retries. Each retry reduces `rows`, because the page may have been too large.
-    async fn page_with_retries(&self, behind: &Position, rows: &mut u32) -> Result<Page<Entry>, StoreError> {
+    async fn page_with_retries(&self, behind: &Position, rows: &mut u32) -> anyhow::Result<Page<Entry>> {
+        if matches!(self, Self::Lookups(_)) {
+            *rows = (*rows).min(EVENTS_MAX.try_into()?);
+        }
+        let is_temporary = |error: &anyhow::Error| {
+            matches!(error.downcast_ref(), Some(StoreError::Unavailable(_) | StoreError::Contended(_)))
+        };
         for _ in 0..RETRIES.0 {
             match self.page(behind, *rows).await {
-                Err(StoreError::Unavailable(_) | StoreError::Contended(_)) => *rows = rows.div_ceil(8),
+                Err(error) if is_temporary(&error) => *rows = rows.div_ceil(8),
                 answer => return answer,
             }
             sleep(RETRIES.1).await;
@@ -153,12 +162,13 @@ impl Segment {
         self.page(behind, *rows).await
     }
 
-    async fn page(&self, behind: &Position, rows: u32) -> Result<Page<Entry>, StoreError> {
+    async fn page(&self, behind: &Position, rows: u32) -> anyhow::Result<Page<Entry>> {
         match self {
             Self::Events(outbox, entry) => {
                 let entry = Arc::clone(entry);
-                outbox.walk_rows(behind, rows, move |row| entry(row)).await
+                Ok(outbox.walk_rows(behind, rows, move |row| entry(row)).await?)
             }
+            Self::Lookups(scan) => Box::pin(scan.page(behind, rows)).await,
             Self::Rows(table, entry) => {
                 let Page { kept, rows, end } = table.typed_page(behind, rows).await?;
                 Ok(Page { kept: kept.into_iter().filter_map(entry).collect(), rows, end })

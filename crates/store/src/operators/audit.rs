@@ -7,7 +7,7 @@ use crate::driver::database::{Database, Purpose};
 use crate::driver::failure::with_migration_advice;
 use crate::driver::session::{Bind, Row, Session, query};
 use crate::driver::unit::UnitError;
-use crate::operators::record::draft::AuditDraft;
+use crate::operators::record::draft::{AuditDraft, truncated_name};
 use crate::operators::record::{Audit, AuditLine};
 use crate::sql::{AUDIT_INSERT, AUDIT_SELECT};
 use crate::statement::rendered::Sql;
@@ -33,6 +33,24 @@ impl Database {
         let draft = AuditDraft::new(audit, action, subject);
         self.transact(Purpose::General, |session| async move { insert(session, &draft).await }.boxed()).await
     }
+}
+
+/// Like [`Database::note`], with an entry for each subject.
+pub async fn note_all(
+    database: &Database,
+    audit: &Audit,
+    action: &'static str,
+    subjects: &[String],
+) -> Result<(), StoreError> {
+    let drafts: Vec<_> = subjects.iter().map(|subject| AuditDraft::new(audit, action, subject)).collect();
+    database
+        .transact(Purpose::General, |session| async move { insert_all(session, &drafts).await }.boxed())
+        .await
+}
+
+/// Returns a subject as the audit log stores it.
+pub fn audit_subject(subject: &str) -> String {
+    truncated_name(subject)
 }
 
 /// Writes one audit entry. Call it in the transaction that performs the action.

@@ -95,9 +95,10 @@ impl<D: Backend> Outbox<D> {
             }
             Some(Statement::new(dialect, template, &rendering.present(&present)))
         };
-        // The walk over an application's table is only a pattern, which `reconcile` completes.
+        // The statements on an application's table are only patterns, which `reconcile` completes.
+        let patterns = [sql::ROW_WALK, sql::ROW_LOOKUP];
         let files =
-            sql::ALL.iter().filter(|&&file| !file.0.ends_with(sql::MACROS.0) && file != sql::ROW_WALK);
+            sql::ALL.iter().filter(|&&file| !file.0.ends_with(sql::MACROS.0) && !patterns.contains(&file));
         Ok(files.filter_map(|&file| Some((file.0, statement(file)?))).collect())
     }
 }

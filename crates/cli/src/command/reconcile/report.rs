@@ -1,26 +1,38 @@
 //! Prints the results of checks and repairs as tables or JSON.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use consign_core::event::EventId;
 use consign_operations::age;
+use consign_operations::internal::{Hold, Unverified};
 use consign_operations::output::{self, Form, Table};
 use consign_operations::reconcile::repair::Repair;
-use consign_operations::reconcile::{Checked, Place};
+use consign_operations::reconcile::{Checked, Place, Reconciler};
 use consign_store::Database;
-use consign_store::reconcile::Counts;
+use consign_store::reconcile::{Counts, NAMED_MAX};
 use serde_json::{Value, json};
 
 /// Maximum number of discrepancies or runs shown per check.
 const SHOWN: u32 = 20;
+/// Maximum number of repairs shown with the same result.
+const REPAIRS_SHOWN: usize = 100;
 /// The counts of a check. `unjudged` keys differ, but are too recent, may have been purged, or are changing.
 const COUNTS: [&str; 6] = ["left", "right", "missing", "extra", "different", "unjudged"];
 
 /// A repair and its result, which is `None` if the repair is only planned.
 pub type Repaired<'r> = (Repair<'r>, Option<anyhow::Result<EventId>>);
 
-pub fn print(all: &[Checked], repairs: &[Repaired<'_>], grace: Duration, form: Form) -> anyhow::Result<()> {
-    let checks: Vec<Value> = all.iter().map(check_json).collect();
+pub fn print(
+    run: &Reconciler<'_>,
+    all: &[Checked],
+    repairs: &[Repaired<'_>],
+    grace: Duration,
+    form: Form,
+) -> anyhow::Result<()> {
+    let unverified: Vec<_> = all.iter().map(|checked| Unverified::of(run, &checked.name)).collect();
+    let checks: Vec<Value> =
+        all.iter().zip(&unverified).map(|(checked, unverified)| check_json(checked, unverified)).collect();
     let repairs: Vec<Value> = repairs.iter().map(repair_json).collect();
     if form == Form::Json {
         output::print_json(&json!({ "checks": checks, "repairs": repairs }))?;
@@ -37,24 +49,46 @@ pub fn print(all: &[Checked], repairs: &[Repaired<'_>], grace: Duration, form: F
                 table_from_json(&["kind", "key", "event_id", "place", "detail"], shown)
             ))?;
         }
-        if !repairs.is_empty() {
-            output::print(format_args!(
-                "\n{}",
-                table_from_json(&["check", "key", "action", "result", "event_id", "error"], &repairs)
-            ))?;
+        for (name, unverified) in all.iter().map(|checked| &checked.name).zip(&unverified) {
+            if let Some(reason) = unverified.reason() {
+                output::print(format_args!("\n{name}: not verified: {}\n", output::printable(&reason)))?;
+            } else if let Some(unmatched) = unverified.describe_unmatched() {
+                output::print(format_args!("\n{name}: unmatched: {}\n", output::printable(&unmatched)))?;
+            }
         }
+        print_repairs(repairs)?;
     }
-    for Checked { name, outcome } in all {
+    for (Checked { name, outcome }, Unverified { unmatched, .. }) in all.iter().zip(unverified) {
         match outcome {
-            Err(failure) => output::print_error(format_args!("{name}: {failure}")),
-            Ok(outcome) if outcome.counts.unjudged > 0 => output::print_note(format_args!(
-                "{name}: keys skipped: {}. They are newer than {} (see --grace), changed during the run, or \
-                 the config does not say whether the consumer receives their events",
-                outcome.counts.unjudged,
+            Err(failure) => output::print_error(format_args!("{name}: not verified: {failure}")),
+            Ok(outcome) if outcome.counts.unjudged > unmatched => output::print_note(format_args!(
+                "{name}: keys skipped: {}. They are newer than {} (see --grace), changed during the run, precede \
+                 the records that the consumer keeps, or the config does not say whether it receives their events",
+                outcome.counts.unjudged - unmatched,
                 age::shown(grace)
             )),
             Ok(_) => {}
         }
+    }
+    Ok(())
+}
+
+/// Prints the first repairs with each result, and the number of all.
+fn print_repairs(mut repairs: Vec<Value>) -> anyhow::Result<()> {
+    let total = repairs.len();
+    let mut counts: BTreeMap<String, usize> = BTreeMap::new();
+    repairs.retain(|repair| {
+        let hold = repair["hold"].as_str().map(|hold| format!(" ({hold})")).unwrap_or_default();
+        let count =
+            counts.entry([repair["result"].as_str().unwrap_or_default(), &hold].concat()).or_default();
+        *count += 1;
+        *count <= REPAIRS_SHOWN
+    });
+    if total > 0 {
+        let table = table_from_json(&["check", "key", "action", "result", "event_id", "error"], &repairs);
+        let counts: Vec<String> = counts.iter().map(|(result, count)| format!("{count} {result}")).collect();
+        let more = if repairs.len() < total { "; use --json to list all" } else { "" };
+        output::print(format_args!("\n{table}\nrepairs: {}{more}\n", counts.join(", ")))?;
     }
     Ok(())
 }
@@ -90,7 +124,7 @@ fn counts_json(name: &str, outcome: Result<&Counts, &String>) -> Value {
     line
 }
 
-fn check_json(Checked { name, outcome }: &Checked) -> Value {
+fn check_json(Checked { name, outcome }: &Checked, unverified: &Unverified) -> Value {
     let mut line = counts_json(name, outcome.as_ref().map(|outcome| &outcome.counts));
     let found = outcome.iter().flat_map(|outcome| &outcome.named).map(|found| {
         json!({
@@ -98,19 +132,26 @@ fn check_json(Checked { name, outcome }: &Checked) -> Value {
             "place": found.place.map(Place::word), "detail": found.detail,
         })
     });
-    line["discrepancies"] = found.collect();
+    line["discrepancies"] = found.take(NAMED_MAX as usize).collect();
+    line["not_verified"] = outcome.as_ref().err().cloned().or_else(|| unverified.reason()).into();
+    line["unmatched"] = outcome.is_ok().then_some(unverified.unmatched).into();
+    let unmatched = unverified.unmatched_events.iter();
+    line["unmatched_events"] =
+        unmatched.map(|(id, event_type)| json!({ "event_id": id, "event_type": event_type })).collect();
     line
 }
 
 fn repair_json((repair, result): &Repaired<'_>) -> Value {
+    let hold = Hold::of(repair).or_else(|| result.as_ref()?.as_ref().err()?.downcast_ref());
     let (word, event_id, error) = match result {
+        _ if hold.is_some() => ("held", None, hold.map(Hold::to_string)),
         None => ("planned", None, None),
         Some(Ok(event_id)) => ("done", Some(event_id.as_str()), None),
         Some(Err(error)) => ("failed", None, Some(format!("{error:#}"))),
     };
     json!({
         "check": repair.check, "key": repair.key, "action": repair.action(), "result": word,
-        "event_id": event_id, "error": error,
+        "event_id": event_id, "error": error, "hold": hold.map(Hold::word),
     })
 }
 

@@ -94,9 +94,13 @@ async fn an_external_consumer_is_traced_and_reconciled_but_never_run(deployment:
     drain(program).await;
 
     let reconcile = ["reconcile", "--check", "billing", "--grace", "0s"];
-    run_command(&reconcile, &deployment.config).assert_stdout(3, &["e-1"]);
+    run_command(&reconcile, &deployment.config).assert_stdout(0, &["not verified", "no record"]);
     deployment.run("INSERT INTO consumed_operation (consumer_name, business_key, event_id) VALUES ('billing', 'e-1', 'e-1')").await;
+    assert!(!run_command(&reconcile, &deployment.config).mentions("not verified"));
     run_command(&reconcile, &deployment.config).assert_stdout(0, &[]);
+    deployment.insert_payment("e-2", 2, 7, 10).await;
+    deployment.run("UPDATE outbox_event SET status = 'SENT'").await;
+    run_command(&reconcile, &deployment.config).assert_stdout(3, &["e-2"]);
     run_trace(&["e-1"], &deployment.config, 0).assert_stdout(0, &["e-1 was applied by this event"]);
     run_command(&["consume", "--dry-run", "-", "--consumer", "billing"], &deployment.config)
         .assert_rejected(1, &["external = true"]);

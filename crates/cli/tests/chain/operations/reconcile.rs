@@ -20,7 +20,7 @@ on_both! {
     one_process_reconciles_and_all_report_the_result
 }
 
-const WORK: &str = "[reconcile]\nwork_folder = \"work\"\nrows_per_second = 0\n";
+pub const WORK: &str = "[reconcile]\nwork_folder = \"work\"\nrows_per_second = 0\n";
 const ORDERS: &str = "CREATE TABLE sale (id BIGINT PRIMARY KEY, status VARCHAR(16), paid_at DATETIME(6));
                       INSERT INTO sale SELECT n, 'PAID', {long_ago} FROM numbers";
 const CHECKS: &str = r#"
@@ -182,7 +182,7 @@ async fn a_lost_event_is_replayed_unless_it_is_queued_or_too_old(deployment: Dep
         )
         .await;
 
-    let made = reconcile(&deployment, "--repair --yes --force", 1);
+    let made = reconcile(&deployment, "--repair --yes --allow other-readers", 1);
 
     assert_eq!(
         lines(&made["repairs"], &["action", "result", "event_id"]),
@@ -280,7 +280,7 @@ async fn a_hundred_thousand_discrepancies_are_counted_and_nothing_is_repaired_wi
     ))
     .await;
 
-    let refused = reconcile(&deployment, "--repair --yes", 2);
+    let refused = reconcile(&deployment, "--repair --yes --allow other-readers", 2);
 
     assert_eq!(counts(&refused["checks"][0]), [150, 100_000, 150, 100_000, 0, 0]);
     assert_eq!(
@@ -291,7 +291,7 @@ async fn a_hundred_thousand_discrepancies_are_counted_and_nothing_is_repaired_wi
         (0, 1000)
     );
     deployment.run("DELETE FROM consumed_operation").await;
-    reconcile(&deployment, "--repair --yes", 2);
-    reconcile(&deployment, "--repair --yes --force", 3);
-    assert_eq!(deployment.number(REPLAYED).await, 100);
+    reconcile(&deployment, "--repair --yes --allow other-readers", 2);
+    reconcile(&deployment, "--repair --yes --allow other-readers --force", 3);
+    assert_eq!(deployment.number(REPLAYED).await, 150);
 }

@@ -2,7 +2,7 @@
 
 use consign::adapters::AnyBroker;
 use consign_broker::admin::{BrokerAdmin, Inspector};
-use consign_broker::internal::{WireMessage, preview_rabbitmq};
+use consign_broker::internal::{ResendFailure, WireMessage, preview_rabbitmq, resend_to_rabbitmq};
 use consign_broker::rabbitmq::{Administration, ConnectOptions, DestinationOptions, QueueKind, Topology};
 use consign_core::event::Event;
 use consign_core::finding::Finding;
@@ -34,6 +34,21 @@ impl Preview for RabbitMqConfig {
     fn preview(&self, at: At<'_>, event: &Event, key: &str) -> Result<WireMessage, String> {
         let options = self.destination_options(at).map_err(|error| error.to_string())?;
         preview_rabbitmq(&options, self.lean_properties, event, key)
+    }
+
+    fn can_address_queue(&self) -> bool {
+        true
+    }
+
+    fn resend_to_queue<'a>(
+        &'a self,
+        at: At<'a>,
+        queue: &'a str,
+        events: &'a [(Event, String)],
+    ) -> Work<'a, Vec<Result<(), ResendFailure>>> {
+        Box::pin(async move {
+            resend_to_rabbitmq(&self.destination_options(at)?, self.lean_properties, queue, events).await
+        })
     }
 }
 

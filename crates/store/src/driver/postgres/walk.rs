@@ -3,8 +3,16 @@
 use crate::operators::walk::{Form, Scanning};
 use crate::table::introspection::ColumnKind;
 
-pub(super) const SCANNING: Scanning =
-    Scanning { form, is_ordered: |_| true, row_id: None, seeks_by_row: true, has_storage_classes: false };
+pub(super) const SCANNING: Scanning = Scanning {
+    form,
+    is_ordered: |_| true,
+    row_id: None,
+    seeks_by_row: true,
+    has_storage_classes: false,
+    index_statement: |name, table, column, _| {
+        format!("CREATE INDEX CONCURRENTLY {name} ON {table} ({column})")
+    },
+};
 
 /// Chooses how to select and decode a column, from its declared type in lower case.
 fn form(kind: ColumnKind, declared: &str) -> Form {

@@ -243,7 +243,7 @@ pub(crate) fn comparison_digest(comparison: &Comparison) -> String {
     digest([comparison.text().as_bytes()])
 }
 
-fn truncated_name(text: &str) -> String {
+pub(crate) fn truncated_name(text: &str) -> String {
     cut(text, NAME_BYTES_MAX).to_owned()
 }
 

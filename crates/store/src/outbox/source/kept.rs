@@ -9,6 +9,7 @@
 //! the view or in the retry table. Each method of [`KeptRows`] runs the `Outbox` method of the same name on
 //! both, and merges the results, the retry table first.
 
+use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -331,6 +332,33 @@ impl KeptRows {
             rows.extend(self.view.revisit_rows(&others).await?);
             Ok(rows)
         })
+    }
+
+    /// Replaces each event with the one that the relay would read from the source table.
+    pub(crate) async fn read_as_published(&self, rows: &mut [OutboxRow]) -> Result<(), StoreError> {
+        let keys = rows.iter().map(|row| RowKey::of(row.walked.event.id.as_str())).collect();
+        for found in self.source.read_rows(&self.source.layout().await?, keys).await? {
+            let Some(row) = rows.iter_mut().find(|row| *row.walked.event.id.as_str() == *found.key.id) else {
+                continue;
+            };
+            match found.event {
+                Ok(event) => row.walked.event = event,
+                Err(problem) => row.problem = Some(problem),
+            }
+        }
+        Ok(())
+    }
+
+    pub(crate) async fn read_sequences(&self, ids: &[&str]) -> Result<HashMap<String, i64>, StoreError> {
+        if ids.is_empty() || self.source.table.sequence.is_none() {
+            return Ok(HashMap::new());
+        }
+        let keys = ids.iter().copied().map(RowKey::of).collect();
+        let rows = self.source.read_rows(&self.source.layout().await?, keys).await?;
+        Ok(rows
+            .into_iter()
+            .filter_map(|row| Some((row.key.id.to_string(), row.sequence?.parse().ok()?)))
+            .collect())
     }
 
     /// Scans the retry table, and then the view. A position is a list that holds one id, followed by

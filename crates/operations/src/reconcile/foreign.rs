@@ -1,0 +1,315 @@
+//! Compares sent events with records that the user's service writes: a package's markers, or the table in `applied`.
+//!
+//! Such a service may ignore event types, compute keys in code, and delete old records. An event without a record is
+//! therefore missing only if the records of other events show that it should have one ([`Coverage`]).
+//!
+//! 1. Scan the events, look up each page, and sort the results by message id.
+//! 2. If the markers' event ids have no index, scan them too, and drop the events that they name.
+//! 3. Look up the remaining events again, and report those that still have no record.
+
+use std::collections::{BTreeMap, HashMap, HashSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::Context;
+use consign_core::event::Event;
+use consign_store::walk::{Cell, OutboxRow, Page, Position, TypedRow};
+use serde::{Deserialize, Serialize};
+use tokio::time::Instant;
+
+use super::folder::Folder;
+use super::outcome::{Discrepancy, Kind, Origin, Outcome, Place, Unverified};
+use super::records::{EVENTS_MAX, Expectation, Recipient, Record, Records};
+use super::sorted::{Entry, Sorted, Weight};
+use super::walk::{Segment, Window};
+use super::{Reconciler, effects, key};
+use crate::places::Sender;
+
+/// Maximum number of event types that are remembered as matched. Events of further types stay unmatched.
+const TYPES_MAX: usize = 10_000;
+
+#[derive(Default)]
+pub struct Compared {
+    /// The left side is the expected events, and the right side those with a record.
+    pub outcome: Outcome,
+    /// Whether the config's key seems to be the service's only one, so that a marker with another key has no event.
+    pub derives_all_keys: bool,
+}
+
+/// A sent event with the result of its lookup.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub struct LookedUp {
+    /// The index of the outbox in `Places::senders`.
+    outbox: usize,
+    id: String,
+    event_type: String,
+    created: Created,
+    record: Record,
+}
+
+/// Orders events by their creation. A serial id decides where the timestamps are equal or absent.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+struct Created {
+    micros: Option<i64>,
+    serial: Option<i64>,
+}
+
+pub async fn check(
+    run: &Reconciler<'_>,
+    recipient: &Recipient,
+    folder: &Folder,
+    unverified: &mut Unverified,
+) -> anyhow::Result<Compared> {
+    let records = match recipient.open().await {
+        Ok(records) => Arc::new(records),
+        Err(why) if why.is_failure => return Err(why.into()),
+        Err(why) => {
+            unverified.add_reason(why.reason);
+            return Ok(Compared::default());
+        }
+    };
+    let folder = folder.inner("records")?;
+    let mut outcome = Outcome::default();
+    let coverage = scan_events(run, &records, &folder, &mut outcome).await?;
+    if folder.read::<Candidate>("suspects")?.is_none() {
+        return Ok(Compared { outcome, derives_all_keys: !coverage.has_other_keys });
+    }
+    let mut derives_all_keys = !coverage.has_other_keys;
+    let mut marked_ids = scan_event_ids(run, &records, &folder).await?;
+    let mut candidates = folder.lines("suspects")?;
+    let mut unmatched = 0;
+    let mut batch = Vec::new();
+    while let Some(Candidate { message_id, weight, event }) = candidates.next()? {
+        let is_comparable = event.record == Record::Absent && coverage.types.contains(&event.event_type);
+        let is_marked = marked_ids.skip_to(&message_id).await?;
+        derives_all_keys &= is_comparable && !is_marked;
+        match weight {
+            _ if is_marked => outcome.counts.right += 1,
+            Weight::Unsent | Weight::Excused => {}
+            Weight::Due if !is_comparable => {
+                unmatched += 1;
+                unverified.add_unmatched(event.id, event.event_type);
+            }
+            Weight::Due if coverage.is_in_period(&event, run.options.grace) => batch.push(event),
+            Weight::Due | Weight::Undecided => outcome.counts.unjudged += 1,
+        }
+        if batch.len() == EVENTS_MAX {
+            recheck(run, &records, &std::mem::take(&mut batch), &mut outcome).await?;
+        }
+    }
+    recheck(run, &records, &batch, &mut outcome).await?;
+    outcome.counts.unjudged += unmatched;
+    if outcome.counts.right == 0 && unmatched > 0 {
+        unverified.add_reason(records.explain_no_match(records.is_empty().await?).reason);
+    }
+    Ok(Compared { outcome, derives_all_keys })
+}
+
+/// An event for which the scan found no record.
+#[derive(Serialize, Deserialize)]
+struct Candidate {
+    message_id: String,
+    weight: Weight,
+    event: LookedUp,
+}
+
+/// The event types and the period for which the service is known to keep records under the derived key.
+#[derive(Default)]
+struct Coverage {
+    types: HashSet<String>,
+    has_other_keys: bool,
+    /// By [`LookedUp::timeline`].
+    oldest_matched: HashMap<Option<usize>, Created>,
+    /// The oldest dated event without a record, by type.
+    oldest_absent: HashMap<String, Created>,
+}
+
+impl LookedUp {
+    /// Dated events of all outboxes can be ordered. Others are comparable only within their outbox.
+    fn timeline(&self) -> Option<usize> {
+        self.created.micros.is_none().then_some(self.outbox)
+    }
+}
+
+impl Coverage {
+    fn add(&mut self, event: &LookedUp) {
+        let oldest = match event.record {
+            Record::Applied => {
+                if self.types.len() < TYPES_MAX {
+                    self.types.insert(event.event_type.clone());
+                }
+                self.oldest_matched.entry(event.timeline()).or_insert(event.created)
+            }
+            Record::Absent if event.timeline().is_none() && self.oldest_absent.len() < TYPES_MAX => {
+                self.oldest_absent.entry(event.event_type.clone()).or_insert(event.created)
+            }
+            Record::AppliedUnderOtherKey => {
+                self.has_other_keys = true;
+                return;
+            }
+            Record::Absent | Record::Accounted | Record::Unmatchable => return,
+        };
+        *oldest = event.created.min(*oldest);
+    }
+
+    /// Returns whether the event's record cannot have been removed as an old one.
+    fn is_in_period(&self, event: &LookedUp, grace: Duration) -> bool {
+        let Some(mut start) = self.oldest_matched.get(&event.timeline()).copied() else { return false };
+        // A clean-up job deletes by the time of processing, which follows an event's creation by up to the grace
+        // period. So if older records are gone, some of the next ones may be gone too.
+        if self
+            .oldest_absent
+            .iter()
+            .any(|(event_type, oldest)| *oldest < start && self.types.contains(event_type))
+        {
+            let margin = i64::try_from(grace.as_micros()).unwrap_or(i64::MAX);
+            start.micros = start.micros.map(|micros| micros.saturating_add(margin));
+        }
+        event.created >= start
+    }
+}
+
+/// Counts the expected events, and writes those without a record to a file, sorted by message id.
+async fn scan_events(
+    run: &Reconciler<'_>,
+    records: &Arc<Records>,
+    folder: &Folder,
+    outcome: &mut Outcome,
+) -> anyhow::Result<Coverage> {
+    let recipient = records.recipient();
+    let kept = recipient.config().inbox.retention.filter(|_| recipient.has_markers());
+    let window = Window { grace: run.options.grace, kept };
+    let mut segments = Vec::new();
+    for (number, sender) in run.senders_of(recipient) {
+        let scan = LookupScan { records: Arc::clone(records), number, sender: sender.clone(), window };
+        segments.push(Segment::Lookups(Box::new(scan)));
+    }
+    let mut events =
+        run.walk(&format!("{}, records", recipient.name), &segments, folder.inner("events")?).await?;
+    let mut coverage = Coverage::default();
+    let mut candidates = folder.draft("suspects")?;
+    while let Some(Entry { key, weight, origin, .. }) = events.next().await? {
+        let Origin::Lookup(event) = origin else { continue };
+        coverage.add(&event);
+        outcome.counts.left += 1;
+        if event.record.is_found() {
+            outcome.counts.right += 1;
+        } else {
+            candidates.add(&Candidate { message_id: key, weight, event: *event })?;
+        }
+    }
+    candidates.finish()?;
+    Ok(coverage)
+}
+
+/// The scan of one outbox that looks up the events of each page.
+pub struct LookupScan {
+    records: Arc<Records>,
+    number: usize,
+    sender: Sender,
+    window: Window,
+}
+
+impl LookupScan {
+    pub async fn page(&self, behind: &Position, rows: u32) -> anyhow::Result<Page<Entry>> {
+        let Self { records, number, sender, window } = self;
+        let recipient = records.recipient();
+        let outbox = sender.store.clone().with_context(|| format!("outbox {}", sender.name))?;
+        let mut page = outbox.walk_rows(behind, rows, |row| row.walked.is_sent.then_some(row.walked)).await?;
+        page.kept.retain(|walked| recipient.expects(sender, &walked.event) != Expectation::No);
+        let events: Vec<&Event> = page.kept.iter().map(|walked| &walked.event).collect();
+        let found = records.look_up(sender, &events).await?;
+        let entries = page.kept.into_iter().zip(found).map(|(walked, record)| {
+            let event = walked.event;
+            let at_most = match recipient.expects(sender, &event) {
+                Expectation::Yes => Weight::Due,
+                Expectation::No | Expectation::Unknown => Weight::Undecided,
+            };
+            Entry {
+                key: recipient.message_id(sender, &event),
+                parts: Vec::new(),
+                value: Ok(Cell::Null),
+                weight: at_most.min(window.weigh(walked.age)).min(window.weigh(walked.rest)),
+                origin: Origin::Lookup(Box::new(LookedUp {
+                    outbox: *number,
+                    id: event.id.to_string(),
+                    created: Created { micros: event.created_at_micros, serial: sender.serial_of(&event) },
+                    event_type: event.event_type,
+                    record,
+                })),
+            }
+        });
+        Ok(Page { kept: entries.collect(), rows: page.rows, end: page.end })
+    }
+}
+
+/// Returns the sorted event ids of the markers, or none if the lookups have already covered them.
+async fn scan_event_ids(run: &Reconciler<'_>, records: &Records, folder: &Folder) -> anyhow::Result<Sorted> {
+    let entry = |TypedRow { cells, .. }| {
+        let key = cells[0].text()?.to_owned();
+        Some(Entry {
+            key,
+            parts: Vec::new(),
+            value: Ok(Cell::Null),
+            weight: Weight::Excused,
+            origin: Origin::Unknown,
+        })
+    };
+    let segment =
+        records.unindexed_event_ids().await?.map(|table| Segment::Rows(Box::new(table), Box::new(entry)));
+    let subject = format!("{}, event ids of the markers", records.recipient().name);
+    run.walk(&subject, segment.as_slice(), folder.inner("ids")?).await
+}
+
+async fn recheck(
+    run: &Reconciler<'_>,
+    records: &Records,
+    events: &[LookedUp],
+    outcome: &mut Outcome,
+) -> anyhow::Result<()> {
+    let mut by_outbox: BTreeMap<usize, Vec<&str>> = BTreeMap::new();
+    for event in events {
+        by_outbox.entry(event.outbox).or_default().push(&event.id);
+    }
+    for (number, ids) in by_outbox {
+        let asked = Instant::now();
+        for found in discrepancies_of(run, records, number, &ids).await? {
+            outcome.add(found);
+        }
+        run.throttle(asked, ids.len().try_into()?).await;
+    }
+    Ok(())
+}
+
+/// Returns a discrepancy for each of at most [`EVENTS_MAX`] events that is SENT and has no record now. `number` is the
+/// index of their outbox in `Places::senders`. This works for any recipient, and needs no scan.
+pub async fn discrepancies_of(
+    run: &Reconciler<'_>,
+    records: &Records,
+    number: usize,
+    ids: &[&str],
+) -> anyhow::Result<Vec<Discrepancy>> {
+    let recipient = records.recipient();
+    let sender = &run.places.senders[number];
+    let mut rows = sender.store.clone()?.revisit_rows(ids).await?;
+    rows.retain(|row| row.walked.is_sent);
+    rows.sort_by(|one, other| one.walked.event.id.as_str().cmp(other.walked.event.id.as_str()));
+    let events: Vec<&Event> = rows.iter().map(|row| &row.walked.event).collect();
+    let found = records.look_up(sender, &events).await?;
+    let absent = rows.into_iter().zip(found).filter(|(_, record)| *record == Record::Absent);
+    let discrepancies = absent.map(|(OutboxRow { walked, problem, .. }, _)| {
+        let id = walked.event.id.to_string();
+        let key = key::plain(recipient.key(sender, &walked.event).unwrap_or_else(|| id.clone()));
+        let (origin, detail) = match recipient.receiver() {
+            Some(receiver) => (Origin::Event(number, id), effects::describe_lost(receiver)),
+            None => (
+                Origin::Push(number, id),
+                "the push was accepted, but the handler has no record of it".into(),
+            ),
+        };
+        let place = problem.is_none().then_some(Place::Nowhere);
+        let detail = problem.as_deref().map_or(detail, effects::describe_unpublishable);
+        Discrepancy { kind: Kind::Missing, key, place, detail, origin }
+    });
+    Ok(discrepancies.collect())
+}

@@ -1,0 +1,199 @@
+//! The consumers and push handlers that should have a record of events: which events each expects, and under which key.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use consign_config::Config;
+use consign_config::internal::{Applied, applied};
+use consign_core::declared::{Bindings, KEY_CHARACTERS_MAX, MessageFormat};
+use consign_core::delivery::Message;
+use consign_core::effect::key_of;
+use consign_core::event::Event;
+use consign_core::internal::{OUTBOX_HEADER, push_id};
+use consign_store::Inbox;
+
+use crate::places::{Answer, Handler, Places, Receiver, Sender, outbox_header};
+use crate::reach::{self, Reach};
+
+/// A consumer with a queue, or a push handler.
+#[derive(Clone)]
+pub(crate) struct Recipient {
+    /// The consumer's qualified name. The handler behind a queue is `NAME:pushed`.
+    pub name: String,
+    /// The name of the check that covers this recipient, which is the consumer's.
+    pub check: String,
+    role: Role,
+    /// Events that were created earlier, in Unix microseconds, need no record.
+    since: Option<i64>,
+}
+
+#[derive(Clone)]
+enum Role {
+    /// With the bindings of the key, if they can be read from an event without building its whole message.
+    Consumer(Box<Receiver>, Option<Bindings>),
+    Handler(Box<Handler>),
+}
+
+/// Whether a recipient should have a record of an event, once the event is sent.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Expectation {
+    Yes,
+    No,
+    /// The config does not show whether the event is routed to the recipient.
+    Unknown,
+}
+
+impl Recipient {
+    /// Returns the recipients of this service and of its neighbours.
+    pub fn all(places: &Places) -> Vec<Self> {
+        let recipient = |name: String, check: &String, role| Self {
+            name,
+            check: check.clone(),
+            role,
+            since: places.config.reconcile.since.get(check).copied(),
+        };
+        let consumers = places.receivers.iter().map(|receiver| {
+            let role = Role::Consumer(Box::new(receiver.clone()), key_bindings(receiver));
+            recipient(receiver.name.clone(), &receiver.name, role)
+        });
+        let handlers = places.handlers.iter().map(|handler| {
+            let name = [handler.name.as_str(), if handler.is_direct { "" } else { ":pushed" }].concat();
+            recipient(name, &handler.name, Role::Handler(Box::new(handler.clone())))
+        });
+        consumers.chain(handlers).collect()
+    }
+
+    /// Returns `None` for a handler.
+    pub fn receiver(&self) -> Option<&Receiver> {
+        match &self.role {
+            Role::Consumer(receiver, _) => Some(receiver),
+            Role::Handler(_) => None,
+        }
+    }
+
+    /// Returns whether the user's service writes the records, and not a consumer that consign runs.
+    pub fn is_foreign(&self) -> bool {
+        self.receiver().is_none_or(|receiver| receiver.consumer.is_external())
+    }
+
+    /// Returns the config that declares the recipient.
+    pub fn config(&self) -> &Arc<Config> {
+        match &self.role {
+            Role::Consumer(receiver, _) => &receiver.config,
+            Role::Handler(handler) => &handler.config,
+        }
+    }
+
+    /// Returns whether the outbox can hold events for this recipient.
+    pub fn reads_from(&self, sender: &Sender) -> bool {
+        match &self.role {
+            Role::Consumer(..) => sender.config.publishes(),
+            Role::Handler(handler) => {
+                let stores_pushes =
+                    || handler.config.push_outbox().is_some_and(|it| it.name == sender.outbox.name);
+                Arc::ptr_eq(&sender.config, &handler.config) && (handler.is_direct || stores_pushes())
+            }
+        }
+    }
+
+    /// Decides for an event of an outbox that the recipient [reads from](Self::reads_from).
+    pub fn expects(&self, sender: &Sender, event: &Event) -> Expectation {
+        if event.created_at_micros < self.since {
+            return Expectation::No;
+        }
+        let is_expected = match &self.role {
+            Role::Consumer(..) if event.pushed_by().is_some() => false,
+            Role::Consumer(receiver, _) => {
+                match reach::reaches_consumer(&sender.config, &sender.outbox.name, event, receiver) {
+                    Reach::Gets => true,
+                    Reach::Misses => false,
+                    // A consumer that lists its event types is assumed to receive them.
+                    Reach::Unknown if !receiver.consumer.events.is_empty() => true,
+                    Reach::Unknown | Reach::Shares => return Expectation::Unknown,
+                }
+            }
+            Role::Handler(handler) => match handler.config.direct_destination(&handler.consumer) {
+                Some(own) => sender.config.routes.resolve(event).is_ok_and(|route| route.destination == *own),
+                None => event.pushed_by() == Some(&handler.consumer),
+            },
+        };
+        if is_expected { Expectation::Yes } else { Expectation::No }
+    }
+
+    /// Returns the marker table, and the consumer name in the recipient's markers.
+    pub(super) fn markers(&self) -> (&Answer<Inbox>, &str) {
+        match &self.role {
+            Role::Consumer(receiver, _) => (&receiver.inbox, receiver.consumer.consumer.name()),
+            Role::Handler(handler) => (&handler.inbox, &handler.marker_name),
+        }
+    }
+
+    /// Returns the config's `applied`. With `push_to`, that describes the handler.
+    pub(super) fn applied(&self) -> Option<&Applied> {
+        let consumer = match &self.role {
+            Role::Consumer(receiver, _) => receiver.consumer.consumer.name(),
+            Role::Handler(handler) => &handler.consumer,
+        };
+        applied(self.config(), consumer).filter(|_| self.is_foreign())
+    }
+
+    /// Returns whether the records are markers, and not the rows of a table of the user.
+    pub(super) fn has_markers(&self) -> bool {
+        self.applied().is_none_or(|applied| applied.table.is_none())
+    }
+
+    /// Returns the id under which the recipient gets the event. For a handler, that is the header `webhook-id`.
+    pub(super) fn message_id(&self, sender: &Sender, event: &Event) -> String {
+        match &self.role {
+            Role::Consumer(..) => event.id.to_string(),
+            Role::Handler(_) => self.webhook_id(sender, key_of(&event.id)),
+        }
+    }
+
+    pub(super) fn webhook_id(&self, sender: &Sender, idempotency_key: String) -> String {
+        match &self.role {
+            Role::Handler(handler) if handler.is_direct => push_id(&sender.outbox.name, &idempotency_key),
+            Role::Handler(_) | Role::Consumer(..) => idempotency_key,
+        }
+    }
+
+    /// Returns the consumer's business key, or `None` if the event has none.
+    pub(super) fn key(&self, sender: &Sender, event: &Event) -> Option<String> {
+        let (receiver, bindings) = match &self.role {
+            Role::Consumer(receiver, bindings) => (receiver, bindings),
+            // A package never sees the event's own id, but a handler may copy it from the payload to its table.
+            Role::Handler(handler) if handler.is_direct => {
+                return (!self.has_markers()).then(|| event.id.to_string());
+            }
+            Role::Handler(_) => return event.business_key.clone(),
+        };
+        let outbox = outbox_header(&sender.config, &sender.outbox.name);
+        let template = receiver.consumer.consumer.key();
+        let from_bindings = bindings.as_ref().and_then(|bindings| {
+            if template.as_str() == "{event_id}" {
+                return Some(event.id.to_string());
+            }
+            let message = Message {
+                id: Some(event.id.to_string()),
+                message_type: Some(event.event_type.clone()),
+                // A key can use no other header.
+                headers: outbox.iter().map(|name| (OUTBOX_HEADER.to_owned(), (*name).to_owned())).collect(),
+                body: event.payload.clone()?,
+                ..Message::default()
+            };
+            template.render(&bindings.read(&message).ok()?, KEY_CHARACTERS_MAX).ok()
+        });
+        from_bindings.or_else(|| Some(receiver.read(event, outbox).1.ok()?.key))
+    }
+}
+
+fn key_bindings(receiver: &Receiver) -> Option<Bindings> {
+    let consumer = &receiver.consumer.consumer;
+    let used = consumer
+        .key()
+        .names()
+        .filter_map(|name| Some((name.to_owned(), consumer.bindings().get(name)?.clone())));
+    Bindings::new(used.collect::<BTreeMap<_, _>>())
+        .ok()
+        .filter(|_| *consumer.format() == MessageFormat::default())
+}

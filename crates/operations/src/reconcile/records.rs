@@ -1,0 +1,328 @@
+//! Answers whether a recipient has a record of some events, by index only.
+//!
+//! One statement looks up the keys of a batch. Other keys and tables are read only for the events that it did not find.
+
+use std::fmt;
+
+use consign_config::parts;
+use consign_core::event::{Event, EventId};
+use consign_core::ports::StoreError;
+use consign_store::Database;
+use consign_store::internal::KeyLookup;
+use consign_store::retention::OnSent;
+use consign_store::walk::{Rows, TableWalk};
+use serde::{Deserialize, Serialize};
+
+use super::TIMEOUT;
+pub(crate) use super::recipient::{Expectation, Recipient};
+use crate::places::{self, Receiver, Sender, outbox_header, query_within};
+use crate::trace::judge::{ConsumerState, state_of};
+
+/// Maximum number of events in one lookup.
+pub(crate) const EVENTS_MAX: usize = 500;
+
+/// What a recipient has recorded about an event.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub(crate) enum Record {
+    /// A record has the key that the config derives, and is not known to be another event's.
+    Applied,
+    /// Only a marker's event id matches, because the key is computed in code or was changed.
+    AppliedUnderOtherKey,
+    /// Another event has applied the key, or the message is stale, parked or a dead letter in the database.
+    Accounted,
+    Absent,
+    /// No key can be derived from the event, and nothing else was found.
+    Unmatchable,
+}
+
+/// Why a recipient's events cannot be verified.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct NotVerified {
+    /// The cause and its remedy.
+    pub reason: String,
+    /// Whether a query failed. Otherwise the setup does not allow a verification.
+    pub is_failure: bool,
+}
+
+/// The opened records of one recipient.
+#[derive(Clone)]
+pub(crate) struct Records {
+    recipient: Recipient,
+    database: Database,
+    /// The table, with the columns of the key and of the event id.
+    rows: Rows,
+    by_key: KeyLookup,
+    /// `None` if the records have no event id.
+    by_event_id: Option<KeyLookup>,
+}
+
+impl NotVerified {
+    /// Returns the reason if the outbox keeps no sent events.
+    pub fn of_outbox(sender: &Sender) -> Option<Self> {
+        let reason = if let Some(source) = sender.outbox.deleting_source() {
+            format!("the published rows of {} are deleted: keep them, and mark them as sent", source.table)
+        } else if sender.outbox.on_sent == OnSent::Delete && sender.outbox.append_only.is_none() {
+            format!(
+                "outbox {:?} deletes sent events: replace on_sent = \"delete\" with retention_days",
+                sender.name
+            )
+        } else {
+            return None;
+        };
+        Some(Self { reason, is_failure: false })
+    }
+}
+
+impl fmt::Display for NotVerified {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str(&self.reason)
+    }
+}
+
+impl std::error::Error for NotVerified {}
+
+impl Recipient {
+    /// Reads the definition of the recipient's table, and checks that it can be searched. Open it again to notice a
+    /// new index.
+    pub async fn open(&self) -> Result<Records, NotVerified> {
+        let records = query_within(TIMEOUT, self.open_table()).await.map_err(|error| {
+            let remedy = if self.is_foreign() {
+                "check the consumer's `applied`, and that the account has SELECT on that table"
+            } else {
+                "check that `consign migrate` has run, and that the account has SELECT on the marker table"
+            };
+            NotVerified {
+                reason: format!("cannot read the consumer's records: {error}; {remedy}"),
+                is_failure: true,
+            }
+        })?;
+        if let Some(statement) = records.by_key.missing_index() {
+            let Rows { table, columns, .. } = &records.rows;
+            let reason = format!("{table} has no index on {}: run {statement}", columns[0]);
+            return Err(NotVerified { reason, is_failure: false });
+        }
+        Ok(records)
+    }
+
+    async fn open_table(&self) -> anyhow::Result<Records> {
+        let (database, rows) = self.locate_table().await?;
+        let by_key = match KeyLookup::open(&database, &rows).await {
+            // This error's own text would ask to set up consign in the user's database.
+            Err(StoreError::Schema(text)) => anyhow::bail!(text),
+            opened => opened?,
+        };
+        // PostgreSQL shows the definition of a table that the account may not read.
+        by_key.is_empty().await?;
+        let mut by_event_id = None;
+        if by_key.has_detail() {
+            let rows = Rows { columns: rows.columns[1..].to_vec(), ..rows.clone() };
+            by_event_id = Some(KeyLookup::open(&database, &rows).await?);
+        }
+        Ok(Records { recipient: self.clone(), database, rows, by_key, by_event_id })
+    }
+
+    async fn locate_table(&self) -> anyhow::Result<(Database, Rows)> {
+        let (inbox, consumer) = self.markers();
+        if let Some(applied) = self.applied()
+            && let Some(table) = applied.table.clone()
+        {
+            let database = match &applied.database {
+                Some(name) => parts::open_to_look(&places::store_of(self.config(), name)?, None).await?,
+                None => inbox.clone()?.database().clone(),
+            };
+            let rows = Rows {
+                table: table.name,
+                condition: table.condition,
+                columns: vec![table.column],
+                ..Rows::default()
+            };
+            return Ok((database, rows));
+        }
+        let markers = &self.config().inbox;
+        let rows = Rows {
+            table: markers.table.clone(),
+            only: Some((markers.actual("consumer_name").to_owned(), consumer.to_owned())),
+            columns: ["business_key", "event_id"].map(|column| markers.actual(column).to_owned()).into(),
+            ..Rows::default()
+        };
+        Ok((inbox.clone()?.database().clone(), rows))
+    }
+}
+
+impl Records {
+    pub const fn recipient(&self) -> &Recipient {
+        &self.recipient
+    }
+
+    /// Returns whether the recipient has no record at all.
+    pub async fn is_empty(&self) -> anyhow::Result<bool> {
+        Ok(self.by_key.is_empty().await?)
+    }
+
+    /// Returns the CREATE INDEX statement without which [`Record::AppliedUnderOtherKey`] cannot be found.
+    pub fn missing_event_id_index(&self) -> Option<&str> {
+        self.by_event_id.as_ref()?.missing_index()
+    }
+
+    /// Returns the scan of the markers' event ids, if they cannot be looked up by an index.
+    pub(super) async fn unindexed_event_ids(&self) -> anyhow::Result<Option<TableWalk>> {
+        if self.missing_event_id_index().is_none() {
+            return Ok(None);
+        }
+        let rows = Rows { columns: self.rows.columns[1..].to_vec(), ..self.rows.clone() };
+        Ok(Some(self.database.walk(rows).await?))
+    }
+
+    /// Explains why none of the expected events has a record. `is_empty` is the result of [`Self::is_empty`].
+    pub fn explain_no_match(&self, is_empty: bool) -> NotVerified {
+        let Rows { table, columns, .. } = &self.rows;
+        let reason = if is_empty {
+            format!(
+                "{table} has no record of this consumer: check that it is running, or set `applied` to the database \
+                 and table of its records"
+            )
+        } else if self.recipient.receiver().is_none() {
+            format!("no record in {table} matches a push: let the handler store each request's webhook-id")
+        } else if self.recipient.has_markers() {
+            format!(
+                "no marker in {table} matches a sent event: give the consumer the `key` that your service uses, or \
+                 store the message's id in each marker"
+            )
+        } else {
+            format!(
+                "no value of {table}.{} matches a sent event: check `applied` and the consumer's `key`",
+                columns[0]
+            )
+        };
+        NotVerified { reason, is_failure: false }
+    }
+
+    /// Returns the record of each of at most [`EVENTS_MAX`] events of one outbox, in order.
+    pub async fn look_up(&self, sender: &Sender, events: &[&Event]) -> anyhow::Result<Vec<Record>> {
+        let recipient = &self.recipient;
+        let mut searches: Vec<Search<'_>> = (events.iter())
+            .map(|event| Search {
+                event,
+                message_id: recipient.message_id(sender, event),
+                record: Record::Unmatchable,
+            })
+            .collect();
+        let business_key = |search: &Search<'_>| recipient.key(sender, search.event);
+        if let Some(receiver) = recipient.receiver() {
+            self.find_keys(pending(&mut searches), business_key).await?;
+            if !recipient.is_foreign() {
+                find_deliveries(receiver, sender, pending(&mut searches)).await?;
+            }
+        } else {
+            // A handler deduplicates by the id of the push, or by the consumer's key.
+            let message_id = |search: &Search<'_>| Some(search.message_id.clone());
+            self.find_keys(pending(&mut searches), message_id).await?;
+            self.find_keys(self.renew_ids(sender, pending(&mut searches)).await?, message_id).await?;
+            let other_key =
+                |search: &Search<'_>| business_key(search).filter(|key| *key != search.message_id);
+            self.find_keys(pending(&mut searches), other_key).await?;
+        }
+        self.find_event_ids(pending(&mut searches)).await?;
+        Ok(searches.into_iter().map(|search| search.record).collect())
+    }
+
+    async fn find_keys(
+        &self,
+        searches: Vec<&mut Search<'_>>,
+        key_of: impl Fn(&Search<'_>) -> Option<String>,
+    ) -> anyhow::Result<()> {
+        let keyed: Vec<_> =
+            searches.into_iter().filter_map(|search| Some((key_of(search)?, search))).collect();
+        let keys: Vec<&str> = keyed.iter().map(|(key, _)| key.as_str()).collect();
+        let rows = self.by_key.find(&keys).await?;
+        for ((_, search), row) in keyed.into_iter().zip(rows) {
+            search.record = match row.map(|row| row.detail) {
+                None => Record::Absent,
+                Some(Some(id)) if id != search.message_id => Record::Accounted,
+                Some(_) => Record::Applied,
+            };
+        }
+        Ok(())
+    }
+
+    /// Returns the pushes that were sent under a new idempotency key, as a corrected event is, with that id.
+    async fn renew_ids<'s, 'e>(
+        &self,
+        sender: &Sender,
+        mut searches: Vec<&'s mut Search<'e>>,
+    ) -> anyhow::Result<Vec<&'s mut Search<'e>>> {
+        if !searches.is_empty() {
+            let ids: Vec<EventId> = searches.iter().map(|search| search.event.id.clone()).collect();
+            let calls = sender.store.clone()?.effects(&ids).await?;
+            searches.retain_mut(|search| {
+                let id = self.recipient.webhook_id(sender, calls.key(&search.event.id));
+                let is_new = id != search.message_id;
+                search.message_id = id;
+                is_new
+            });
+        }
+        Ok(searches)
+    }
+
+    async fn find_event_ids(&self, searches: Vec<&mut Search<'_>>) -> anyhow::Result<()> {
+        let Some(lookup) = self.by_event_id.as_ref().filter(|lookup| lookup.missing_index().is_none()) else {
+            return Ok(());
+        };
+        let ids: Vec<&str> = searches.iter().map(|search| search.message_id.as_str()).collect();
+        let rows = lookup.find(&ids).await?;
+        for (search, _) in searches.into_iter().zip(rows).filter(|(_, row)| row.is_some()) {
+            search.record = Record::AppliedUnderOtherKey;
+        }
+        Ok(())
+    }
+}
+
+/// The state of one event during a lookup.
+struct Search<'e> {
+    event: &'e Event,
+    message_id: String,
+    record: Record,
+}
+
+impl Record {
+    pub const fn is_found(self) -> bool {
+        match self {
+            Self::Applied | Self::AppliedUnderOtherKey | Self::Accounted => true,
+            Self::Absent | Self::Unmatchable => false,
+        }
+    }
+}
+
+fn pending<'s, 'e>(searches: &'s mut [Search<'e>]) -> Vec<&'s mut Search<'e>> {
+    searches.iter_mut().filter(|search| !search.record.is_found()).collect()
+}
+
+/// Looks in the other tables of a consumer that consign runs, with the rules of `trace`.
+async fn find_deliveries(
+    receiver: &Receiver,
+    sender: &Sender,
+    searches: Vec<&mut Search<'_>>,
+) -> anyhow::Result<()> {
+    if searches.is_empty() {
+        return Ok(());
+    }
+    let outbox = outbox_header(&sender.config, &sender.outbox.name);
+    let read: Vec<_> = searches.iter().map(|search| receiver.read(search.event, outbox)).collect();
+    let asked: Vec<_> = read.iter().map(|(message, operation)| (message, operation.as_ref().ok())).collect();
+    let traced = receiver.inbox.clone()?.trace_all(receiver.consumer.consumer.name(), &asked).await?;
+    for ((search, (_, operation)), found) in searches.into_iter().zip(asked).zip(&traced) {
+        search.record = match state_of(found, operation, &search.message_id) {
+            ConsumerState::Applied => Record::Applied,
+            ConsumerState::Nowhere if operation.is_some() => Record::Absent,
+            ConsumerState::Nowhere => Record::Unmatchable,
+            ConsumerState::PartlyApplied
+            | ConsumerState::Duplicate(_)
+            | ConsumerState::Conflict(_)
+            | ConsumerState::OtherComparison(_)
+            | ConsumerState::Parked
+            | ConsumerState::Dead(_)
+            | ConsumerState::Stale => Record::Accounted,
+        };
+    }
+    Ok(())
+}

@@ -1,0 +1,228 @@
+//! Decides which lost events are held back, because sending them again could do harm.
+
+use std::collections::{BTreeSet, HashMap, HashSet};
+use std::fmt;
+
+use consign_config::internal::can_address_queue;
+use consign_config::parts::Store;
+use consign_core::event::Event;
+use consign_store::internal::read_sequences;
+use consign_store::walk::Position;
+use tokio::time::Instant;
+
+use super::order::{LaterEvents, Rank};
+use super::{Group, Repair, SCAN_ROWS, groups, journal};
+use crate::places::Sender;
+use crate::reach::{self, Reach};
+use crate::reconcile::Reconciler;
+use crate::reconcile::records::{EVENTS_MAX, Recipient, Records};
+
+/// A risk that an operator can accept.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
+pub enum Risk {
+    /// The event arrives after a later event of its aggregate.
+    OutOfOrder,
+    /// Other queues or consumer groups get the event again.
+    OtherReaders,
+    /// An earlier repair has already sent the event.
+    Repeat,
+}
+
+/// Why an event is not sent again.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Hold {
+    /// The consumer has a record of the event after all.
+    Recorded,
+    Repeat,
+    OutOfOrder {
+        later_event: String,
+    },
+    OtherReaders {
+        names: String,
+    },
+}
+
+/// The result of reviewing one lost event.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Review {
+    pub hold: Option<Hold>,
+    pub rank: Rank,
+    pub may_repeat: bool,
+    /// Whether other queues or consumer groups would get the event too.
+    is_shared: bool,
+}
+
+impl Hold {
+    /// Returns why a repair is held back, after [`review_repairs`].
+    pub fn of<'r>(repair: &'r Repair<'_>) -> Option<&'r Self> {
+        repair.review.as_ref()?.hold.as_ref()
+    }
+
+    pub const fn word(&self) -> &'static str {
+        match self {
+            Self::Recorded => "recorded",
+            Self::Repeat => "repeat",
+            Self::OutOfOrder { .. } => "out-of-order",
+            Self::OtherReaders { .. } => "other-readers",
+        }
+    }
+}
+
+impl fmt::Display for Hold {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let risk = match self {
+            Self::Recorded => {
+                return formatter
+                    .write_str("a consumer has a record of this event, possibly under another key");
+            }
+            Self::Repeat => "an earlier repair sent this event, and that copy may still arrive".into(),
+            Self::OutOfOrder { later_event } => {
+                format!("this event could overwrite the later event {later_event} of its aggregate")
+            }
+            Self::OtherReaders { names } => format!("{names} would also get this event again"),
+        };
+        write!(formatter, "{risk}; to send it anyway, add --allow {}", self.word())
+    }
+}
+
+impl std::error::Error for Hold {}
+
+/// Marks the repairs that must be held back, except for the `allowed` risks. It only reads.
+pub async fn review_repairs(
+    run: &Reconciler<'_>,
+    store: &Store,
+    plan: &mut [Repair<'_>],
+    allowed: &[Risk],
+) -> anyhow::Result<()> {
+    let groups = groups(plan);
+    let may_repeat = allowed.contains(&Risk::Repeat);
+    let mut reviews = vec![Review { may_repeat, ..Review::default() }; plan.len()];
+    if !may_repeat {
+        for index in journal::find_resent(store, &groups).await? {
+            reviews[index].hold = Some(Hold::Repeat);
+        }
+    }
+    let mut searches = Vec::new();
+    for of_recipient in groups.chunk_by(|one, other| one.to.name == other.to.name) {
+        let records = of_recipient[0].to.open().await?;
+        let mut message_ids = HashMap::new();
+        for group in of_recipient {
+            searches.push(read_events(run, &records, group, allowed, &mut reviews, &mut message_ids).await?);
+        }
+        for index in find_marked(run, &records, message_ids).await? {
+            reviews[index].hold = Some(Hold::Recorded);
+        }
+    }
+    if !allowed.contains(&Risk::OutOfOrder) {
+        for search in &mut searches {
+            // An event that the consumer has or will get counts as a later event like any other.
+            search.retain(|index| !matches!(reviews[index].hold, Some(Hold::Recorded | Hold::Repeat)));
+            search.scan(run).await?;
+        }
+        for search in searches {
+            for (index, later_event) in search.finish().await? {
+                reviews[index].hold = Some(Hold::OutOfOrder { later_event });
+            }
+        }
+    }
+    share_holds(&groups, &mut reviews);
+    for (repair, review) in plan.iter_mut().zip(reviews) {
+        repair.review = Some(review);
+    }
+    Ok(())
+}
+
+/// Reviews what the group's own events show, and adds their indexes in the plan to `message_ids`.
+async fn read_events<'r>(
+    run: &Reconciler<'_>,
+    records: &Records,
+    group: &Group<'r>,
+    allowed: &[Risk],
+    reviews: &mut [Review],
+    message_ids: &mut HashMap<String, Vec<usize>>,
+) -> anyhow::Result<LaterEvents<'r>> {
+    let Group { from, to, .. } = *group;
+    let outbox = from.store.clone()?;
+    let mut search = LaterEvents::new(from, to);
+    for batch in group.events.chunks(EVENTS_MAX) {
+        let ids: Vec<&str> = batch.iter().map(|lost| lost.id).collect();
+        let rows = outbox.revisit_rows(&ids).await?;
+        let sequences = read_sequences(&outbox, &ids).await?;
+        let events: Vec<&Event> = rows.iter().map(|row| &row.walked.event).collect();
+        let found = records.look_up(from, &events).await?;
+        for (event, record) in events.into_iter().zip(found) {
+            let Some(lost) = batch.iter().find(|lost| lost.id == event.id.as_str()) else { continue };
+            let review = &mut reviews[lost.index];
+            let readers = other_readers(run, from, to, event);
+            review.rank = Rank::of(from, event, &sequences);
+            review.is_shared = !readers.is_empty();
+            if record.is_found() {
+                review.hold = Some(Hold::Recorded);
+            } else if review.is_shared && !allowed.contains(&Risk::OtherReaders) {
+                review.hold.get_or_insert(Hold::OtherReaders { names: Vec::from_iter(readers).join(", ") });
+            }
+            message_ids.entry(to.message_id(from, event)).or_default().push(lost.index);
+            search.add_lost(lost.index, event, review.rank);
+        }
+    }
+    Ok(search)
+}
+
+/// Returns the other queues and consumer groups that the configs show would get the event again.
+fn other_readers(run: &Reconciler<'_>, from: &Sender, to: &Recipient, event: &Event) -> BTreeSet<String> {
+    let config = &from.config;
+    let mut readers = BTreeSet::new();
+    let Some(receiver) = to.receiver() else { return readers };
+    if let Ok(route) = config.routes.resolve_from(&from.outbox.name, event) {
+        if config.destinations.get(&route.destination).is_some_and(can_address_queue) {
+            return readers;
+        }
+        readers.extend(reach::queues(config, &route, &event.event_type));
+    }
+    for other in &run.places.receivers {
+        if reach::reaches_consumer(config, &from.outbox.name, event, other) != Reach::Misses {
+            readers.insert(other.consumer.queue.clone());
+        }
+    }
+    readers.remove(&receiver.consumer.queue);
+    readers
+}
+
+/// Scans the markers for these ids if no index has them, and returns the plan's indexes of those that it finds.
+async fn find_marked(
+    run: &Reconciler<'_>,
+    records: &Records,
+    mut message_ids: HashMap<String, Vec<usize>>,
+) -> anyhow::Result<HashSet<usize>> {
+    let mut found = HashSet::new();
+    let Some(table) = records.unindexed_event_ids().await? else { return Ok(found) };
+    let mut behind = Position::new();
+    loop {
+        let started = Instant::now();
+        let page = table.typed_page(&behind, SCAN_ROWS).await?;
+        found.extend(page.kept.iter().filter_map(|row| message_ids.remove(row.cells[0].text()?)).flatten());
+        if page.rows < SCAN_ROWS {
+            return Ok(found);
+        }
+        behind = page.end;
+        (run.progress)(format!("{}: searching the markers for the lost events", records.recipient().name));
+        run.throttle(started, page.rows).await;
+    }
+}
+
+/// A replay that reaches several consumers is held back for all if it could harm one.
+fn share_holds(groups: &[Group<'_>], reviews: &mut [Review]) {
+    let all = || {
+        groups
+            .iter()
+            .flat_map(|group| group.events.iter().map(|lost| ((&group.from.name, lost.id), lost.index)))
+    };
+    let holds: HashMap<_, _> =
+        all().filter_map(|(event, index)| Some((event, reviews[index].hold.clone()?))).collect();
+    for (event, index) in all() {
+        let review = &mut reviews[index];
+        if review.is_shared && review.hold.is_none() {
+            review.hold = holds.get(&event).cloned();
+        }
+    }
+}

@@ -1,0 +1,33 @@
+//! Reads sent events for `consign reconcile --repair`, which may publish them without a relay.
+
+use std::collections::HashMap;
+
+use consign_core::event::EventId;
+use consign_core::ports::StoreError;
+
+use crate::operators::replay::ReplayFilter;
+use crate::operators::walk::OutboxRow;
+use crate::outbox::Outbox;
+
+/// Like [`Outbox::revisit_rows`], but reads the rows of a source table as its relay does, with all their headers.
+pub async fn read_as_published(outbox: &Outbox, ids: &[&str]) -> Result<Vec<OutboxRow>, StoreError> {
+    let mut rows = outbox.revisit_rows(ids).await?;
+    if let Some(kept) = &outbox.kept {
+        kept.read_as_published(&mut rows).await?;
+    }
+    Ok(rows)
+}
+
+/// Returns the column `sequence` of those events that are sent and have a number in it, by event id.
+pub async fn read_sequences(outbox: &Outbox, ids: &[&str]) -> Result<HashMap<String, i64>, StoreError> {
+    if let Some(kept) = &outbox.kept {
+        return kept.read_sequences(ids).await;
+    }
+    if ids.is_empty() || !outbox.prepared().await?.shape.has("sequence") {
+        return Ok(HashMap::new());
+    }
+    let filter =
+        ReplayFilter { ids: ids.iter().map(|id| EventId::stored(*id)).collect(), ..ReplayFilter::default() };
+    let events = outbox.replay_page(&filter, None, 1).await?.chosen.into_iter();
+    Ok(events.filter_map(|event| Some((event.event_id.to_string(), event.position.parse().ok()?))).collect())
+}
