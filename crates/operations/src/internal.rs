@@ -14,6 +14,7 @@ use crate::places::QueryError;
 pub use crate::push_replay::{PushReplay, push_replay_commands};
 pub use crate::reconcile::outcome::Unverified;
 pub use crate::reconcile::repair::review::{Hold, Risk, review_repairs};
+pub use crate::status::{OutboxesStatus, ServiceStatus, Status};
 use crate::trace::report::{Gap, Reason};
 
 /// Passes on the result of a query on one half of consign's tables, the outbox or the inbox. If the config does not use

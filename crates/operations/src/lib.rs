@@ -1,7 +1,7 @@
 //! Operator tasks that the command line and the dashboard share, so that both give the same results.
 //!
 //! - Inspect: [`trace`] follows one event, [`reconcile`] compares all events, [`doctor`] checks the setup,
-//!   [`dry_run`] tries one message, and [`stuck`] groups waiting events by error.
+//!   [`dry_run`] tries one message, `status` counts rows and messages, and [`stuck`] groups waiting events by error.
 //! - Repair: [`dead`] handles dead letters, [`effects`] in-doubt HTTP calls, and [`horizon`] limits replays
 //!   by age. [`pause`] stops destinations and consumers, and [`retry`] ends a backoff. `push_replay` lets
 //!   a replay reach push handlers.
@@ -26,5 +26,6 @@ mod push_replay;
 pub mod reach;
 pub mod reconcile;
 pub mod retry;
+mod status;
 pub mod stuck;
 pub mod trace;

@@ -1,4 +1,4 @@
-//! `consign status` with several outboxes, and with a missing table.
+//! `consign status` with several outboxes, with a missing table, and with reconciliation checks.
 
 use std::fs::File;
 use std::process::{Command, Stdio};
@@ -9,7 +9,7 @@ use sqlx::sqlite::{SqliteConnectOptions, SqlitePool};
 
 use super::on_both;
 use crate::harness::child::drain;
-use crate::harness::command::run_command;
+use crate::harness::command::{run_command, run_json, set_up};
 use crate::harness::{Child, Deployment, WAIT_LIMIT, path_text};
 
 on_both! {
@@ -102,6 +102,39 @@ async fn watch_continues_after_a_table_was_missing(deployment: Deployment) {
 
     watch.kill().unwrap();
     watch.wait().unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_last_run_of_a_declared_check_is_shown_without_changing_the_exit_code() {
+    let deployment = Deployment::on_sqlite_and_embedded().await;
+    let config = &deployment.config;
+    deployment.run("CREATE TABLE sale (id INT PRIMARY KEY); CREATE TABLE bill (id INT PRIMARY KEY); INSERT INTO sale VALUES (1)").await;
+    deployment.append_config(
+        "[reconcile]\nwork_folder = 'work'\n[[reconcile.check]]\nname = 'billed'\n\
+         left = { table = 'sale', key = '{id}' }\nright = { table = 'bill', key = '{id}' }",
+    );
+    set_up(config);
+    let shown = || run_json(&["status"], config, 0)["checks"][0].take();
+    let reconcile = || {
+        run_command(&["reconcile", "--check", "billed", "--grace", "0s"], config);
+        shown()
+    };
+    assert_eq!(shown()["result"], "never_run");
+
+    let found = reconcile();
+    assert!(found["missing"] == 1 && found["age_seconds"].is_u64(), "{found}");
+    run_command(&["status"], config)
+        .assert_stdout(0, &["age_seconds", "check \"billed\" found discrepancies"]);
+
+    deployment.run("INSERT INTO bill VALUES (1)").await;
+    assert_eq!(reconcile()["result"], "clean");
+
+    deployment.run("DROP TABLE bill").await;
+    let failed = reconcile();
+    assert!(
+        failed["result"] == "failed" && failed["error"].is_string() && failed["missing"].is_null(),
+        "{failed}"
+    );
 }
 
 async fn until(what: &str, condition: impl Fn() -> bool) {

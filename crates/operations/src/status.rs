@@ -1,0 +1,296 @@
+//! The current counts of a service's databases and brokers, with stuck events and messages grouped by their last error.
+//!
+//! [`Status`] serializes to the document of `consign status --json`, so its field names are API.
+//!
+//! - `outboxes`, `consumers` and `checks` read their parts, and `waiting` groups stuck events and messages.
+//! - `notes` collects what fits no table, and `summary` selects the worst of many outboxes.
+
+use consign_config::internal::has_shards;
+use consign_config::parts::Store;
+use consign_config::{At, Config};
+use consign_core::ports::StoreError;
+use consign_core::problem::Problem;
+use consign_core::transaction::marker::MarkerStore;
+use consign_store::diagnostic::counted;
+use consign_store::internal::{check_not_hidden, is_missing};
+use consign_store::mapping::Identifier;
+use consign_store::status::{HeldDeliveries, InboxStatus};
+use serde::Serialize;
+use serde_json::Value;
+
+use crate::internal::is_unavailable;
+use crate::output::Exit;
+use crate::pause::{self, Pause};
+
+mod checks;
+mod consumers;
+mod notes;
+mod outboxes;
+mod summary;
+mod waiting;
+
+use checks::CheckRow;
+use consumers::{BacklogRow, ConsumerRow, PushRow};
+use notes::Notes;
+pub use outboxes::OutboxesStatus;
+use waiting::WaitingMessages;
+
+#[derive(Debug, Serialize)]
+pub struct Status {
+    #[serde(flatten)]
+    pub outboxes: OutboxesStatus,
+    /// `None` if the database of `[store]` is unavailable, and the config has outboxes in other databases.
+    #[serde(flatten)]
+    pub service: Option<ServiceStatus>,
+    /// Whether every required lookup succeeded.
+    pub complete: bool,
+    pub notes: Notes,
+}
+
+/// Everything that does not belong to one outbox.
+#[derive(Debug, Default, Serialize)]
+pub struct ServiceStatus {
+    pub problems: Vec<ProblemRow>,
+    pub pauses: Vec<PauseRow>,
+    pub inbox: InboxRow,
+    pub waiting_messages: Vec<WaitingMessages>,
+    pub transactions: Vec<TransactionRow>,
+    /// Each broker adapter defines the keys of its entries in `queues` and `groups`.
+    pub queues: Vec<Value>,
+    pub groups: Vec<Value>,
+    pub consumers: Vec<ConsumerRow>,
+    pub pushes: Vec<PushRow>,
+    /// The queues of consumers with `external = true`.
+    pub external: Vec<BacklogRow>,
+    /// The queues of the other consumers, if their broker has no entries in `queues` or `groups`.
+    pub backlogs: Vec<BacklogRow>,
+    pub checks: Vec<CheckRow>,
+}
+
+/// A problem that a running process reports.
+#[derive(Debug, Serialize)]
+pub struct ProblemRow {
+    pub code: &'static str,
+    pub subject: String,
+    pub error: String,
+    pub fix: String,
+}
+
+#[derive(Debug, Serialize)]
+pub struct PauseRow {
+    /// `destination` or `consumer`.
+    pub paused: &'static str,
+    pub name: String,
+    pub since_utc: String,
+    pub seconds: u64,
+    pub actor: String,
+    pub note: Option<String>,
+}
+
+/// A count is `None` if its table is missing or its query timed out.
+#[derive(Debug, Default, Serialize)]
+pub struct InboxRow {
+    pub markers: Option<u64>,
+    pub conflicts: Option<u64>,
+    pub dead_deliveries: Option<u64>,
+    pub parked_deliveries: Option<u64>,
+    pub held_deliveries: Vec<HeldRow>,
+}
+
+/// The messages of one consumer that failed while no other message succeeded.
+#[derive(Debug, Serialize)]
+pub struct HeldRow {
+    pub consumer: String,
+    pub deliveries: u64,
+    pub seconds: f64,
+    pub reason: String,
+}
+
+/// The transactional messages whose outcome the broker has not confirmed.
+#[derive(Debug, Serialize)]
+pub struct TransactionRow {
+    pub store: String,
+    pub unconfirmed: u64,
+    pub oldest_unconfirmed_seconds: Option<f64>,
+}
+
+impl Status {
+    /// Reads the inbox, the brokers, and all outboxes or `only` one. A count that times out becomes a note.
+    pub async fn read(config: &Config, store: &Store, only: Option<&str>) -> anyhow::Result<Self> {
+        let mut notes = Notes::default();
+        let mut outboxes = outboxes::read(config, store, only, &mut notes).await?;
+        let service = match read_service(config, store, &mut outboxes, &mut notes).await {
+            // The outboxes in other databases do not depend on that of `[store]`.
+            Err(error) if has_shards(config) && is_unavailable(&error) => {
+                notes.fail(format!("the database of [store] is unavailable: {error:#}"));
+                None
+            }
+            service => Some(service?),
+        };
+        Ok(Self { outboxes, service, complete: !notes.has_failure, notes })
+    }
+
+    pub fn exit(&self) -> Exit {
+        if !self.complete {
+            Exit::Failed
+        } else if self.outboxes.effects.iter().any(|calls| calls.doubled > 0) {
+            Exit::Findings
+        } else {
+            Exit::Fine
+        }
+    }
+}
+
+async fn read_service(
+    config: &Config,
+    store: &Store,
+    outboxes: &mut OutboxesStatus,
+    notes: &mut Notes,
+) -> anyhow::Result<ServiceStatus> {
+    let inbox = read_inbox(config, store, notes).await?;
+    // Group the waiting messages by error only if there may be any. Messages that are older than a marker purge are
+    // stored as dead deliveries.
+    let may_wait = inbox.parked.is_some_and(|parked| parked > 0 || inbox.dead_deliveries != Some(0))
+        || inbox.gave_up.contains(&"parked_deliveries");
+    let waiting_messages = if may_wait { waiting::messages(config, store, notes).await? } else { Vec::new() };
+    let transactions = read_transactions(config, store).await?;
+    let queues = read_queues(config, notes).await?;
+    let groups = read_groups(config, notes).await?;
+    let pauses = notes.unless_failed("the pauses", pause::list(config, store).await).unwrap_or_default();
+    let problems =
+        notes.unless_failed("the problems of running processes", read_problems(config, store).await);
+    let pauses = pauses.into_iter().map(|pause| pause_row(config, pause, notes)).collect();
+    let pushes = consumers::separate_pushes(config, store, outboxes, notes).await?;
+    let (external, backlogs) = consumers::read_backlogs(config, &queues, notes).await;
+    Ok(ServiceStatus {
+        problems: problems.iter().map(problem_row).collect(),
+        pauses,
+        inbox: inbox_row(inbox, &pushes),
+        waiting_messages,
+        transactions,
+        queues,
+        groups,
+        consumers: consumers::list(config),
+        pushes,
+        external,
+        backlogs,
+        checks: checks::read(config, store, notes).await,
+    })
+}
+
+/// Counts the rows of the inbox. Notes the counts that timed out, and the tables that are hidden from the account.
+async fn read_inbox(config: &Config, store: &Store, notes: &mut Notes) -> anyhow::Result<InboxStatus> {
+    let inbox = store.inbox(config)?.status().await?;
+    notes.timed_out("inbox", &inbox.gave_up);
+    for (table, count) in [
+        (config.inbox.table.as_str(), inbox.markers),
+        ("consign_conflict", inbox.conflicts),
+        ("consign_dead_delivery", inbox.dead_deliveries),
+        ("consign_parked_delivery", inbox.parked),
+    ] {
+        if config.consumes() && count.is_none() && inbox.gave_up.is_empty() {
+            notes.unless_failed(table, check_not_hidden(&store.home, Identifier::table(table)?).await);
+        }
+    }
+    for held in &inbox.held {
+        notes.warn(held_note(held));
+    }
+    Ok(inbox)
+}
+
+/// Describes messages that failed while no other message succeeded. Their errors appear in a separate table.
+fn held_note(held: &HeldDeliveries) -> String {
+    format!(
+        "consumer {:?}: {} failed in the last {} s while the same process applied no other message; it retries \
+         every few seconds, so fixing the cause is enough",
+        held.consumer,
+        counted(held.deliveries, "message"),
+        held.age.as_secs(),
+    )
+}
+
+fn inbox_row(inbox: InboxStatus, pushes: &[PushRow]) -> InboxRow {
+    // A dead push counts as a dead letter of its consumer.
+    let dead_pushes: u64 = pushes.iter().filter_map(|row| row.dead).sum();
+    let held = inbox.held.into_iter().map(|HeldDeliveries { consumer, deliveries, age, reason }| HeldRow {
+        consumer,
+        deliveries,
+        seconds: age.as_secs_f64(),
+        reason,
+    });
+    InboxRow {
+        markers: inbox.markers,
+        conflicts: inbox.conflicts,
+        dead_deliveries: inbox.dead_deliveries.map(|dead| dead + dead_pushes),
+        parked_deliveries: inbox.parked,
+        held_deliveries: held.collect(),
+    }
+}
+
+async fn read_transactions(config: &Config, store: &Store) -> anyhow::Result<Vec<TransactionRow>> {
+    let Some(transaction) = &config.transaction else { return Ok(Vec::new()) };
+    let standing = store.transaction_markers(transaction).standing().await?;
+    Ok(vec![TransactionRow {
+        store: transaction.store.as_str().into(),
+        unconfirmed: standing.unconfirmed,
+        oldest_unconfirmed_seconds: standing.oldest_unconfirmed.map(|age| age.as_secs_f64()),
+    }])
+}
+
+async fn read_queues(config: &Config, notes: &mut Notes) -> anyhow::Result<Vec<Value>> {
+    let mut queues = Vec::new();
+    for (name, destination) in &config.destinations {
+        for queue in destination.status(At { config, name }).await? {
+            if let Some(error) = queue["error"].as_str() {
+                notes.fail(format!("queue {} cannot be read: {error}", queue["queue"]));
+            }
+            queues.push(queue);
+        }
+    }
+    Ok(queues)
+}
+
+async fn read_groups(config: &Config, notes: &mut Notes) -> anyhow::Result<Vec<Value>> {
+    let mut groups = Vec::new();
+    for (name, destination) in &config.destinations {
+        for mut group in destination.lag().await? {
+            group["destination"] = name.as_str().into();
+            for text in group["notes"].as_array().into_iter().flatten().filter_map(Value::as_str) {
+                notes.warn(format!("group {}: {text}", group["group"]));
+            }
+            // The group's notes say why its lag could not be read.
+            notes.has_failure |= group.get("lag").is_none();
+            groups.push(group);
+        }
+    }
+    Ok(groups)
+}
+
+/// Returns the problems that the running processes of this config report. [`Store::problems`] alone hides errors.
+async fn read_problems(config: &Config, store: &Store) -> Result<Vec<Problem>, StoreError> {
+    match store.home.problems().await {
+        Err(error) if is_missing(&error) => Ok(Vec::new()),
+        Ok(all) if !all.is_empty() => Ok(store.problems(config).await),
+        none => none,
+    }
+}
+
+fn problem_row(problem: &Problem) -> ProblemRow {
+    let finding = problem.finding();
+    ProblemRow { code: finding.code, subject: finding.subject, error: finding.text, fix: finding.fix }
+}
+
+fn pause_row(config: &Config, pause: Pause, notes: &mut Notes) -> PauseRow {
+    let Pause { kind, name, by, since, age, .. } = pause;
+    for other in pause::together(config, kind, &name).into_iter().filter(|other| *other != name) {
+        notes.warn(format!("consumer {other:?} shares a queue with the paused {name:?}, so it waits too"));
+    }
+    PauseRow {
+        paused: kind.word(),
+        name,
+        since_utc: since.split('.').next().unwrap_or_default().into(),
+        seconds: age.as_secs(),
+        actor: by.actor,
+        note: by.detail,
+    }
+}

@@ -1,0 +1,148 @@
+//! The part of a status about each consumer: its pushes, and its queues.
+//!
+//! A *push* is a message that a consumer with `push_to` has stored in the outbox, for the relay to deliver over HTTP.
+//! The status shows it under its consumer, not as an event. An *external* consumer reads its queue itself.
+
+use consign_config::parts::Store;
+use consign_config::{Config, ConsumerConfig, DestinationConfig, Reads};
+use consign_core::ports::StoreError;
+use futures_util::future::join_all;
+use serde::Serialize;
+use serde_json::Value;
+
+use super::notes::Notes;
+use super::outboxes::{OutboxCounts, OutboxesStatus, subject};
+use crate::external::{self, DeadQueue};
+use crate::internal::is_failed_query;
+use crate::push;
+
+#[derive(Debug, Serialize)]
+pub struct ConsumerRow {
+    pub consumer: String,
+    pub queue: String,
+    pub handling: String,
+}
+
+/// The pushes of one consumer. A count is `None` if its query timed out.
+#[derive(Debug, Default, Serialize)]
+pub struct PushRow {
+    pub consumer: String,
+    pub waiting: Option<u64>,
+    pub sending: Option<u64>,
+    pub applied: Option<u64>,
+    pub dead: Option<u64>,
+    pub discarded: Option<u64>,
+}
+
+/// The depths of a consumer's queue and of its dead-letter queue. A depth is `None` if it cannot be read.
+#[derive(Debug, Serialize)]
+pub struct BacklogRow {
+    pub consumer: String,
+    pub queue: String,
+    pub waiting: Option<u64>,
+    pub dead_letter_queue: Option<String>,
+    pub dead: Option<u64>,
+}
+
+/// Selects one count of a row.
+type Count<Row> = fn(&mut Row) -> &mut Option<u64>;
+
+/// Each status, with its count for the outbox and its count for a consumer's pushes.
+const STATUSES: [(&str, Count<OutboxCounts>, Count<PushRow>); 5] = [
+    ("NEW", |outbox| &mut outbox.new, |pushes| &mut pushes.waiting),
+    ("SENDING", |outbox| &mut outbox.sending, |pushes| &mut pushes.sending),
+    ("SENT", |outbox| &mut outbox.sent, |pushes| &mut pushes.applied),
+    ("DEAD", |outbox| &mut outbox.dead, |pushes| &mut pushes.dead),
+    ("DISCARDED", |outbox| &mut outbox.discarded, |pushes| &mut pushes.discarded),
+];
+
+pub(super) fn list(config: &Config) -> Vec<ConsumerRow> {
+    let rows = config.consumers.iter().map(|ConsumerConfig { consumer, queue, .. }| ConsumerRow {
+        consumer: consumer.name().into(),
+        queue: queue.clone(),
+        handling: consumer.handling().to_string(),
+    });
+    rows.collect()
+}
+
+/// Takes the pushes out of the outbox's counts, and returns their counts by consumer.
+pub(super) async fn separate_pushes(
+    config: &Config,
+    store: &Store,
+    outboxes: &mut OutboxesStatus,
+    notes: &mut Notes,
+) -> anyhow::Result<Vec<PushRow>> {
+    let Some(outbox) = config.push_outbox() else { return Ok(Vec::new()) };
+    let names = config.push_consumers().map(|it| it.consumer.name().to_owned());
+    let mut rows: Vec<PushRow> = names.map(|consumer| PushRow { consumer, ..PushRow::default() }).collect();
+    let mut own_notes = Notes::default();
+    for (status, event_count, push_count) in STATUSES {
+        let found = match push::count(config, &store.outbox(outbox)?, status).await {
+            Err(StoreError::Contended(_)) => {
+                let subject = format!("{} counts pushes as {}", subject(outbox), status.to_lowercase());
+                own_notes.timed_out(&subject, &["their number"]);
+                continue;
+            }
+            found => found?,
+        };
+        for row in &mut rows {
+            *push_count(row) = found.pushes.get(&row.consumer).copied();
+        }
+        let own = outboxes.rows.iter_mut().find(|row| row.name == outbox.name);
+        if let Some(counts) = own.and_then(|row| row.counts.as_mut()) {
+            *event_count(counts) = Some(found.events);
+        }
+    }
+    notes.append_for_outbox(&outbox.name, own_notes);
+    Ok(rows)
+}
+
+/// Returns the backlogs of the external consumers, and then those of the other consumers whose broker has no entry in
+/// `listed_queues`.
+pub(super) async fn read_backlogs(
+    config: &Config,
+    listed_queues: &[Value],
+    notes: &mut Notes,
+) -> (Vec<BacklogRow>, Vec<BacklogRow>) {
+    let selected = config.consumers.iter().filter(|it| {
+        let is_listed = listed_queues.iter().any(|queue| queue["destination"] == it.source.as_str());
+        it.is_external()
+            || !is_listed && config.destinations.get(&it.source).is_some_and(reports_queue_depths)
+    });
+    let readings = selected.map(|consumer| async move { (consumer, read_backlog(config, consumer).await) });
+    let mut external = Vec::new();
+    let mut own = Vec::new();
+    for (consumer, (row, errors)) in join_all(readings).await {
+        for error in errors {
+            // The state of consign's own consumers is in the database, so their status does not require the broker.
+            notes.has_failure |= consumer.is_external() && is_failed_query(&error);
+            notes.warn(format!("consumer {:?}: {error:#}", row.consumer));
+        }
+        let rows = if consumer.is_external() { &mut external } else { &mut own };
+        rows.push(row);
+    }
+    (external, own)
+}
+
+fn reports_queue_depths(broker: &DestinationConfig) -> bool {
+    broker.reads() == Reads::Queues
+        && matches!(broker.create_inspector(), Ok(Some(inspector)) if inspector.create_counter().is_some())
+}
+
+/// Returns the depths of a consumer's queues, and an error for each that cannot be read.
+async fn read_backlog(config: &Config, consumer: &ConsumerConfig) -> (BacklogRow, Vec<anyhow::Error>) {
+    let dead_queue = DeadQueue::of(config, consumer);
+    let (waiting, dead) = tokio::join!(external::depth(config, consumer, &consumer.queue), async {
+        Some(dead_queue?.depth().await)
+    });
+    let mut errors = Vec::new();
+    let mut noted = |depth: anyhow::Result<u64>| depth.map_err(|error| errors.push(error)).ok();
+    let row = BacklogRow {
+        consumer: consumer.consumer.name().into(),
+        queue: consumer.queue.clone(),
+        waiting: noted(waiting),
+        dead_letter_queue: dead_queue.map(|queue| queue.name.into()),
+        dead: dead.and_then(noted),
+    };
+    (row, errors)
+}

@@ -1,0 +1,79 @@
+//! The notes below the tables of a status, some of which report a lookup that failed.
+
+use std::fmt::Display;
+
+use serde::{Serialize, Serializer};
+
+/// Serializes to the list of its texts.
+#[derive(Debug, Default)]
+pub struct Notes {
+    notes: Vec<Note>,
+    /// Whether a required lookup failed, so that the status is incomplete.
+    pub(super) has_failure: bool,
+}
+
+#[derive(Debug)]
+struct Note {
+    /// The outbox that the note is about.
+    outbox: Option<String>,
+    is_problem: bool,
+    text: String,
+}
+
+impl Notes {
+    pub fn texts(&self) -> impl Iterator<Item = &str> {
+        self.notes.iter().map(|note| note.text.as_str())
+    }
+
+    /// Adds a note that needs no action.
+    pub(super) fn inform(&mut self, text: String) {
+        self.notes.push(Note { outbox: None, is_problem: false, text });
+    }
+
+    /// Adds a note about a problem. It does not change the exit code.
+    pub(super) fn warn(&mut self, text: String) {
+        self.notes.push(Note { outbox: None, is_problem: true, text });
+    }
+
+    /// Adds a note about a required lookup that failed.
+    pub(super) fn fail(&mut self, text: String) {
+        self.warn(text);
+        self.has_failure = true;
+    }
+
+    /// Names the counts whose queries timed out, if there are any.
+    pub(super) fn timed_out(&mut self, subject: &str, numbers: &[&str]) {
+        if !numbers.is_empty() {
+            self.fail(format!("{subject}: the query timed out for {}", numbers.join(", ")));
+        }
+    }
+
+    /// Returns the result of a lookup of `what`. If the lookup failed, notes that and returns the default value.
+    pub(super) fn unless_failed<T: Default>(&mut self, what: &str, answer: Result<T, impl Display>) -> T {
+        answer.unwrap_or_else(|error| {
+            self.fail(format!("{what} cannot be read: {error}"));
+            T::default()
+        })
+    }
+
+    /// Adds notes that are all about one outbox.
+    pub(super) fn append_for_outbox(&mut self, outbox: &str, other: Self) {
+        self.has_failure |= other.has_failure;
+        self.notes.extend(other.notes.into_iter().map(|note| Note { outbox: Some(outbox.into()), ..note }));
+    }
+
+    pub(super) fn count_problems(&self, outbox: &str) -> usize {
+        self.notes.iter().filter(|note| note.is_problem && note.outbox.as_deref() == Some(outbox)).count()
+    }
+
+    /// Keeps the general notes, and those about the selected outboxes.
+    pub(super) fn retain_outboxes(&mut self, is_selected: impl Fn(&str) -> bool) {
+        self.notes.retain(|note| note.outbox.as_deref().is_none_or(&is_selected));
+    }
+}
+
+impl Serialize for Notes {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_seq(self.texts())
+    }
+}

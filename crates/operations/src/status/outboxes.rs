@@ -1,0 +1,331 @@
+//! The part of a status about outboxes.
+
+use std::time::Duration;
+
+use consign_config::internal::for_each_outbox;
+use consign_config::parts::{self, Store};
+use consign_config::{Config, OutboxConfig};
+use consign_core::internal::SPACE_IN_ROUTE_KEY;
+use consign_core::ports::StoreError;
+use consign_store::order::OrderStatus;
+use consign_store::status::{Stuck, UntakenRows};
+use serde::Serialize;
+
+use super::notes::Notes;
+use super::waiting::{self, WaitingEvents};
+use crate::effects::Open;
+use crate::internal::is_unavailable;
+use crate::push;
+
+#[derive(Debug, Default, Serialize)]
+pub struct OutboxesStatus {
+    #[serde(rename = "outbox")]
+    pub rows: Vec<OutboxRow>,
+    pub order: Vec<OrderRow>,
+    pub stuck: Vec<FailingRoute>,
+    pub effects: Vec<OpenCalls>,
+    pub waiting_events: Vec<WaitingEvents>,
+}
+
+#[derive(Debug, Serialize)]
+pub struct OutboxRow {
+    pub name: String,
+    /// `None` if the outbox cannot be read.
+    #[serde(flatten)]
+    pub counts: Option<OutboxCounts>,
+}
+
+/// See [`consign_store::status::OutboxStatus`] for the meaning of the counts.
+#[derive(Debug, Default, Serialize)]
+pub struct OutboxCounts {
+    pub new: Option<u64>,
+    pub sending: Option<u64>,
+    pub sent: Option<u64>,
+    pub dead: Option<u64>,
+    pub discarded: Option<u64>,
+    pub expired: Option<u64>,
+    pub fenced: Option<u64>,
+    pub oldest_pending_seconds: Option<f64>,
+    /// The relay that is the leader.
+    pub owner: Option<String>,
+    pub untaken: Vec<UnclaimableRows>,
+    pub source: Option<SourceRow>,
+    /// The older JSON key for `source`.
+    pub append_only: Option<SourceRow>,
+}
+
+/// Rows that relays cannot claim. The count is capped, so there may be more.
+#[derive(Debug, Serialize)]
+pub struct UnclaimableRows {
+    pub reason: &'static str,
+    pub rows: u64,
+    pub example: Option<String>,
+    pub text: String,
+    pub fix: String,
+}
+
+/// The counts of a source table.
+#[derive(Clone, Debug, Serialize)]
+pub struct SourceRow {
+    pub table: String,
+    pub adopted: bool,
+    pub waiting: u64,
+    /// The rows that stay because they cannot be read, moved, marked or deleted.
+    pub passed_by: u64,
+    pub deleted_by_others: u64,
+}
+
+/// How relays share an ordered outbox, and which aggregates are blocked by a dead event.
+#[derive(Debug, Serialize)]
+pub struct OrderRow {
+    pub name: String,
+    pub relays: Vec<RelayRow>,
+    pub free_partitions: u64,
+    pub blocked: Vec<BlockedRow>,
+}
+
+#[derive(Debug, Serialize)]
+pub struct RelayRow {
+    pub relay: String,
+    pub partitions: u64,
+}
+
+#[derive(Debug, Serialize)]
+pub struct BlockedRow {
+    pub aggregate_type: Option<String>,
+    pub aggregate_id: String,
+    pub dead: u64,
+    pub waiting: u64,
+}
+
+/// A route on which events keep failing.
+#[derive(Debug, Serialize)]
+pub struct FailingRoute {
+    pub outbox: String,
+    pub circuit: String,
+    /// The older JSON key for `circuit`.
+    way: String,
+    pub destination: String,
+    pub event_type: String,
+    pub route_key: String,
+    pub since_seconds: f64,
+    /// Whether the route's circuit breaker is open.
+    pub paused: bool,
+    pub waiting: Option<u64>,
+    pub reason: String,
+}
+
+/// The in-doubt and duplicated calls to one provider.
+#[derive(Debug, Serialize)]
+pub struct OpenCalls {
+    pub outbox: String,
+    pub destination: String,
+    pub in_doubt: u64,
+    /// The older JSON key for `in_doubt`.
+    doubtful: u64,
+    pub doubled: u64,
+}
+
+/// Reads all outboxes, or `only` one. If the config has several, one that cannot be read gets a note.
+pub(super) async fn read(
+    config: &Config,
+    store: &Store,
+    only: Option<&str>,
+    notes: &mut Notes,
+) -> anyhow::Result<OutboxesStatus> {
+    let selected = config.outboxes.iter().filter(|outbox| only.is_none_or(|name| name == outbox.name));
+    let mut all = OutboxesStatus::default();
+    for (outbox, found) in for_each_outbox(selected, |outbox| read_one(config, store, outbox)).await {
+        match found {
+            Ok((found, own_notes)) => {
+                all.rows.extend(found.rows);
+                all.order.extend(found.order);
+                all.stuck.extend(found.stuck);
+                all.effects.extend(found.effects);
+                all.waiting_events.extend(found.waiting_events);
+                notes.append_for_outbox(&outbox.name, own_notes);
+            }
+            Err(error) if !config.produces() && parts::missing_schema(&error).is_some() => {}
+            Err(error)
+                if config.outboxes.len() > 1 || outbox.database.is_some() && is_unavailable(&error) =>
+            {
+                let problem =
+                    if is_unavailable(&error) { "its database is unavailable" } else { "it cannot be read" };
+                let mut own_notes = Notes::default();
+                own_notes.fail(format!("{}: {problem}: {error:#}", subject(outbox)));
+                notes.append_for_outbox(&outbox.name, own_notes);
+                all.rows.push(OutboxRow { name: outbox.name.clone(), counts: None });
+            }
+            Err(error) => return Err(error.context(subject(outbox))),
+        }
+    }
+    Ok(all)
+}
+
+pub(super) fn subject(outbox: &OutboxConfig) -> String {
+    format!("outbox {:?}", outbox.name)
+}
+
+/// Begins a note with the outbox's name, if the config has several outboxes.
+fn qualify(config: &Config, outbox: &OutboxConfig, note: String) -> String {
+    if config.outboxes.len() == 1 { note } else { format!("{}: {note}", subject(outbox)) }
+}
+
+async fn read_one(
+    config: &Config,
+    store: &Store,
+    outbox: &OutboxConfig,
+) -> anyhow::Result<(OutboxesStatus, Notes)> {
+    let subject = subject(outbox);
+    let mut notes = Notes::default();
+    let status = store.outbox_status(config, outbox).await?;
+    let owner = store.outbox(outbox)?.owner().await?;
+    if let Some(owner) = &owner {
+        notes.inform(format!(
+            "{subject}: {owner} is the leader; events that it is publishing are counted as new"
+        ));
+    } else if config.has_leader(outbox) {
+        notes.warn(format!("{subject}: no relay is the leader"));
+    }
+    let source = read_source(config, store, outbox, &mut notes).await?;
+    let counts = OutboxCounts {
+        new: status.new,
+        sending: status.sending,
+        sent: status.sent,
+        dead: status.dead,
+        discarded: status.discarded,
+        expired: status.expired,
+        fenced: status.fenced,
+        oldest_pending_seconds: status.oldest_pending.map(|age| age.as_secs_f64()),
+        owner,
+        untaken: status.untaken.into_iter().map(unclaimable_rows).collect(),
+        append_only: source.clone(),
+        source,
+    };
+    let mut found = OutboxesStatus {
+        rows: vec![OutboxRow { name: outbox.name.clone(), counts: Some(counts) }],
+        order: Vec::new(),
+        stuck: status.stuck.into_iter().map(|stuck| failing_route(&outbox.name, stuck)).collect(),
+        effects: read_open_calls(config, store, outbox, &mut notes).await?,
+        waiting_events: waiting::events(config, store, outbox, &mut notes).await?,
+    };
+    notes.timed_out(&subject, &status.gave_up);
+    match store.order_status(config, outbox).await {
+        Ok(None) => {}
+        Ok(Some(order)) => {
+            if order.free > 0 {
+                notes.warn(format!(
+                    "{subject}: no relay holds {} of its partitions, so their events are not being published",
+                    order.free
+                ));
+            }
+            found.order.push(order_row(&outbox.name, order));
+        }
+        Err(error) if is_contended(&error) => notes.timed_out(&subject, &["order"]),
+        Err(error) => return Err(error),
+    }
+    Ok((found, notes))
+}
+
+fn is_contended(error: &anyhow::Error) -> bool {
+    error.chain().any(|cause| matches!(cause.downcast_ref(), Some(StoreError::Contended(_))))
+}
+
+/// Counts the rows of the outbox's source table, if it has one, and adds its problems to `notes`.
+async fn read_source(
+    config: &Config,
+    store: &Store,
+    outbox: &OutboxConfig,
+    notes: &mut Notes,
+) -> anyhow::Result<Option<SourceRow>> {
+    const COUNTED_MAX: u32 = 1_000_000;
+    let Some(table) = &outbox.append_only else { return Ok(None) };
+    // The outbox's own table is the retry table.
+    let retries = store.outbox(outbox)?;
+    let status = retries.intake(table.clone()).status(COUNTED_MAX).await?;
+    // A finding without a fix says that all is well.
+    for finding in retries.append_only_findings(table).await?.iter().filter(|it| !it.fix.is_empty()) {
+        notes.warn(qualify(
+            config,
+            outbox,
+            format!("{}: {}; {}", finding.subject, finding.text, finding.fix),
+        ));
+    }
+    Ok(Some(SourceRow {
+        table: table.table.as_str().into(),
+        // Only a table without a sent marker waits for `consign adopt` to decide about its existing rows.
+        adopted: status.adopted.is_some() || !table.is_append_only(),
+        waiting: status.waiting,
+        passed_by: status.passed_by,
+        deleted_by_others: retries.deleted_by_others(table).await?,
+    }))
+}
+
+/// Counts the open calls of each provider, and adds the first few duplicates to `notes`.
+async fn read_open_calls(
+    config: &Config,
+    store: &Store,
+    outbox: &OutboxConfig,
+    notes: &mut Notes,
+) -> anyhow::Result<Vec<OpenCalls>> {
+    const DUPLICATES_SHOWN: u32 = 5;
+    let table = store.outbox(outbox)?;
+    let mut rows = Vec::new();
+    for (name, _) in config.providers() {
+        let open = push::open_calls(config, &table, name.as_str(), Duration::ZERO, DUPLICATES_SHOWN).await?;
+        for call in open.doubles.iter().map(Open::doubled) {
+            notes.warn(qualify(
+                config,
+                outbox,
+                format!("the HTTP call of event {} {}", call.event_id, call.text),
+            ));
+        }
+        rows.push(OpenCalls {
+            outbox: outbox.name.clone(),
+            destination: name.as_str().into(),
+            in_doubt: open.doubtful,
+            doubtful: open.doubtful,
+            doubled: open.doubled,
+        });
+    }
+    Ok(rows)
+}
+
+fn unclaimable_rows(UntakenRows { rows, example, finding }: UntakenRows) -> UnclaimableRows {
+    UnclaimableRows { reason: finding.code, rows, example, text: finding.text, fix: finding.fix }
+}
+
+fn failing_route(outbox: &str, stuck: Stuck) -> FailingRoute {
+    // `way` is the route's destination, event type and key, separated by spaces.
+    let (destination, rest) = stuck.way.split_once(' ').unwrap_or_default();
+    let (event_type, route_key) = rest.rsplit_once(' ').unwrap_or_default();
+    let circuit = stuck.way.replace(SPACE_IN_ROUTE_KEY, " ");
+    FailingRoute {
+        outbox: outbox.into(),
+        way: circuit.clone(),
+        circuit,
+        destination: destination.into(),
+        event_type: event_type.into(),
+        route_key: route_key.replace(SPACE_IN_ROUTE_KEY, " "),
+        since_seconds: stuck.since.as_secs_f64(),
+        paused: stuck.paused,
+        waiting: stuck.waiting,
+        reason: stuck.reason,
+    }
+}
+
+fn order_row(outbox: &str, order: OrderStatus) -> OrderRow {
+    let relays = order.relays.into_iter().map(|it| RelayRow { relay: it.relay, partitions: it.partitions });
+    let blocked = order.blocked.into_iter().map(|it| BlockedRow {
+        aggregate_type: it.aggregate_type,
+        aggregate_id: it.aggregate_id,
+        dead: it.dead,
+        waiting: it.waiting,
+    });
+    OrderRow {
+        name: outbox.into(),
+        relays: relays.collect(),
+        free_partitions: order.free,
+        blocked: blocked.collect(),
+    }
+}
