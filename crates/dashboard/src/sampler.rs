@@ -221,12 +221,9 @@ pub(crate) fn list_other_queues(config: &Config, destination: &DestinationName) 
     let senders =
         config.consumers.iter().filter(|it| it.dead_letter.iter().any(|to| to.destination == *destination));
     let unread = declared.into_iter().filter(|queue| !is_read(queue)).map(str::to_owned);
-    let of_external =
+    let of_broker =
         dead_queues(config).filter(|it| it.consumer.source == *destination).map(|it| it.name.into());
-    unread
-        .chain(senders.flat_map(|consumer| dead_letter_queues(config, consumer)))
-        .chain(of_external)
-        .collect()
+    unread.chain(senders.flat_map(|consumer| dead_letter_queues(config, consumer))).chain(of_broker).collect()
 }
 
 /// Returns the queues of one broker that [`poll_other_queues`] polls, each with the gauges of its depth.
@@ -238,10 +235,11 @@ fn other_gauges(dashboard: &Dashboard, destination: &DestinationName) -> BTreeMa
             registry.gauge(OTHER_QUEUE_MESSAGES, &[("destination", destination.as_str()), ("queue", &queue)]);
         gauges.entry(queue).or_default().push(gauge);
     }
-    for consumer in config.consumers.iter().filter(|it| it.is_external() && it.source == *destination) {
+    for consumer in config.consumers.iter().filter(|it| it.source == *destination) {
         let dead = DeadQueue::of(config, consumer).map(|queue| (DEAD_QUEUE_MESSAGES, queue.name));
         // A relay does not run `poll_brokers`, and may be the only process.
-        let backlog = (!dashboard.watches_inbox).then_some((QUEUE_MESSAGES, consumer.queue.as_str()));
+        let backlog = (consumer.is_external() && !dashboard.watches_inbox)
+            .then_some((QUEUE_MESSAGES, consumer.queue.as_str()));
         for (metric, queue) in dead.into_iter().chain(backlog) {
             let gauge = registry.gauge(metric, &[("consumer", consumer.consumer.name())]);
             gauges.entry(queue.into()).or_default().push(gauge);

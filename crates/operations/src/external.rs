@@ -1,4 +1,4 @@
-//! The queues of consumers with `external = true`. Their backlog and dead letters are at the broker, not in a table.
+//! The backlog and the dead letters that a consumer has at its broker, outside of consign's tables.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use crate::places::query_within;
 /// The time limit for connecting to a broker and reading the depth of a queue.
 const TIMEOUT: Duration = Duration::from_secs(10);
 
-/// The queue to which the broker moves the messages that an external consumer rejects.
+/// The queue to which the broker moves the messages that a consumer rejects, or that exceed the delivery limit.
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
 pub struct DeadQueue<'c> {
@@ -19,7 +19,7 @@ pub struct DeadQueue<'c> {
     config: &'c Config,
 }
 
-/// Returns the dead-letter queue of each external consumer for which the config shows one.
+/// Returns the dead-letter queue of each consumer for which the config shows one.
 pub fn dead_queues(config: &Config) -> impl Iterator<Item = DeadQueue<'_>> {
     config.consumers.iter().filter_map(|consumer| DeadQueue::of(config, consumer))
 }
@@ -42,9 +42,9 @@ pub async fn depth(config: &Config, consumer: &ConsumerConfig, queue: &str) -> a
 }
 
 impl<'c> DeadQueue<'c> {
-    /// Returns `None` unless the consumer is external and the config shows its dead-letter queue.
+    /// Returns `None` unless the config shows the consumer's dead-letter queue.
     pub fn of(config: &'c Config, consumer: &'c ConsumerConfig) -> Option<Self> {
-        let source = config.destinations.get(&consumer.source).filter(|_| consumer.is_external())?;
+        let source = config.destinations.get(&consumer.source)?;
         Some(Self { consumer, name: source.dead_letter_queue(&consumer.queue)?, config })
     }
 

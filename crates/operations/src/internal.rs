@@ -7,7 +7,7 @@ use consign_core::ports::StoreError;
 pub use consign_failpoint::internal::with_read_fault;
 use consign_store::internal::{is_missing, unfilled_column_findings};
 
-pub use crate::dead::listing::list_letters;
+pub use crate::dead::listing::{list_letters, named_dead_queue};
 pub use crate::doctor::by_outbox::{Shown, findings_by_outbox, select_findings};
 pub use crate::pause::places::StoredPauses;
 use crate::places::QueryError;

@@ -5,7 +5,7 @@
 //! - Repair: [`dead`] handles dead letters, [`effects`] in-doubt HTTP calls, and [`horizon`] limits replays
 //!   by age. [`pause`] stops destinations and consumers, and [`retry`] ends a backoff. `push_replay` lets
 //!   a replay reach push handlers.
-//! - Consumers in the user's service: [`push`] counts pushed messages, and [`external`] reads the queues of the others.
+//! - Consumers: [`push`] counts pushed messages, and [`external`] reads their queues and dead-letter queues.
 //! - Support: [`places`] opens databases, `reach` resolves routes, [`age`] parses ages, and [`output`]
 //!   prints.
 

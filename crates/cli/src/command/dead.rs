@@ -7,8 +7,7 @@ use consign_core::event::EventId;
 use consign_operations::dead::{
     Decider, Filters, Letter, LetterId, Listing, Verb, find, letter, missing, too_old,
 };
-use consign_operations::external::DeadQueue;
-use consign_operations::internal::list_letters;
+use consign_operations::internal::{list_letters, named_dead_queue};
 use consign_operations::output::{self, Exit, Form, Table};
 use serde_json::{Map, Value, json};
 
@@ -64,8 +63,8 @@ enum Action {
     },
     /// Retry dead letters: publish events again with the same event id, and process deliveries again.
     ///
-    /// With --consumer and the name of an external consumer, moves the messages in its dead-letter queue back to
-    /// its queue.
+    /// With --consumer, once that consumer has no dead letters in the database, moves the messages in its
+    /// dead-letter queue back to its queue.
     Requeue {
         #[command(flatten)]
         selection: Selection,
@@ -273,12 +272,15 @@ async fn decide(config: &Config, verb: Verb, selection: Selection) -> anyhow::Re
     let store = open_store_for_outboxes(config).await?;
     let decider = Decider { store: &store, config, audit: selection.actor.audit() };
     let limit = selection.limit.unwrap_or(u64::MAX);
-    // An external consumer's dead letters may be in a queue of the broker instead of a table.
-    if let Some(consumer) = selection.filters.external(config).filter(|_| verb == Verb::Requeue)
-        && let Some(queue) = DeadQueue::of(config, consumer)
-        && queue::is_selected(&decider, queue, &selection).await?
-    {
-        return queue::requeue(&decider, queue, &selection).await;
+    // A consumer's dead letters may be in a queue of the broker instead of a table.
+    if verb == Verb::Requeue && ids.is_empty() {
+        match named_dead_queue(&selection.filters, config) {
+            Some(queue) if queue::is_selected(&decider, queue, &selection).await? => {
+                return queue::requeue(&decider, queue, &selection).await;
+            }
+            Some(_) => {}
+            None => queue::note_remaining(selection.filters.queues(config)).await,
+        }
     }
     // A dead letter that is older than the consumers' markers could be applied twice, so it needs `--force`.
     let refusal = match verb {

@@ -64,7 +64,7 @@ const RULES: [Rule; 24] = [
     (Warning, (QUEUE_PARTITIONS, &["*", "late"], if_positive), ("flow", None), ["partitions that are stuck or lagging: ", "The consumer is not running, or cannot keep up."], ["停滞或严重滞后的分区：", "消费者未运行，或处理不过来。"]),
     (Warning, (DESTINATION_PAUSED, &[], if_paused), ("flow", None), ["paused for ", "An operator has paused this destination."], ["已暂停 ", "操作员暂停了此目的地。"]),
     (Warning, (CONSUMER_PAUSED, &[], if_paused), ("flow", None), ["paused for ", "An operator has paused this consumer."], ["已暂停 ", "操作员暂停了此消费者。"]),
-    (Warning, (DEAD_QUEUE_MESSAGES, &[], if_positive), ("dead", None), ["dead letters in its dead-letter queue: ", "Your service rejected them, or failed on them too often."], ["死信队列中的消息：", "你的服务拒绝了这些消息，或多次处理失败。"]),
+    (Warning, (DEAD_QUEUE_MESSAGES, &[], if_positive), ("dead", None), ["dead letters in its dead-letter queue: ", "They were rejected, have expired, or were redelivered too often."], ["死信队列中的消息：", "这些消息被拒绝、已过期，或重新投递的次数过多。"]),
     (Warning, (QUEUE_MESSAGES, &[], if_backlog), ("flow", None), ["messages waiting in its queue: ", "Your service is not running, cannot keep up, or keeps failing on one message."], ["队列中等待的消息：", "你的服务未运行、处理不过来，或在同一条消息上反复失败。"]),
 ];
 

@@ -129,16 +129,17 @@ async fn render_list(visit: &Visit<'_>, notice_on_top: &Markup) -> Answer {
     Ok(frame::page(visit, visit.say("Dead letters", "死信"), &content))
 }
 
-/// Returns a notice for each external consumer whose dead-letter queue has messages.
+/// Returns a notice for each consumer whose dead-letter queue has messages.
 fn render_queue_notices(visit: &Visit<'_>) -> Vec<Markup> {
     let figures = visit.site.dashboard.board.figures();
     let notices = dead_queues(visit.config).filter_map(|queue| {
         let consumer = queue.consumer.consumer.name();
         let count =
             format_number(figures.sum(DEAD_QUEUE_MESSAGES, &[consumer]).filter(|count| *count > 0.0)?);
+        let command = queue.requeue_command();
         let line = visit.say(
-            format!("{consumer} · dead letters in queue {}: {count}", queue.name),
-            format!("{consumer} · 队列 {} 中的死信：{count}", queue.name),
+            format!("{consumer} · dead letters in queue {}: {count} · {command}", queue.name),
+            format!("{consumer} · 队列 {} 中的死信：{count} · {command}", queue.name),
         );
         Some(Level::Bad.notice(text(line.as_str())))
     });

@@ -13,7 +13,7 @@ pub fn notes(config: &Config, consumer: Option<&str>) -> Vec<String> {
         config.consumers.iter().filter(|it| consumer.is_none_or(|wanted| wanted == it.consumer.name()))
     {
         let name = declared.consumer.name();
-        if let Some(queue) = DeadQueue::of(config, declared) {
+        if let Some(queue) = DeadQueue::of(config, declared).filter(|_| declared.is_external()) {
             notes.push(format!(
                 "dead letters of consumer {name:?} are in queue {:?}, and only `{}` moves them back",
                 queue.name,

@@ -72,6 +72,11 @@ pub async fn list_letters(
     filters.list_sides(store, config, limit).await
 }
 
+/// Returns the dead-letter queue of the consumer that `--consumer` names.
+pub fn named_dead_queue<'c>(filters: &Filters, config: &'c Config) -> Option<DeadQueue<'c>> {
+    filters.queues(config).pop().filter(|_| filters.consumer.is_some())
+}
+
 impl Filters {
     /// Returns whether any filter is set.
     pub const fn any(&self) -> bool {
@@ -244,7 +249,7 @@ impl Filters {
         Ok(letters)
     }
 
-    /// Returns the dead-letter queues of the selected external consumers. No other filter applies to a queue.
+    /// Returns the dead-letter queues of the selected consumers. No other filter applies to a queue.
     pub fn queues<'c>(&self, config: &'c Config) -> Vec<DeadQueue<'c>> {
         dead_queues(config).filter(|queue| self.includes(queue.consumer.consumer.name())).collect()
     }

@@ -62,6 +62,7 @@ pub async fn findings_by_outbox(
     }
     findings.extend(topology::check(config).await?.into_iter().map(general));
     findings.extend(growth::queue_findings(config).await.into_iter().map(general));
+    findings.extend(growth::dead_queue_findings(config).await.into_iter().map(general));
     // Drop the "fine" finding of a provider that accepts connections but fails requests.
     findings.retain(|(_, finding)| finding.code != "provider" || !failing.contains(&finding.subject));
     Ok(findings)

@@ -1,4 +1,4 @@
-//! Finds tables that nothing purges, and queues that nothing reads.
+//! Finds tables that nothing purges, queues that nothing reads, and dead letters that wait at a broker.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -12,8 +12,10 @@ use consign_store::diagnostic::counted;
 use consign_store::internal::find_old_marker;
 use consign_store::record::PurgeMarkers;
 use consign_store::retention::Retention;
+use futures_util::future::join_all;
 
 use crate::dead::dead_letter_queues;
+use crate::external::{DeadQueue, dead_queues};
 use crate::places::query_within;
 
 /// How long a row may outlive its purpose before it shows that nothing purges the table.
@@ -76,6 +78,26 @@ pub(super) async fn queue_findings(config: &Config) -> Vec<Finding> {
         }
     }
     findings
+}
+
+/// Warns of the messages that a broker has moved to a consumer's dead-letter queue.
+pub(super) async fn dead_queue_findings(config: &Config) -> Vec<Finding> {
+    let queues: Vec<_> = dead_queues(config).collect();
+    let depths = join_all(queues.iter().map(DeadQueue::depth)).await;
+    let findings = queues.iter().zip(depths).filter_map(|(queue, depth)| {
+        // The topology's findings report a broker that is unreachable, and a queue that is missing.
+        let messages = depth.ok().filter(|messages| *messages > 0)?;
+        Some(Finding::warning(
+            "queue-has-dead-letters",
+            queue.consumer.consumer.name(),
+            format!("its dead-letter queue {:?} has {}", queue.name, counted(messages, "message")),
+            format!(
+                "find out why the messages were rejected, expired or redelivered too often, and then run `{}`",
+                queue.requeue_command()
+            ),
+        ))
+    });
+    findings.collect()
 }
 
 /// Returns the declared queues that no consumer of the config reads, except those for dead letters.

@@ -1,4 +1,4 @@
-//! The part of `consign dead` for the dead-letter queues of external consumers.
+//! The part of `consign dead` for the queues to which a broker moves consumers' dead letters.
 //!
 //! A queue is counted, not listed: reading a message counts as a delivery, and may make the broker drop it.
 
@@ -19,9 +19,26 @@ pub async fn list(queues: Vec<DeadQueue<'_>>, notes: &mut Vec<String>) -> (Vec<V
     let is_complete = !depths.iter().any(|depth| depth.as_ref().is_err_and(is_failed_query));
     let rows = queues.iter().zip(depths).map(|(queue, depth)| {
         let messages = depth.map_err(|error| notes.push(format!("{error:#}"))).ok();
+        // The listing already has such a note for each external consumer.
+        if let Some(count @ 1..) = messages.filter(|_| !queue.consumer.is_external()) {
+            notes.push(format!(
+                "queue {:?} has {}, which only `{}` moves back",
+                queue.name,
+                counted(count, "dead letter"),
+                queue.requeue_command()
+            ));
+        }
         json!({ "consumer": queue.consumer.consumer.name(), "queue": queue.name, "messages": messages })
     });
     (rows.filter(|row| row["messages"] != 0).collect(), is_complete)
+}
+
+/// Names the dead letters that a requeue without `--consumer` leaves in the queues of consign's own consumers.
+pub async fn note_remaining(mut queues: Vec<DeadQueue<'_>>) {
+    queues.retain(|queue| !queue.consumer.is_external());
+    let mut notes = Vec::new();
+    list(queues, &mut notes).await;
+    super::decision::print_notes(&notes);
 }
 
 pub fn table(rows: &[Value]) -> Option<Table> {
@@ -34,13 +51,16 @@ pub fn table(rows: &[Value]) -> Option<Table> {
     (!table.is_empty()).then_some(table)
 }
 
-/// Returns whether a requeue applies to the queue. A service that uses the library also has dead letters in the
-/// table, and those come first.
+/// Returns whether a requeue applies to the queue. The consumer's dead letters in the database come first.
 pub async fn is_selected(
     decider: &Decider<'_>,
     queue: DeadQueue<'_>,
     selection: &Selection,
 ) -> anyhow::Result<bool> {
+    // consign's own consumers store their dead letters in the database, so their queue is usually empty.
+    if !queue.consumer.is_external() && matches!(queue.depth().await, Ok(0)) {
+        return Ok(false);
+    }
     let why = if selection.filters.reads_letters() {
         "they cannot be filtered: remove --type, --reason and --older-than, and use --limit"
     } else if !selection.filters.letters(decider.store, decider.config, 1).await?.letters.is_empty() {

@@ -1,12 +1,12 @@
-//! The backlog and the dead-letter queue of a consumer with `external = true`.
+//! The backlog and the dead-letter queue of a consumer on RabbitMQ.
 
 use consign_testkit::waiting::wait_until;
 use serde_json::json;
 
-use crate::harness::command::{run_command, run_json, set_up};
+use crate::harness::command::{doctor_finding, run_command, run_json, set_up};
 use crate::harness::config::base_config;
 use crate::harness::rabbitmq::{RabbitMqClient, connect};
-use crate::harness::{Broker, Child, Database, Deployment, assert_contains};
+use crate::harness::{Broker, Child, Database, Deployment, WAIT_LIMIT, assert_contains};
 use crate::web::Client;
 
 /// Rejects the next message of a queue, as the user's service does.
@@ -172,4 +172,41 @@ async fn dead_letters_in_the_database_are_selected_before_the_queue() {
     let planned = run_command(&[&REQUEUE[..], &["--dry-run"]].concat(), &external.deployment.config);
 
     planned.assert_stderr(0, &["1 dead letter would be requeued", "in the database come first"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs RabbitMQ"]
+async fn the_brokers_dead_letters_of_a_sql_consumer_are_reported_and_requeued() {
+    const FINDING: &str = "queue-has-dead-letters";
+    let queues = External::set_up("delivery_limit = -1").await;
+    let External { deployment, rabbitmq, queue, dead } = &queues;
+    let config = &deployment.config;
+    deployment.run("CREATE TABLE seen (id TEXT)").await;
+    let statement = "key = '{event_id}'\n[[consumer.statement]]\nsql = 'INSERT INTO seen VALUES (:event_id)'";
+    deployment.replace_in_config("external = true", statement);
+    set_up(config);
+    run_command(&["dead", "list"], config).assert_stderr(0, &["no unresolved dead letters"]);
+    for id in ["e-1", "e-2"] {
+        rabbitmq.send(queue, id, "A", "{}").await;
+    }
+    reject_next(deployment, queue).await;
+    queues.until_dead(1).await;
+    wait_until("one message waits", async || rabbitmq.count_ready(queue).await == 1).await;
+
+    let depths =
+        json!({ "consumer": "points", "queue": queue, "waiting": 1, "dead_letter_queue": dead, "dead": 1 });
+    assert_eq!(run_json(&["status"], config, 0)["backlogs"], json!([depths]));
+    run_command(&["status"], config).assert_stdout(0, &[dead]);
+    assert_eq!(run_json(&["dead", "list"], config, 0)["queues"][0]["messages"], 1);
+    let advice = REQUEUE.join(" ");
+    run_command(&["dead", "requeue", "--all", "--yes"], config).assert_stderr(0, &[&advice]);
+    assert_contains(doctor_finding(config, FINDING).unwrap()["fix"].as_str().unwrap(), &[&advice]);
+    let consumer = Child::monitored("consume", config, &[]);
+    consumer.until_metric("consign_dead_queue_messages", "consumer=\"points\"", |depth| depth == 1).await;
+
+    run_command(&REQUEUE, config).assert_stderr(0, &["requeued 1 dead letter "]);
+
+    deployment.until(WAIT_LIMIT, "SELECT COUNT(*) FROM seen", 2).await;
+    queues.until_dead(0).await;
+    assert_eq!(doctor_finding(config, FINDING), None);
 }
