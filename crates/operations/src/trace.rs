@@ -5,10 +5,10 @@
 //! id, key or aggregate ─► rows of the outboxes ─► attempts ─► for each consumer: its key and content ─► its database ─► its queue
 //! ```
 //!
-//! `search` and `keys` find the events, `judge`, `provider` and `push` interpret the query results, and [`report`] formats
-//! them.
+//! `search` and `keys` find the events, `judge`, `marker_age`, `provider` and `push` interpret the query results, and
+//! [`report`] formats them.
 
-use std::time::{Duration, SystemTime};
+use std::time::{Duration, Instant, SystemTime};
 
 use consign_config::Config;
 use consign_core::delivery::Message;
@@ -21,18 +21,21 @@ use consign_store::Outbox;
 use consign_store::trace::TracedEvent;
 use futures_util::future::join_all;
 
+use crate::external::DeadQueue;
 use crate::places::outbox_header;
 use crate::places::{Places, Receiver, Sender, TIMEOUT, query, query_within};
 use crate::reach::{self, Reach};
 
 pub(crate) mod judge;
 mod keys;
+mod marker_age;
 mod provider;
 mod push;
 pub mod report;
 mod search;
 
-use judge::{Addressee, Copies, Journey};
+use judge::{Addressee, ConsumerState, Copies, Destination, Journey};
+use marker_age::EventAge;
 use report::{Evidence, Handoff, Lines, Reason, Report};
 
 /// Maximum number of recent attempts reported per event.
@@ -67,6 +70,20 @@ struct Found<'p> {
     sender: &'p Sender,
     store: &'p Outbox,
     traced: TracedEvent,
+    /// A moment just before the row was read.
+    read_at: Instant,
+}
+
+impl Found<'_> {
+    /// Returns `None` if the row does not show when the producer wrote the event.
+    fn age(&self) -> Option<EventAge> {
+        let TracedEvent { created_at, age, .. } = &self.traced;
+        // A row of a retry table dates from its first failure, unless its source table has a creation time.
+        let is_dated =
+            self.sender.outbox.append_only.as_ref().is_none_or(|source| source.created_at.is_some());
+        (is_dated && created_at.is_some() && !age.is_zero())
+            .then_some(EventAge { age: *age, read_at: self.read_at })
+    }
 }
 
 impl Tracer<'_> {
@@ -85,7 +102,7 @@ impl Tracer<'_> {
 
     /// Reports one event's whole path: its row, its publish attempts, and then its HTTP call or each consumer.
     async fn follow(self, report: &mut Report, found: &Found<'_>) {
-        let Found { sender, store, traced } = found;
+        let Found { sender, store, traced, .. } = found;
         let config = &sender.config;
         let event_id = traced.event_id.as_str();
         let mut lines = Lines::of(event_id, report);
@@ -93,12 +110,15 @@ impl Tracer<'_> {
         let attempts = query(store.attempts(&EventId::stored(event_id), ATTEMPTS_MAX)).await;
         let route =
             traced.event.as_ref().ok().map(|event| config.routes.resolve_from(&sender.outbox.name, event));
+        let is_named = traced.event.as_ref().is_ok_and(|event| event.destination.is_some());
         let destination = match &route {
-            Some(Ok(route)) => route.destination.as_str(),
-            Some(Err(_)) | None => "broker",
+            Some(Ok(route)) if is_named => Destination::Recorded(route.destination.as_str()),
+            Some(Ok(route)) => Destination::Inferred(route.destination.as_str()),
+            Some(Err(_)) | None => Destination::Unnamed,
         };
         // `copies` says whether the event has reached the broker: certainly, perhaps, or not at all.
         let mut copies = judge::broker(&mut lines, destination, traced, &attempts);
+        let destination = destination.name();
         if config.has_leader(&sender.outbox) && traced.status == "NEW" {
             let why = "in exclusive mode, the leader updates a row only after the publish has ended";
             lines.gap("whether the event is being published", Reason::NotQueryable, why);
@@ -119,7 +139,7 @@ impl Tracer<'_> {
             } else {
                 query(store.effects_of(event)).await
             };
-            return provider::report(
+            provider::report(
                 &mut lines,
                 sender,
                 (event_id, destination),
@@ -127,6 +147,10 @@ impl Tracer<'_> {
                 &records,
                 self.contents,
             );
+            if let Some(result) = records.iter().find_map(|records| records.done(event_id)) {
+                push::report_direct(&mut lines, self.places, sender, result, found.age()).await;
+            }
+            return;
         }
         let position = match route {
             Ok(route) if copies != Copies::None => {
@@ -138,7 +162,7 @@ impl Tracer<'_> {
         let mut consumer_traces = Vec::new();
         for receiver in &self.places.receivers {
             let is_old = traced.age >= markers_kept(&receiver.config);
-            let journey = Journey { event_id, copies, is_old, contents: self.contents };
+            let journey = Journey { event_id, copies, is_old, age: found.age(), contents: self.contents };
             match reach::reaches_consumer(config, &sender.outbox.name, event, receiver) {
                 Reach::Misses => {}
                 reach => {
@@ -231,7 +255,9 @@ async fn effect(
         name: &receiver.name,
         queue: &receiver.consumer.queue,
         reach,
-        dead_letters_leave: receiver.consumer.dead_letter.is_some() || receiver.consumer.is_external(),
+        dead_letters_leave: receiver.consumer.dead_letter.is_some()
+            || receiver.consumer.is_external()
+            || DeadQueue::of(&receiver.config, &receiver.consumer).is_some(),
         operation: &operation,
     };
     let answer = receiver.delivery(&message, operation.as_ref().ok()).await;
@@ -242,6 +268,19 @@ async fn effect(
     }
     let mut report = Report::default();
     let mut lines = Lines::of(journey.event_id, &mut report);
+    if let Ok(found) = &answer
+        && judge::state_of(found, operation.as_ref().ok(), journey.event_id) == ConsumerState::Applied
+        && marker_age::report_if_older(
+            &mut lines,
+            to.name,
+            &receiver.inbox,
+            found.applied_at.as_ref(),
+            journey.age,
+        )
+        .await
+    {
+        return (report, None);
+    }
     if let (Ok(found), Ok(operation), Some(id)) = (&answer, &operation, receiver.pushed_id(&message))
         && push::report(&mut lines, places, receiver, journey, (found, operation), &id).await
     {

@@ -19,6 +19,7 @@ use consign_store::internal::is_provisional;
 use consign_store::trace::{TracedAttempt, TracedDelivery, TracedEvent, TracedRecord};
 
 use super::Contents;
+use super::marker_age::EventAge;
 use super::report::{Evidence, Handoff, Lines, Reason};
 use crate::places::{Answer, QueueInfo};
 use crate::reach::Reach;
@@ -38,6 +39,36 @@ pub enum Copies {
     None,
 }
 
+/// The destination of an event's publishes. The attempt log does not store it.
+#[derive(Clone, Copy, Debug)]
+pub enum Destination<'a> {
+    /// The event's row names the destination.
+    Recorded(&'a str),
+    /// The current routes select the destination, but they may have changed since the publish.
+    Inferred(&'a str),
+    /// The row is deleted or unreadable, or no route matches it.
+    Unnamed,
+}
+
+impl<'a> Destination<'a> {
+    pub const fn name(self) -> &'a str {
+        match self {
+            Self::Recorded(name) | Self::Inferred(name) => name,
+            Self::Unnamed => "broker",
+        }
+    }
+
+    /// Weakens a statement about a confirmed publish if it names a destination that was not recorded.
+    fn qualify(self, evidence: Evidence, text: String) -> (Evidence, String) {
+        match self {
+            Self::Recorded(_) | Self::Unnamed => (evidence, text),
+            Self::Inferred(_) => {
+                (Evidence::Inferred, text + "; the destination's name comes from the current routes")
+            }
+        }
+    }
+}
+
 /// The facts about an event that are known before its consumers are queried.
 #[derive(Clone, Copy, Debug)]
 pub struct Journey<'a> {
@@ -45,6 +76,8 @@ pub struct Journey<'a> {
     pub copies: Copies,
     /// The event is old enough for its markers to have been purged.
     pub is_old: bool,
+    /// `None` if the row does not show when the event was written.
+    pub age: Option<EventAge>,
     /// Whether the trace may show the message's values.
     pub contents: Contents,
 }
@@ -56,7 +89,7 @@ pub struct Addressee<'a> {
     pub queue: &'a str,
     /// Whether the event's route leads to the consumer's queue.
     pub reach: Reach,
-    /// The consumer's dead letters go to a queue instead of a table.
+    /// The consumer's dead letters can go to a queue instead of a table.
     pub dead_letters_leave: bool,
     /// The parsed message, or the parse error.
     pub operation: &'a Result<Operation, String>,
@@ -98,7 +131,7 @@ pub fn intent(lines: &mut Lines<'_>, outbox: &str, traced: &TracedEvent) {
 /// Reports the event's publish attempts and status. `answer` lists the attempts newest first.
 pub fn broker(
     lines: &mut Lines<'_>,
-    destination: &str,
+    destination: Destination<'_>,
     traced: &TracedEvent,
     answer: &Answer<Option<Vec<TracedAttempt>>>,
 ) -> Copies {
@@ -113,13 +146,7 @@ pub fn broker(
     } else if !is_logged && ended > 0 {
         lines.gap(what, Reason::AttemptsGone, "attempts are not logged, or have been purged");
     }
-    status_line(
-        lines,
-        (Handoff::Broker, destination),
-        traced,
-        answer.is_ok().then_some(known),
-        copies == Copies::Out,
-    );
+    status_line(lines, destination, traced, answer.is_ok().then_some(known), copies == Copies::Out);
     match traced.status.as_str() {
         "SENT" => Copies::Out,
         // A replayed event counts no attempts, so only the log could show that it was never sent.
@@ -142,8 +169,8 @@ pub fn since_sent(traced: &TracedEvent, attempts: &Answer<Option<Vec<TracedAttem
 
 /// Reports publish attempts, given newest first. Consecutive identical failures share one line, which has the
 /// time of the last.
-pub fn attempts(lines: &mut Lines<'_>, destination: &str, attempts: &[TracedAttempt]) -> Copies {
-    let stage = (Handoff::Broker, destination);
+pub fn attempts(lines: &mut Lines<'_>, destination: Destination<'_>, attempts: &[TracedAttempt]) -> Copies {
+    let stage = (Handoff::Broker, destination.name());
     let mut copies = Copies::None;
     let same_failure = |one: &TracedAttempt, next: &TracedAttempt| {
         one.outcome != "confirmed"
@@ -158,7 +185,8 @@ pub fn attempts(lines: &mut Lines<'_>, destination: &str, attempts: &[TracedAtte
             let after = attempt.took.map(|took| format!(" {} ms after the claim", took.as_millis()));
             let text =
                 format!("the destination confirmed the publish by {relay}{}", after.unwrap_or_default());
-            lines.fact(stage, Evidence::Proved, at, text);
+            let (evidence, text) = destination.qualify(Evidence::Proved, text);
+            lines.fact(stage, evidence, at, text);
             copies = Copies::Out;
         } else if may_have_arrived(attempt) {
             let why = FailureReason::without_unknown(attempt.detail.as_deref().unwrap_or(&attempt.outcome));
@@ -184,7 +212,7 @@ fn may_have_arrived(attempt: &TracedAttempt) -> bool {
 /// Reports the row's status, unless the attempts already imply it. `logged` is `None` if they cannot be read.
 fn status_line(
     lines: &mut Lines<'_>,
-    stage: (Handoff, &str),
+    destination: Destination<'_>,
     traced: &TracedEvent,
     logged: Option<&[TracedAttempt]>,
     confirmed: bool,
@@ -207,7 +235,8 @@ fn status_line(
         "SENT" if confirmed => return,
         "SENT" => {
             let text = "the status is SENT, which is only set after a confirmation";
-            (Evidence::Recorded, traced.sent_at.as_ref(), text.into())
+            let (evidence, text) = destination.qualify(Evidence::Recorded, text.into());
+            (evidence, traced.sent_at.as_ref(), text)
         }
         "NEW" if confirmed => (Evidence::Missing, due, "the event is waiting to be published again".into()),
         "NEW" if is_untouched => (
@@ -233,7 +262,7 @@ fn status_line(
         }
         other => (Evidence::Missing, None, format!("the status is {other:?}, which relays ignore")),
     };
-    lines.fact(stage, evidence, at, text);
+    lines.fact((Handoff::Broker, destination.name()), evidence, at, text);
 }
 
 /// Returns whether to query the consumer's queue, because its database has no record of a sent event.
@@ -465,7 +494,8 @@ pub fn whereabouts(lines: &mut Lines<'_>, to: Addressee<'_>, look: &Answer<Queue
         Ok(QueueInfo::Stored { is_passed: false, .. } | QueueInfo::Searched(Look { copies: 1.., .. }))
     );
     if to.dead_letters_leave && !is_there {
-        let why = "the consumer's dead letters go to a queue, which cannot be searched for a single message";
+        let why =
+            "the consumer's dead letters can go to a queue, which cannot be searched for a single message";
         lines.gap(format!("whether {} dead-lettered the message", to.name), Reason::DeadLetterQueue, why);
     }
 }

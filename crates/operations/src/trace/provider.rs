@@ -33,13 +33,18 @@ pub fn report(
         Ok(records) => records,
         Err(failure) => return lines.unknown(here, failure.reason, &failure.text),
     };
-    let is_direct = config.direct_consumer(destination).is_some();
     if let Some(result) = records.results.get(id) {
+        // The routes may have changed since the call.
+        let called = result.destination.as_str();
+        let here = (Handoff::Effect, called);
+        let is_direct = config.direct_consumer(called).is_some();
+        let is_handler = is_direct || !config.sole_pushers(called).is_empty();
         let answer = &result.answer;
         let (evidence, how) = match (answer.verdict, answer.learnt_by) {
             (Verdict::Rejected, _) if is_direct => (Evidence::Missing, "the handler rejected the push"),
-            (Verdict::Confirmed, LearntBy::Answer) if is_direct => {
-                (Evidence::Proved, "the handler accepted the push")
+            // A proxy can answer with 2xx too, so only the handler's marker proves that a push was applied.
+            (Verdict::Confirmed, LearntBy::Answer) if is_handler => {
+                (Evidence::Recorded, "the handler accepted the push")
             }
             (Verdict::Rejected, _) => (Evidence::Recorded, "the provider rejected the call"),
             (Verdict::Confirmed, LearntBy::Answer) => (Evidence::Proved, "the provider confirmed the call"),

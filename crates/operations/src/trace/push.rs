@@ -1,15 +1,23 @@
-//! Reports an event at a consumer with `push_to`. Its marker proves only that the message was stored: the message is
-//! applied when the handler has accepted its push.
+//! Reports an event at a consumer with `push_to`. Its marker proves only that the message was stored: the proof that
+//! the message was applied is the marker of the handler.
 
 use consign_core::event::EventId;
+use consign_core::internal::push_id;
 use consign_core::operation::Operation;
 use consign_core::ports::StoreError;
 use consign_store::Outbox;
+use consign_store::effect::ResultRecord;
+use consign_store::internal::KeyRecords;
 use consign_store::trace::TracedDelivery;
 
 use super::judge::{ConsumerState, Journey, PARTLY_APPLIED, state_of};
+use super::marker_age::{self, EventAge};
 use super::report::{Evidence, Handoff, Lines, Reason};
-use crate::places::{Places, Receiver, query};
+use crate::places::{self, Places, Receiver, Sender, query};
+
+/// Describes an accepted push whose marker was not seen. The text follows the key.
+const ONLY_ACCEPTED: &str = "was accepted, but the handler's marker was not seen; if the handler uses its own key or \
+                             database, trace that key or check that database";
 
 /// Reports the push `id`. Returns false, and reports nothing, if the consumer has not stored the message.
 pub async fn report(
@@ -37,6 +45,7 @@ pub async fn report(
     let stored = format!("{duplicate}{key} was stored as event {id}, which a relay pushes to {destination}");
     lines.fact(here, Evidence::Recorded, found.applied_at.as_ref(), stored);
     // The handler deduplicates by its business key or by the push's id.
+    let mut is_marked = false;
     for handlers_key in [key.as_str(), id] {
         match handler.key(handlers_key).await {
             Ok(records) if records.is_partial => {
@@ -44,7 +53,11 @@ pub async fn report(
                 lines.fact(here, Evidence::Missing, at, format!("{handlers_key} was {PARTLY_APPLIED}"));
                 return true;
             }
-            Ok(_) => {}
+            // The marker of another push with this key proves nothing about this push.
+            Ok(KeyRecords { traced, .. }) => {
+                is_marked |=
+                    traced.applied && (handlers_key == id || traced.event_id.is_none_or(|by| by == id));
+            }
             Err(failure) => {
                 lines.unknown(here, failure.reason, &failure.text);
                 break;
@@ -59,7 +72,11 @@ pub async fn report(
         Ok(Some(Push { status, sent_at, error })) => {
             let error = error.map(|error| format!(": {error}")).unwrap_or_default();
             let (evidence, text) = match status.as_str() {
-                "SENT" => (Evidence::Proved, "was applied: the handler accepted the push".into()),
+                "SENT" if is_marked => (
+                    Evidence::Proved,
+                    "was applied: the handler accepted the push, and has its marker".into(),
+                ),
+                "SENT" => (Evidence::Inferred, ONLY_ACCEPTED.into()),
                 "DISCARDED" => (Evidence::Recorded, "is not applied: an operator discarded the push".into()),
                 "DEAD" => (
                     Evidence::Missing,
@@ -76,6 +93,46 @@ pub async fn report(
         Err(failure) => lines.unknown(here, failure.reason, &failure.text),
     }
     true
+}
+
+/// Reports the handler's marker of an accepted call, if that call was the push of a consumer without a queue.
+pub async fn report_direct(
+    lines: &mut Lines<'_>,
+    places: &Places,
+    sender: &Sender,
+    call: &ResultRecord,
+    age: Option<EventAge>,
+) {
+    let consumer = sender.config.direct_consumer(&call.destination);
+    let Some(handler) = consumer.and_then(|it| places.handler(&places::name(sender.neighbour.as_ref(), it)))
+    else {
+        return;
+    };
+    let here = (Handoff::Effect, handler.name.as_str());
+    let id = push_id(&sender.outbox.name, &call.key);
+    match handler.key(&id).await {
+        Ok(KeyRecords { traced, is_partial }) => {
+            let at = traced.applied_at.as_ref();
+            if is_partial {
+                lines.fact(here, Evidence::Missing, at, format!("{id} was {PARTLY_APPLIED}"));
+            } else if !traced.applied {
+                lines.fact(here, Evidence::Inferred, None, format!("{id} {ONLY_ACCEPTED}"));
+            } else if !marker_age::report_if_older(lines, &handler.name, &handler.inbox, at, age).await {
+                lines.fact(
+                    here,
+                    Evidence::Proved,
+                    at,
+                    format!("{id} was applied: the handler has its marker"),
+                );
+            }
+        }
+        // This kind of consumer works without a marker table in the outbox's database.
+        Err(failure) if failure.reason == Reason::BadSchema => {
+            let text = format!("{id} was accepted, but the handler's markers cannot be read: {failure}");
+            lines.fact(here, Evidence::Inferred, None, text);
+        }
+        Err(failure) => lines.unknown(here, failure.reason, &failure.text),
+    }
 }
 
 struct Push {

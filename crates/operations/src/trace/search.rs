@@ -1,5 +1,7 @@
 //! Finds events by id, business key or aggregate, and explains an empty result.
 
+use std::time::Instant;
+
 use std::time::Duration;
 
 use consign_config::OutboxConfig;
@@ -128,8 +130,9 @@ async fn find_event(tracer: Tracer<'_>, report: &mut Report, text: &str) -> Look
     let id = &EventId::stored(text);
     let queries = tracer.places.senders.iter().map(|sender| async move {
         let store = sender.store.as_ref().map_err(Clone::clone)?;
+        let read_at = Instant::now();
         let traced = query(store.trace(id)).await?;
-        Ok(traced.map(|traced| Found { sender, store, traced }))
+        Ok(traced.map(|traced| Found { sender, store, traced, read_at }))
     });
     let answers: Vec<Answer<Option<Found<'_>>>> = join_all(queries).await;
     let mut failures = Report::default();
@@ -243,16 +246,20 @@ async fn by_remaining_records(
         let mut lines = Lines::of(id.as_str(), report);
         let why = format!("the event's row was deleted: {}", deletion(outbox));
         lines.unknown((Handoff::Intent, name), Reason::RowGone, &why);
-        judge::attempts(&mut lines, "broker", &attempts);
+        judge::attempts(&mut lines, judge::Destination::Unnamed, &attempts);
         if let Some((destination, records)) = provider {
+            let records = Ok(records);
             super::provider::report(
                 &mut lines,
                 sender,
                 (id.as_str(), &destination),
                 None,
-                &Ok(records),
+                &records,
                 tracer.contents,
             );
+            if let Some(result) = records.iter().find_map(|records| records.done(id.as_str())) {
+                super::push::report_direct(&mut lines, tracer.places, sender, result, None).await;
+            }
             return Some(Lookup::Traced);
         }
         return Some(Lookup::RowGone);

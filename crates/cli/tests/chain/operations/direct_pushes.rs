@@ -234,3 +234,30 @@ async fn pausing_the_consumer_pauses_its_route() {
     deployment.until_sent(WAIT_LIMIT, 1).await;
     run_command(&["consume"], config).assert_stderr(1, &["has no source", "use consign run"]);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_the_handlers_marker_proves_an_accepted_push() {
+    let handler = Handler::start().await;
+    let deployment = pushing(&handler, "");
+    deployment.insert_event("e-1", "Billed", "{}").await;
+    let _program = Child::start("run", &deployment.config, &[]);
+    deployment.until_sent(WAIT_LIMIT, 1).await;
+    let trace = || run_trace(&["e-1"], &deployment.config, 0);
+
+    let unmarked = trace();
+    unmarked.assert_stdout(0, &["marker was not seen"]);
+    assert!(!unmarked.mentions("proved"), "{}", unmarked.stdout);
+
+    let (head, ..) = handler.exchanges().remove(0);
+    let id = head.lines().find_map(|line| line.strip_prefix("idempotency-key: ")).unwrap();
+    deployment
+        .run(&format!(
+            "INSERT INTO consumed_operation (consumer_name, business_key, event_id) \
+             VALUES ('billing:pushed', '{id}', '{id}')"
+        ))
+        .await;
+    trace().assert_stdout(0, &["proved", "the handler has its marker"]);
+
+    deployment.run("UPDATE consumed_operation SET applied_at = {long_ago}").await;
+    trace().assert_stdout(3, &["before this event was written"]);
+}

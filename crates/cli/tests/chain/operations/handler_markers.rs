@@ -31,6 +31,16 @@ async fn the_marker_of_a_push_handler_is_traced_by_its_key_and_may_be_partial() 
     let program = Child::start("run", config, &[]);
     deployment.until_sent(WAIT_LIMIT, 2).await;
     drain(program).await;
+    let effects_proved = || {
+        let facts = run_trace(&["e-1"], config, 0).json()["facts"].take();
+        facts
+            .as_array()
+            .unwrap()
+            .iter()
+            .filter(|it| it["handoff"] == "effect" && it["evidence"] == "proved")
+            .count()
+    };
+    assert_eq!(effects_proved(), 0, "a 2xx answer is no proof");
     let mark = |key: &str| {
         let select = format!("'billing:pushed', {key}, event_id");
         let select = SENT_PUSHES.replace("COUNT(*)", &select);
@@ -44,6 +54,7 @@ async fn the_marker_of_a_push_handler_is_traced_by_its_key_and_may_be_partial() 
 
     // A handler without a business key deduplicates by the id of the push.
     deployment.run(&mark("event_id")).await;
+    assert_eq!(effects_proved(), 1);
     assert_partly_applied(&deployment, "billing:pushed", &["sale:1", "e-1"]).await;
 }
 

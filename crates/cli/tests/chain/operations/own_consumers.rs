@@ -81,7 +81,7 @@ async fn a_pushed_message_has_one_effect_although_both_sides_are_killed(deployme
         "no push reached the broker"
     );
     run_trace(&["e-2"], &deployment.config, 0)
-        .assert_stdout(0, &["pushes to service", "the provider confirmed the call"]);
+        .assert_stdout(0, &["pushes to service", "the handler accepted the push"]);
     run_command(&["reconcile", "--grace", "0s"], &deployment.config).assert_stdout(0, &["billing"]);
 }
 

@@ -244,7 +244,8 @@ async fn a_rejected_push_is_a_dead_letter_of_its_consumer(database: Database) {
         assert_eq!(listed["dead"][0]["reason"], "the handler failed with status 422");
     }
     assert_eq!(run_json(&["dead", "list", "--consumer", "other"], config, 0)["dead"], json!([]));
-    run_trace(&["good"], config, 0).assert_stdout(0, &["good was applied: the handler accepted the push"]);
+    run_trace(&["good"], config, 0)
+        .assert_stdout(0, &["good was accepted, but the handler's marker was not seen"]);
     let traced = run_trace(&["bad"], config, 0);
     traced.assert_stdout(3, &["bad is not applied: the push is a dead letter"]);
     assert!(!traced.mentions("was applied"), "{}", traced.stdout);

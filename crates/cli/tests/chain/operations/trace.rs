@@ -12,6 +12,7 @@ use crate::harness::{Broker, Child, Deployment, WAIT_LIMIT, assert_contains, pro
 
 on_both! {
     an_event_is_followed_from_its_row_to_its_effect
+    only_a_recorded_destination_and_a_later_marker_are_proof
     an_event_without_an_effect_is_looked_for_in_its_queue;
     full:
     a_duplicate_and_a_conflict_name_the_applied_event
@@ -21,7 +22,10 @@ on_both! {
     purged_or_undated_evidence_is_unknown_with_a_reason
     ids_match_exactly_and_aggregates_show_their_newest_events
 }
-super::on_postgres! { an_event_is_followed_from_its_row_to_its_effect }
+super::on_postgres! {
+    an_event_is_followed_from_its_row_to_its_effect
+    only_a_recorded_destination_and_a_later_marker_are_proof
+}
 
 /// Makes the relay log successful attempts too, so that they outlive their outbox rows.
 const LOGGING_ALL: &[(&str, &str)] = &[("CONSIGN__RELAY__ATTEMPT_LOG", "all")];
@@ -91,12 +95,29 @@ async fn an_event_is_followed_from_its_row_to_its_effect(deployment: Deployment)
     let plain = run_command(&["trace", "e-42"], &deployment.config);
 
     before.assert_facts(3, &["intent recorded", "broker missing", "effect missing"]);
-    after.assert_facts(0, &["intent recorded", "broker proved", "effect proved"]);
+    after.assert_facts(0, &["intent recorded", "broker inferred", "effect proved"]);
     assert_eq!(after.reasons(), [OTHERS]);
     assert_eq!(after.text("points-award"), "order:42:paid was applied by this event: user_id=7, amount=100");
     assert_eq!(by_key.document, after.document);
     plain.assert_stdout(0, &["STEP", "order:42:paid was applied by this event", "not known: "]);
     drain(everything).await;
+}
+
+async fn only_a_recorded_destination_and_a_later_marker_are_proof(deployment: Deployment) {
+    deployment.insert_payment("e-1", 1, 7, 100).await;
+    deployment.run("UPDATE outbox_event SET destination = 'main'").await;
+    let everything = Child::start("run", &deployment.config, &[]);
+    deployment.until_sent(WAIT_LIMIT, 1).await;
+    deployment.until(WAIT_LIMIT, "SELECT points FROM points_account WHERE user_id = 7", 100).await;
+    drain(everything).await;
+    trace(&deployment, &["e-1"]).assert_facts(0, &["intent recorded", "broker proved", "effect proved"]);
+
+    // After a failover, the producer has given a new event the id of one that was applied earlier.
+    deployment.run("UPDATE consumed_operation SET applied_at = {long_ago}").await;
+
+    let reused = trace(&deployment, &["e-1"]);
+    reused.assert_facts(3, &["intent recorded", "broker proved", "effect unknown"]);
+    assert_contains(reused.text("points-award"), &["before this event was written", "the same id"]);
 }
 
 async fn a_duplicate_and_a_conflict_name_the_applied_event(deployment: Deployment) {
@@ -239,7 +260,7 @@ async fn purged_or_undated_evidence_is_unknown_with_a_reason(deployment: Deploym
         doubtful.document
     );
     assert_eq!(doubtful.reasons(), ["unaskable", OTHERS]);
-    assert_eq!((unlogged.code, unlogged.facts()[1].as_str()), (0, "broker recorded"));
+    assert_eq!((unlogged.code, unlogged.facts()[1].as_str()), (0, "broker inferred"));
     assert_eq!(unlogged.reasons(), ["attempts_gone", OTHERS]);
     for (traced, reason) in [(compared, "other_comparison"), (old, "marker_gone")] {
         assert_eq!((traced.code, traced.facts()[2].as_str()), (3, "effect unknown"), "{reason}");
@@ -310,7 +331,7 @@ async fn tables_without_the_optional_columns_are_read_with_select_alone() {
     assert_eq!(letters, 2, "{}", waiting.document);
     assert!(waiting.text("-sms").contains("may be among the 1 waiting"), "{}", waiting.document);
     assert_eq!(done.code, 0, "{}", done.document);
-    assert_eq!(done.facts()[1..], ["broker recorded", "effect proved", "effect proved"]);
+    assert_eq!(done.facts()[1..], ["broker inferred", "effect proved", "effect proved"]);
     assert_eq!(done.reasons(), ["attempts_gone", OTHERS, "undated", "undated"]);
 }
 
@@ -344,7 +365,7 @@ async fn a_failing_source_is_unknown_and_does_not_hide_the_others() {
         [(without_broker, "away"), (without_bindings, "unbound"), (locked, "gave_up"), (unfit, "unfit")]
     {
         assert_eq!(traced.code, 3, "{reason}");
-        assert_eq!(traced.facts()[..2], ["intent recorded", "broker proved"], "{reason}");
+        assert_eq!(traced.facts()[..2], ["intent recorded", "broker inferred"], "{reason}");
         assert!(traced.facts().contains(&"effect unknown".to_owned()), "{reason}: {}", traced.document);
         assert!(traced.reasons().contains(&reason), "{reason}: {}", traced.document);
     }

@@ -95,8 +95,9 @@ fn a_confirmed_publish_is_proved_and_an_unconfirmed_one_may_have_arrived() {
     for (status, attempts, answer, evidence, reasons, copies) in cases {
         let case = format!("{status}, {answer:?}");
         let mut found = None;
-        let (lines, gaps, _) =
-            judged(|lines| found = Some(broker(lines, "main", &row(status, attempts), &answer)));
+        let (lines, gaps, _) = judged(|lines| {
+            found = Some(broker(lines, Destination::Recorded("main"), &row(status, attempts), &answer))
+        });
         assert_eq!((&lines[..], &gaps[..], found), (evidence, reasons, Some(copies)), "{case}");
     }
 }
@@ -119,7 +120,7 @@ fn addressee(operation: &Result<Operation, String>) -> Addressee<'_> {
 }
 
 const SENT: Journey<'_> =
-    Journey { event_id: "e-1", copies: Copies::Out, is_old: false, contents: Contents::Shown };
+    Journey { event_id: "e-1", copies: Copies::Out, is_old: false, age: None, contents: Contents::Shown };
 
 /// Returns the single line that is reported for a consumer with these records.
 fn line(found: TracedDelivery, operation: &Result<Operation, String>) -> (Evidence, String) {
@@ -278,7 +279,8 @@ fn repeated_failures_are_reported_once_and_no_line_contradicts_another() {
     const ERROR: &str = "unknown: the provider answered 500";
     let event = TracedEvent { last_error: Some(ERROR.into()), ..row("NEW", 0) };
     let texts = |log| {
-        let (_, gaps, report) = judged(|lines| _ = broker(lines, "main", &event, &Ok(Some(log))));
+        let (_, gaps, report) =
+            judged(|lines| _ = broker(lines, Destination::Recorded("main"), &event, &Ok(Some(log))));
         (report.facts.into_iter().map(|fact| fact.text).collect::<Vec<_>>(), gaps.len())
     };
 
