@@ -29,6 +29,53 @@ tests:
       - { expr: 'ALERTS{alertstate="firing"}', eval_time: 70m, exp_samples: [] }
       - { expr: 'count_over_time(ALERTS{alertstate="firing"}[2h])', eval_time: 2h, exp_samples: [] }
 
+  # crates/cli/tests/chain/operations/stalled.rs breaks real processes, and checks that they export these series.
+  - name: an outbox or consumer that cannot work for five minutes is stalled
+    interval: 1m
+    input_series:
+      - { series: 'consign_stalled{job="healthy-relay",outbox="events"}', values: "0x10" }
+      - { series: 'consign_stalled{job="broken-relay",outbox="events"}', values: "1x10" }
+      - { series: 'consign_stalled{job="healthy-service",outbox="outbox"}', values: "0x10" }
+      - { series: 'consign_stalled{job="healthy-service",consumer="points-award"}', values: "0x10" }
+      - { series: 'consign_stalled{job="broken-consumer",outbox="outbox"}', values: "0x10" }
+      - { series: 'consign_stalled{job="broken-consumer",consumer="points-award"}', values: "1x10" }
+      - { series: 'consign_stalled{job="partly-paused",outbox="outbox"}', values: "0x10" }
+      - { series: 'consign_stalled{job="partly-paused",consumer="points-award"}', values: "1x10" }
+      - { series: 'consign_stalled{job="partly-paused",consumer="sms"}', values: "0x10" }
+    alert_rule_test:
+      - { alertname: Stalled, eval_time: 4m, exp_alerts: [] }
+      - alertname: Stalled
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: { severity: page, job: broken-relay, outbox: events }
+            exp_annotations:
+              summary: "broken-relay: a relay of outbox events cannot work"
+              runbook: docs/operations/runbooks.md#stalled
+          - exp_labels: { severity: page, job: broken-consumer, consumer: points-award }
+            exp_annotations:
+              summary: "broken-consumer: consumer points-award cannot work"
+              runbook: docs/operations/runbooks.md#stalled
+          - exp_labels: { severity: page, job: partly-paused, consumer: points-award }
+            exp_annotations:
+              summary: "partly-paused: consumer points-award cannot work"
+              runbook: docs/operations/runbooks.md#stalled
+
+  - name: a relay that stands by does not hide a stalled leader, and a short stall raises no alert
+    interval: 1m
+    input_series:
+      - { series: 'consign_stalled{job="shop",instance="a",outbox="outbox"}', values: "1x3 0 1x6 0x3" }
+      - { series: 'consign_stalled{job="shop",instance="b",outbox="outbox"}', values: "0x15" }
+    alert_rule_test:
+      - { alertname: Stalled, eval_time: 9m, exp_alerts: [] }
+      - alertname: Stalled
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: { severity: page, job: shop, outbox: outbox }
+            exp_annotations:
+              summary: "shop: a relay of outbox outbox cannot work"
+              runbook: docs/operations/runbooks.md#stalled
+      - { alertname: Stalled, eval_time: 12m, exp_alerts: [] }
+
   - name: events that wait for more than a minute are late, whichever process reports them
     interval: 1m
     input_series:

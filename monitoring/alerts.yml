@@ -25,6 +25,17 @@ groups:
           summary: "{{ $labels.job }}: the database {{ $labels.store }} is unavailable"
           runbook: docs/operations/runbooks.md#databaseunavailable
 
+      # Uses `max`, because a relay that stands by reports 0 while the leader fails.
+      - alert: Stalled
+        expr: max by (job, outbox, consumer) (consign_stalled) == 1
+        for: 5m
+        labels: { severity: page }
+        annotations:
+          summary: >-
+            {{ $labels.job }}: {{ if $labels.outbox }}a relay of outbox {{ $labels.outbox }}
+            {{- else }}consumer {{ $labels.consumer }}{{ end }} cannot work
+          runbook: docs/operations/runbooks.md#stalled
+
       - alert: EventsLate
         expr: max by (job, outbox) (consign_outbox_oldest_pending_seconds) > 60
         for: 5m

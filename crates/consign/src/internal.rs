@@ -4,6 +4,7 @@ pub use crate::consumer::unordered::warn_if_unordered;
 pub use crate::group::leaders::{LedOutbox, share_leaderships};
 pub use crate::group::{RelayGroup, shard_subject};
 use crate::metrics::Registry;
+use crate::metrics::consumed::MeasuredConsumer;
 pub use crate::problems::stalls::Stalls;
 pub use crate::retention::markers::purge_markers;
 #[cfg(any(feature = "embedded", feature = "kafka", feature = "rabbitmq", feature = "rocketmq"))]
@@ -12,4 +13,9 @@ pub use crate::service::assembly::relay::{join_group, mark_as_shard};
 /// Removes every series that has this label.
 pub fn remove_series(registry: &Registry, label: &str, value: &str) {
     registry.remove(label, value);
+}
+
+/// Returns whether a consumer is stalled by more than the retries of a single parked message.
+pub fn is_unable_to_work(consumer: &MeasuredConsumer) -> bool {
+    consumer.is_unable_to_work()
 }

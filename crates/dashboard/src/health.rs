@@ -5,13 +5,14 @@ use std::pin::pin;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use consign::internal::Stalls;
+use consign::internal::{Stalls, is_unable_to_work};
 use consign::metrics::consumed::MeasuredConsumer;
 use consign::shutdown::Shutdown;
+use consign_config::ConsumerConfig;
 use futures_util::FutureExt;
 use tokio::time::{Instant, MissedTickBehavior, interval};
 
-use crate::lock;
+use crate::{HOME, lock};
 
 /// Interval between the heartbeats of a task.
 const HEARTBEAT: Duration = Duration::from_secs(1);
@@ -139,12 +140,47 @@ impl Health {
             .collect()
     }
 
+    /// Calls `visit` with each outbox's name, and with whether its database, its table or its relay fails.
+    pub(crate) fn for_each_outbox(&self, visit: impl Fn(&str, bool)) {
+        // The lock keeps a reload from removing an outbox during its visit.
+        for (outbox, database) in &lock(&self.outboxes).databases {
+            let [table, relay] = parts_of(outbox);
+            visit(
+                outbox,
+                [Self::PROCESS, database, &table, &relay].into_iter().any(|part| self.is_failing(part)),
+            );
+        }
+    }
+
+    /// Returns whether the consumer, its database, its broker or its queue fails. A paused consumer is not stalled.
+    pub(crate) fn is_consumer_stalled(
+        &self,
+        ConsumerConfig { consumer, source, .. }: &ConsumerConfig,
+    ) -> bool {
+        let queue = format!("queue of {}", consumer.name());
+        let own = format!("consumer {}", consumer.name());
+        let broker = format!("destination.{source}");
+        !self.is_excused(&queue)
+            && [Self::PROCESS, HOME, &broker, &queue, &own].into_iter().any(|part| self.is_failing(part))
+    }
+
+    fn is_failing(&self, part: &str) -> bool {
+        let has_problem = lock(&self.problems).contains_key(part);
+        let is_stuck = lock(&self.heartbeats).get(part).is_some_and(|last| last.elapsed() > STUCK_AFTER);
+        let relay_fails = lock(&self.relays).get(part).is_some_and(|stalls| stalls.current().is_some());
+        let consumer_fails = lock(&self.consumers).get(part).is_some_and(|it| is_unable_to_work(it));
+        has_problem || is_stuck || relay_fails || consumer_fails
+    }
+
+    fn is_excused(&self, part: &str) -> bool {
+        lock(&self.excused).get(part).is_some_and(|until| *until >= Instant::now())
+    }
+
     /// Returns the problems of the parts, and separately those that only concern some of the outboxes.
     fn split_problems(&self) -> (Vec<String>, Vec<String>) {
-        let counts = |part: &str| lock(&self.excused).get(part).is_none_or(|until| *until < Instant::now());
         let mut problems: Vec<(String, String)> =
             lock(&self.problems).iter().map(|(part, why)| (part.clone(), (*why).to_owned())).collect();
-        problems.retain(|(part, _)| counts(part));
+        problems.retain(|(part, _)| !self.is_excused(part));
         problems
             .extend(lock(&self.relays).iter().filter_map(|(part, it)| Some((part.clone(), it.current()?))));
         let failing: BTreeSet<&str> = problems.iter().map(|(part, _)| part.as_str()).collect();

@@ -27,6 +27,10 @@ pub fn set_outboxes(dashboard: &Dashboard, config: &Arc<Config>, store: &Store) 
 /// Tells the dashboard that the process relays no outbox, so that the metrics do not wait for a poll of one.
 pub fn clear_outboxes(dashboard: &Dashboard) {
     dashboard.watch_outboxes(&[]);
+    // A scrape during the start has reported these outboxes as stalled.
+    for outbox in &dashboard.config.outboxes {
+        forget_outbox(dashboard, &outbox.name);
+    }
 }
 
 /// Records why the relay of an outbox has not started, or `None` once it has.

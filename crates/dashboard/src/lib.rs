@@ -2,7 +2,8 @@
 //!
 //! - State: [`health`] tracks liveness and readiness, [`sampler`] polls databases and brokers so that scrapes
 //!   are served from memory, `board` combines the metrics of all processes, and `history` stores them for charts.
-//!   `monitor` feeds the metrics and the health checks from the process's relays and consumers.
+//!   `monitor` feeds the metrics and the health checks from the process's relays and consumers, and `stalled` exports
+//!   their health as a gauge.
 //! - HTTP: `server` accepts requests, `access` authenticates them, `pages` renders HTML, and `otlp` exports
 //!   telemetry.
 //! - Background work: `schedule` runs reconciliation, and `bulk` requeues dead letters in steps.
@@ -40,6 +41,7 @@ mod reply;
 pub mod sampler;
 mod schedule;
 mod server;
+mod stalled;
 
 use availability::Availability;
 use board::Board;
@@ -72,6 +74,8 @@ pub struct Dashboard {
     config: Arc<Config>,
     deployment: Mutex<Arc<Deployment>>,
     watches_inbox: bool,
+    /// Whether the process runs neither relays nor consumers.
+    only_observes: bool,
     /// A unique id for this run of the process.
     id: String,
     /// The availability of each database that this process uses.
@@ -134,6 +138,7 @@ impl Dashboard {
                 store: Arc::default(),
             })),
             watches_inbox: part.watches_inbox,
+            only_observes: part.command == "dashboard",
             id: uuid::Uuid::new_v4().to_string(),
             outages: Mutex::default(),
             failed_polls: Mutex::default(),

@@ -100,7 +100,7 @@ async fn respond(site: &Site, peer: IpAddr, request: Request<Incoming>) -> Reply
             Ok(_) => Reply::new(
                 StatusCode::OK,
                 "text/plain; version=0.0.4",
-                dashboard.registry.snapshot().to_string(),
+                dashboard.export_metrics().to_string(),
             ),
         },
         _ => Box::pin(site.handle_request(peer, request)).await,

@@ -23,6 +23,7 @@ mod reconcile_repair;
 mod reconcile_values;
 mod replay;
 mod search;
+mod stalled;
 mod status;
 mod stuck;
 mod trace;

@@ -37,7 +37,7 @@ pub(super) struct Process {
 
 impl Process {
     /// Records failures for the readiness check. Waiting for an earlier aggregate version is not a failure.
-    fn record_failure_for_readiness(&self, news: &News<'_>) {
+    fn record_failure_for_readiness(&self, message_id: Option<&str>, news: &News<'_>) {
         match *news {
             News::Refused { error: ProcessError::Gap { .. }, .. }
             | News::Processed { .. }
@@ -47,12 +47,15 @@ impl Process {
             | News::GoingOn { .. }
             | News::NotParked { .. }
             | News::Dead { .. } => {}
-            News::Refused { error, .. } | News::InHand { error, .. } => {
+            News::Refused { operation, error, .. } | News::InHand { operation, error, .. } => {
+                self.progress.record_failed_message(&operation.key);
                 self.progress.record_failure(&error.to_string());
             }
-            News::Unread { reason, .. } | News::NotDead { why: reason, .. } => {
+            News::Unread { reason, .. } => {
+                self.progress.record_failed_message(message_id.unwrap_or_default());
                 self.progress.record_failure(reason);
             }
+            News::NotDead { why, .. } => self.progress.record_failure(why),
         }
     }
 
@@ -132,7 +135,7 @@ impl WorkerContext for Process {
 
     /// Reports one step of a worker to the readiness check, the observer and the log.
     fn tell_about(&self, message_id: Option<&str>, news: &News<'_>) {
-        self.record_failure_for_readiness(news);
+        self.record_failure_for_readiness(message_id, news);
         let consumer = self.consumer.as_str();
         match *news {
             News::Processed { operation, processed, message } => {

@@ -14,6 +14,8 @@ const FAILING_FOR: Duration = Duration::from_secs(20);
 const BUSY_FOR: Duration = Duration::from_secs(40);
 /// Retries are at most a minute apart, so a longer silence means that another process completed the delivery.
 const FAILURES_EXPIRE_AFTER: Duration = Duration::from_secs(70);
+/// Failures are those of a single message once no other message has failed for this long.
+const OTHER_FAILURES_EXPIRE_AFTER: Duration = Duration::from_mins(3);
 /// A record without an id is reported for this long.
 const POSITION_KEY_EXPIRES_AFTER: Duration = Duration::from_hours(1);
 const ERROR_BYTES_MAX: usize = 500;
@@ -28,6 +30,10 @@ struct State {
     busy_since: Option<Instant>,
     /// The failures since a delivery was last completed.
     failing: Option<Failing>,
+    /// The business key or id of the message that failed last, unless a delivery was completed since.
+    failed_message: Option<String>,
+    /// When a message last failed directly after a different one.
+    several_failed_at: Option<Instant>,
     /// The source's current error, if it cannot read from the broker.
     source: SourceFailure,
     /// The id of a recent record whose position was used in a business key, and when it arrived.
@@ -85,6 +91,16 @@ impl Progress {
         Some(format!("no progress for {} s while messages wait: {reason}", duration.as_secs()))
     }
 
+    /// Returns whether the consumer is stalled by more than the retries of a single parked message.
+    pub(crate) fn is_unable_to_work(&self) -> bool {
+        let is_stalled = self.stall().is_some();
+        let state = self.state();
+        is_stalled
+            && (state.source.get().is_some()
+                || state.busy_since.is_some_and(|since| since.elapsed() >= BUSY_FOR)
+                || state.several_failed_at.is_some_and(|at| at.elapsed() < OTHER_FAILURES_EXPIRE_AFTER))
+    }
+
     /// Returns the problems that `status` and `doctor` cannot see by themselves.
     pub(super) fn problems(&self, consumer: &str) -> Vec<Problem> {
         let mut state = self.state();
@@ -131,6 +147,8 @@ impl Progress {
         let mut state = self.state();
         if completed {
             state.failing = None;
+            state.failed_message = None;
+            state.several_failed_at = None;
         }
         // Restart the busy period, unless batches keep running and failing without a break.
         if completed || state.failing.is_none() || !running {
@@ -147,6 +165,14 @@ impl Progress {
             state.failing.take().filter(|failing| busy || last - failing.last < FAILURES_EXPIRE_AFTER);
         let error = one_line(error);
         state.failing = Some(Failing { first: earlier.map_or(last, |failing| failing.first), last, error });
+    }
+
+    /// Records which message has failed, by its business key or id.
+    pub(super) fn record_failed_message(&self, message: &str) {
+        let mut state = self.state();
+        if state.failed_message.replace(message.to_owned()).is_some_and(|previous| previous != message) {
+            state.several_failed_at = Some(Instant::now());
+        }
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
@@ -190,6 +216,25 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
+    async fn a_consumer_is_unable_to_work_only_while_several_messages_fail() {
+        let progress = Progress::default();
+        let retry = async |message: &str, times: u64| {
+            for _ in 0..times {
+                advance(FAILING_FOR).await;
+                progress.record_failed_message(message);
+                fail(&progress);
+            }
+            assert!(progress.stall().is_some());
+            progress.is_unable_to_work()
+        };
+
+        assert!(!retry("a", 2).await);
+        assert!(retry("b", 1).await);
+        // Another process has applied the first message.
+        assert!(!retry("b", OTHER_FAILURES_EXPIRE_AFTER.as_secs() / FAILING_FOR.as_secs()).await);
+    }
+
+    #[tokio::test(start_paused = true)]
     async fn a_stall_ends_when_no_failing_delivery_comes_back() {
         let progress = Progress::default();
         fail(&progress);
@@ -211,6 +256,7 @@ mod tests {
 
         advance(BUSY_FOR).await;
         assert!(progress.stall().unwrap().contains("does not return"));
+        assert!(progress.is_unable_to_work());
         progress.record_failure("the store is unavailable");
         assert!(progress.stall().unwrap().ends_with("40 s while messages wait: the store is unavailable"));
 

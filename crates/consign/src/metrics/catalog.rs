@@ -15,6 +15,7 @@ macro_rules! catalog {
 catalog! {
     BUILD_INFO = "consign_build_info" "Always 1; the version is a label.";
     STORE_UP = "consign_store_up" "1 if the database answered the last query, else 0.";
+    STALLED = "consign_stalled" "1 while this process cannot do the work of the outbox or consumer, else 0.";
     OLDEST_PENDING = "consign_outbox_oldest_pending_seconds" "Age of the oldest event that is due but not yet sent; 0 if there is none.";
     EVENTS = "consign_outbox_events" "Events in the outbox table, by status.";
     APPEND_ONLY_ROWS = "consign_append_only_rows" "Rows of a source table that wait, are not adopted, are skipped, or were deleted by other programs.";
@@ -28,7 +29,7 @@ catalog! {
     EFFECTS_OPEN = "consign_effects_open" "HTTP calls whose outcome is unknown, or that the provider executed twice.";
     QUEUE_MESSAGES = "consign_queue_messages" "Messages waiting in the consumer's queue at the broker.";
     OTHER_QUEUE_MESSAGES = "consign_other_queue_messages" "Messages waiting in a dead-letter queue, or in a queue that no consumer of the config reads.";
-    DEAD_QUEUE_MESSAGES = "consign_dead_queue_messages" "Messages in the dead-letter queue of an external consumer.";
+    DEAD_QUEUE_MESSAGES = "consign_dead_queue_messages" "Messages in the dead-letter queue to which the broker moves the consumer's messages.";
     QUEUE_CONSUMERS = "consign_queue_consumers" "Consumers connected to the queue, across all processes.";
     QUEUE_PARTITIONS = "consign_queue_partitions" "Partitions in which the consumer's group is late, or has lost records.";
     DISCREPANCIES = "consign_reconcile_discrepancies" "Discrepancies found by the last complete run of a reconciliation check.";

@@ -47,6 +47,10 @@ impl MeasuredConsumer {
         self.run().0.stall()
     }
 
+    pub(crate) fn is_unable_to_work(&self) -> bool {
+        self.run().0.is_unable_to_work()
+    }
+
     fn run(&self) -> MutexGuard<'_, (Progress, [u64; RESULTS.len()])> {
         self.run.lock().unwrap_or_else(PoisonError::into_inner)
     }

@@ -79,7 +79,7 @@ impl Exporter {
 
     async fn export_metrics(&self, dashboard: &Dashboard) {
         let Some(collector) = &self.metrics else { return };
-        let request = document::convert_metrics(&self.resource, self.started, &dashboard.registry.snapshot());
+        let request = document::convert_metrics(&self.resource, self.started, &dashboard.export_metrics());
         match serde_json::to_vec(&request) {
             Ok(body) => collector.post(body.into()).await,
             Err(error) => tracing::warn!(%error, "cannot encode metrics for the OpenTelemetry collector"),
