@@ -96,7 +96,7 @@ fn a_confirmed_publish_is_proved_and_an_unconfirmed_one_may_have_arrived() {
         let case = format!("{status}, {answer:?}");
         let mut found = None;
         let (lines, gaps, _) = judged(|lines| {
-            found = Some(broker(lines, Destination::Recorded("main"), &row(status, attempts), &answer))
+            found = Some(broker(lines, Destination::Recorded("main"), &row(status, attempts), &answer));
         });
         assert_eq!((&lines[..], &gaps[..], found), (evidence, reasons, Some(copies)), "{case}");
     }
