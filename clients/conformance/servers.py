@@ -15,7 +15,7 @@ from uuid import uuid4
 import pika
 from pika.adapters.blocking_connection import BlockingChannel
 from pika.exceptions import ChannelClosedByBroker
-from sqlalchemy import URL, NullPool, create_engine, make_url, text
+from sqlalchemy import URL, Connection, NullPool, create_engine, make_url, text
 
 DEADLINE_SECONDS = 120
 DRIVERS = {"mysql": "mysql+pymysql", "postgres": "postgresql+psycopg"}
@@ -91,12 +91,12 @@ class Database:
             self.execute(*([] if self.is_mysql else [f"DROP OWNED BY {name}"]), f"DROP USER {name}")
 
     @contextmanager
-    def holding(self, lock: str) -> Iterator[None]:
+    def holding(self, lock: str) -> Iterator[Connection]:
         """Runs a statement that takes a lock, and holds the lock until the block ends."""
         with self._engine.connect() as connection:
             connection.detach()  # only closing the connection releases MySQL's table locks
             connection.execute(text(lock))
-            yield
+            yield connection
 
     def waiting(self, statement: str) -> int:
         """Returns the number of sessions in a statement that matches the LIKE pattern."""

@@ -1,9 +1,11 @@
 """`once`, which makes existing code idempotent."""
 
 import hashlib
+from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 import pytest
+from sqlalchemy import text
 
 from service import NOTHING, ONCE, Order, Service
 
@@ -103,3 +105,43 @@ def test_caught_failure_commits_neither_the_marker_nor_the_work(service: Service
 
     assert "error" in once(service, order, join=True, after=Order()["sql"])
     assert service.stored(order) == NOTHING
+
+
+def batch(service: Service, orders: list[Order]) -> Any:
+    return service.ask("batch", calls=[{"key": order.key, "payload": order} for order in orders])
+
+
+@pytest.mark.only(database="mysql")
+def test_batch_commits_without_the_call_that_failed(service: Service) -> None:
+    orders = [Order(), Order("INSERT INTO account VALUES (1, 0)"), Order()]
+
+    answer = batch(service, orders)
+
+    # Spring marks the whole transaction as rollback-only.
+    expected = (
+        (False, [NOTHING] * 3) if service.variant.library == "spring" else (True, [ONCE, NOTHING, ONCE])
+    )
+    assert (answer["committed"], [service.stored(order) for order in orders]) == expected
+
+
+@pytest.mark.only(database="mysql")
+@pytest.mark.parametrize("later_calls", [0, 1])
+def test_batch_cannot_commit_after_a_deadlock_undid_its_earlier_calls(
+    service: Service, later_calls: int
+) -> None:
+    ours, theirs = (f"INSERT INTO account VALUES ({account}, 0)" for account in (901, 902))
+    orders = [Order(), Order(ours, theirs), *(Order() for _ in range(later_calls))]
+
+    with ThreadPoolExecutor() as threads, service.database.holding(theirs) as rival:
+        # MySQL rolls back the transaction that has changed fewer rows.
+        rival.execute(text(f"INSERT INTO scratch VALUES {', '.join(['(1)'] * 100)}"))
+        call = threads.submit(batch, service, orders)
+        service.until("the blocked call", lambda: service.database.waiting(theirs), 1)
+        rival.execute(text(ours))
+    answer = call.result()
+
+    assert not answer["committed"]
+    assert [service.stored(order) for order in orders] == [NOTHING] * len(orders)
+    assert answer["results"][0] == "true"
+    assert "deadlock" in answer["results"][1].lower()
+    assert batch(service, orders[:1]) == {"results": ["true"], "committed": True}

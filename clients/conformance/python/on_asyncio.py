@@ -1,6 +1,7 @@
 import asyncio
 from collections.abc import Callable, Coroutine
 from contextlib import suppress
+from functools import partial
 from typing import Any
 
 from consign_outbox import Result
@@ -46,6 +47,15 @@ async def once(key: str, values: Any, order: fixture.Order, after: list[str] | N
             for statement in after:
                 await session.execute(text(statement))
     return has_run
+
+
+@blocking
+async def batch(calls: list[dict[str, Any]], results: list[str]) -> None:
+    async with AsyncSession(engine) as session, session.begin():
+        for call in calls:
+            with fixture.recording_errors(results):
+                work = partial(handler, order=call["payload"])
+                results.append(str(await inbox.once(call["key"], work, within=session)).lower())
 
 
 async def handler(session: AsyncSession, order: fixture.Order) -> None:

@@ -1,4 +1,5 @@
 from contextlib import nullcontext, suppress
+from functools import partial
 from typing import Any
 from urllib.parse import unquote, urlsplit
 
@@ -57,6 +58,14 @@ def once(key: str, values: Any, order: fixture.Order, after: list[str] | None) -
         for statement in after:
             execute(statement)
     return has_run
+
+
+def batch(calls: list[dict[str, Any]], results: list[str]) -> None:
+    with transaction.atomic():
+        for call in calls:
+            with fixture.recording_errors(results):
+                work = partial(handler, order=call["payload"])
+                results.append(str(inbox.once(call["key"], work)).lower())
 
 
 def execute(statement: str) -> None:

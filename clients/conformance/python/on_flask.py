@@ -1,6 +1,7 @@
 """Flask-SQLAlchemy. The handler uses `db.session`, which has already run a query when a request arrives."""
 
 from contextlib import suppress
+from functools import partial
 from typing import Any
 
 from consign_outbox import Result
@@ -52,6 +53,14 @@ def once(key: str, values: Any, order: fixture.Order, after: list[str] | None) -
             db.session.execute(text(statement))
         db.session.commit()
     return has_run
+
+
+def batch(calls: list[dict[str, Any]], results: list[str]) -> None:
+    with app.app_context(), db.session.begin():
+        for call in calls:
+            with fixture.recording_errors(results):
+                work = partial(handler, order=call["payload"])
+                results.append(str(inbox.once(call["key"], work, within=db.session)).lower())
 
 
 def handler(_: object, order: fixture.Order) -> None:

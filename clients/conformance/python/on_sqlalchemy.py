@@ -1,4 +1,5 @@
 from contextlib import suppress
+from functools import partial
 from typing import Any
 
 from consign_outbox import Result
@@ -35,6 +36,14 @@ def once(key: str, values: Any, order: fixture.Order, after: list[str] | None) -
         for statement in after:
             session.execute(text(statement))
     return has_run
+
+
+def batch(calls: list[dict[str, Any]], results: list[str]) -> None:
+    with Session(engine) as session, session.begin():
+        for call in calls:
+            with fixture.recording_errors(results):
+                work = partial(handler, order=call["payload"])
+                results.append(str(inbox.once(call["key"], work, within=session)).lower())
 
 
 def handler(session: Session, order: fixture.Order) -> None:

@@ -55,6 +55,12 @@ def answer(request: dict[str, Any]) -> object:
         case "once":
             after = request["after"] if request["join"] else None
             return {"ran": library.once(request["key"], request.get("values"), request["payload"], after)}
+        case "batch":
+            results: list[str] = []
+            errors: list[str] = []
+            with fixture.recording_errors(errors):
+                library.batch(request["calls"], results)
+            return {"results": results, "committed": not errors}
         case "warnings":
             return {"warnings": [warnings.pop(0) for _ in range(len(warnings))]}
         case "emit":

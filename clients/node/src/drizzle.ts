@@ -75,5 +75,5 @@ export function drizzleStore<Tx extends object>(
       return Object.assign(guarded, { transaction });
     },
   };
-  return watchPool(session.client, new Store(driver, options), "refuse");
+  return watchPool(session.client, new Store(driver, options));
 }

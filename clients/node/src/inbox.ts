@@ -10,7 +10,7 @@ import { decode, encode } from "./json.js";
 import { type Marker, Markers } from "./markers.js";
 import { ConflictError, PartlyAppliedError, RejectError, type Result, RetryLaterError } from "./result.js";
 import { type Begin, Scope, type Work } from "./scope.js";
-import type { Store } from "./store.js";
+import type { JoinOptions, Store } from "./store.js";
 import { type Logger, Warnings } from "./warnings.js";
 
 // consign's own marker for a pushed message has the consumer's name. Under that name, the handler would take
@@ -56,13 +56,11 @@ export interface InboxOptions extends RetryOptions {
   skipUnknownTypes?: boolean;
 }
 
-export interface OnceOptions<Tx> {
+export interface OnceOptions<Tx> extends JoinOptions<Tx> {
   /** What a duplicate must share. Default: nothing is compared. */
   values?: object;
   /** The message's id, which is stored in the marker. */
   id?: string;
-  /** An open transaction to join. Default: the store's current transaction, or else a new one. */
-  tx?: Tx;
   /** Says that the work may succeed without using its transaction. */
   optionalTransaction?: boolean;
 }
@@ -153,7 +151,8 @@ export class Inbox<Tx> {
           "runs: name the operation in each key, or pass the same function",
       );
     }
-    const tx = options.tx ?? this.store.current();
+    const passed = options.tx ?? undefined; // JavaScript programs also pass null
+    const tx = this.store.findImplicitJoin({ ...options, tx: passed }, work)?.tx ?? passed;
     const begin = tx === undefined ? this.#begin : await this.store.join(tx);
     // The work may use the transaction that was passed, which the store cannot watch.
     const isWatched = options.tx === undefined && !options.optionalTransaction;

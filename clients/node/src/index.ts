@@ -19,5 +19,5 @@ export {
 } from "./inbox.js";
 export { rawJson, type RawJson } from "./json.js";
 export { ConflictError, PartlyAppliedError, RejectError, type Result, RetryLaterError } from "./result.js";
-export { Store, type StoreOptions, type TransactionOptions } from "./store.js";
+export { type JoinOptions, Store, type StoreOptions, type TransactionOptions } from "./store.js";
 export type { Logger } from "./warnings.js";

@@ -11,7 +11,7 @@ const AUTOCOMMIT = 2;
 /** Returns a store on `mysql2/promise`. Its transaction is a connection on which BEGIN has run. */
 export function mysqlStore(pool: Pool, options?: StoreOptions): Store<Connection> {
   requireLibrary("mysql2", pool, "getConnection");
-  return watchPool(pool, new Store(mysqlDriver(pool), options), "warn");
+  return watchPool(pool, new Store(mysqlDriver(pool), options));
 }
 
 /** @internal */

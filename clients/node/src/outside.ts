@@ -2,43 +2,41 @@
 import { isWrite } from "./control.js";
 import { Scope } from "./scope.js";
 import type { Store } from "./store.js";
+import type { Warnings } from "./warnings.js";
 
 export const OUTSIDE_WRITE =
-  "this write would commit on another connection, outside the store's transaction: write through tx or " +
-  "store.current(), or call store.transaction(work, { independent: true })";
+  "a write ran on another connection, outside the store's transaction, so a retry can repeat it: write " +
+  "through tx, or call store.transaction(work, { independent: true })";
 
 type Send = (...values: unknown[]) => unknown;
 
-/** Each pool's stores, by their drivers. */
-const watched = new WeakMap<object, WeakMap<object, () => void>>();
+/** The warnings of each pool's stores, by their drivers. */
+const watched = new WeakMap<object, WeakMap<object, Warnings>>();
 
 /**
- * Wraps the pool's `query` and `execute`, because its events do not run in the caller's context. Programs on
- * pg and mysql2 may rely on such a write, so they get a warning instead of an error.
+ * Wraps the pool's `query` and `execute`, because its events do not run in the caller's context. The wrapper
+ * only warns, because the write may be unrelated work that has inherited the context.
  */
-export function watchPool<Tx>(pool: object, store: Store<Tx>, reaction: "warn" | "refuse"): Store<Tx> {
-  const reactions = watched.get(pool) ?? wrap(pool);
-  reactions.set(store.driver, () =>
-    reaction === "warn" ? store.warnings.once(OUTSIDE_WRITE) : Scope.active(store.driver)?.fail(OUTSIDE_WRITE),
-  );
+export function watchPool<Tx>(pool: object, store: Store<Tx>): Store<Tx> {
+  (watched.get(pool) ?? wrap(pool)).set(store.driver, store.warnings);
   return store;
 }
 
-function wrap(pool: object): WeakMap<object, () => void> {
-  const reactions = new WeakMap<object, () => void>();
-  watched.set(pool, reactions);
+function wrap(pool: object): WeakMap<object, Warnings> {
+  const warnings = new WeakMap<object, Warnings>();
+  watched.set(pool, warnings);
   for (const name of ["query", "execute"]) {
     const send = Reflect.get(pool, name) as Send | undefined;
     if (!send) continue;
     const apply = (target: Send, self: unknown, values: unknown[]): unknown => {
-      const driver = Scope.activeDrivers().findLast((each) => reactions.has(each));
-      if (driver && isWrite(textOf(values[0]))) reactions.get(driver)?.();
+      const driver = Scope.activeDrivers().findLast((each) => warnings.has(each));
+      if (driver && isWrite(textOf(values[0]))) warnings.get(driver)?.once(OUTSIDE_WRITE);
       return Reflect.apply(target, self, values);
     };
     // A proxy keeps the function's properties, such as those of a test's mock.
     Reflect.set(pool, name, new Proxy(send, { apply }));
   }
-  return reactions;
+  return warnings;
 }
 
 function textOf(statement: unknown): string {

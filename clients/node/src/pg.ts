@@ -10,7 +10,7 @@ const NO_ACTIVE_TRANSACTION = "25P01";
 /** Returns a store on node-postgres. Its transaction is a client on which BEGIN has run. */
 export function pgStore(pool: Pool, options?: StoreOptions): Store<ClientBase> {
   requireLibrary("pg", pool, "connect");
-  return watchPool(pool, new Store(pgDriver(pool), options), "warn");
+  return watchPool(pool, new Store(pgDriver(pool), options));
 }
 
 /** @internal */

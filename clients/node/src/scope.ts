@@ -35,6 +35,7 @@ export class Scope<Tx> implements Guard {
   readonly nestedEvents: string[] = [];
   readonly root: Scope<Tx>;
   #isOpen = true;
+  #hasThrown = false;
   #failure: { message: string; cause?: unknown } | undefined;
   #child: Scope<Tx> | undefined;
   /** Set if code outside this savepoint has run a statement in it, which a rollback would undo unnoticed. */
@@ -84,6 +85,12 @@ export class Scope<Tx> implements Guard {
   static active<Tx>(driver: Driver<Tx>): Scope<Tx> | undefined {
     const scope = Scope.current(driver);
     return scope && scope.root.#isOpen ? scope : undefined;
+  }
+
+  /** Returns the scope that the calling code belongs to, unless its work has thrown or ended. */
+  static joinable<Tx>(driver: Driver<Tx>): Scope<Tx> | undefined {
+    const scope = Scope.current(driver);
+    return scope && scope.#isOpen && !scope.#hasThrown ? scope : undefined;
   }
 
   /** Returns the drivers of the calling code's running transactions, the innermost last. */
@@ -181,6 +188,7 @@ export class Scope<Tx> implements Guard {
           value = await context.run([...outer, this as Scope<unknown>], async () => work(this.tx));
           if (!this.parent) await this.#finishSteps();
         } catch (error) {
+          this.#hasThrown = true;
           this.#failure ??= { message: ENDED };
           throw error;
         } finally {
@@ -212,7 +220,15 @@ export class Scope<Tx> implements Guard {
   }
 
   async #savepoint<T>(raw: Tx, work: Work<Tx, T>): Promise<T> {
-    if (this.driver.savepoint) return this.driver.savepoint(raw, work);
+    if (this.driver.savepoint) {
+      try {
+        return await this.driver.savepoint(raw, work);
+      } catch (error) {
+        // In the store's own transactions, the guard notices a deadlock.
+        if (this.joined !== undefined) await this.#checkTransaction(raw, error);
+        throw error;
+      }
+    }
     const name = newSavepoint();
     const send = (command: string) => this.driver.query(raw, `${command} ${name}`, []);
     await send("SAVEPOINT");
@@ -221,11 +237,26 @@ export class Scope<Tx> implements Guard {
       await send("RELEASE SAVEPOINT");
       return value;
     } catch (error) {
-      await send("ROLLBACK TO SAVEPOINT").catch((cause: unknown) => {
-        this.root.#failure ??= { message: "the transaction ended inside a nested transaction", cause };
-      });
+      await send("ROLLBACK TO SAVEPOINT").catch((cause: unknown) => this.#preventCommit(raw, cause));
       throw error;
     }
+  }
+
+  /** Prisma and Knex hide the error of a rollback to a savepoint that no longer exists. */
+  async #checkTransaction(raw: Tx, cause: unknown): Promise<void> {
+    if (this.driver.dialect !== "mysql") return;
+    // MySQL accepts this statement only outside a transaction.
+    const [probe] = await Promise.allSettled([this.driver.query(raw, "SET TRANSACTION READ WRITE", [])]);
+    if (probe.status === "fulfilled") await this.#preventCommit(raw, cause);
+  }
+
+  /** Called when the database has ended the transaction, as MySQL does at a deadlock. */
+  async #preventCommit(raw: Tx, cause: unknown): Promise<void> {
+    this.root.#failure ??= { message: "the transaction ended inside a nested transaction", cause };
+    if (this.root.joined === undefined || this.driver.dialect !== "mysql") return;
+    // The application's COMMIT would succeed without its earlier changes, so the server must close the
+    // connection. The second statement makes the library notice that before its pool reuses the connection.
+    for (const sql of ["ROLLBACK RELEASE", "DO 0"]) await settled(this.driver.query(raw, sql, []));
   }
 
   /** Returns the scope of the code that runs a statement, which may use the `tx` of an outer scope. */

@@ -8,6 +8,11 @@ import { type Logger, Warnings } from "./warnings.js";
 
 const ISOLATIONS: readonly Isolation[] = ["read committed", "repeatable read", "serializable"];
 const LOGGED_EVENTS_MAX = 10;
+const QUOTED_CHARACTERS_MAX = 80;
+const IMPLICIT_JOIN =
+  "store.transaction() or once() joined a transaction that it found in the async context, so unrelated work " +
+  'in a queue, timer or listener can roll back with it: pass { tx } to join, and set joins: "explicit" on ' +
+  "the store";
 
 class TrialEnd extends Error {}
 
@@ -16,13 +21,23 @@ export interface StoreOptions {
   schema?: string;
   /** Receives the warnings of the store and of its inboxes. Default: `console`. */
   logger?: Logger;
+  /**
+   * With "explicit", which is recommended, `transaction` and `once` join only a `tx` that you pass. By default,
+   * they also join a running transaction that they find in the async context.
+   */
+  joins?: "explicit" | "implicit";
 }
 
-export interface TransactionOptions {
-  /** Default: the database's setting. A nested transaction cannot have one. */
-  isolation?: Isolation;
+export interface JoinOptions<Tx> {
+  /** An open transaction to join. The work runs in a savepoint, and commits with that transaction. */
+  tx?: Tx;
   /** Opens a transaction on another connection even inside a transaction, so that it commits by itself. */
   independent?: boolean;
+}
+
+export interface TransactionOptions<Tx = never> extends JoinOptions<Tx> {
+  /** Default: the database's setting. A nested transaction cannot have one. */
+  isolation?: Isolation;
 }
 
 /** consign's tables in your database. `Tx` is your library's transaction. Create one store for each pool. */
@@ -33,8 +48,12 @@ export class Store<Tx> {
   readonly prefix: string;
   /** @internal */
   readonly warnings: Warnings;
+  readonly #joinsImplicitly: boolean;
 
-  constructor(driver: Driver<Tx>, { schema, logger = console }: StoreOptions = {}) {
+  constructor(driver: Driver<Tx>, { schema, logger = console, joins = "implicit" }: StoreOptions = {}) {
+    if (!["explicit", "implicit"].includes(joins)) {
+      throw new TypeError(`invalid joins "${joins}": use "explicit" or "implicit"`);
+    }
     if (schema !== undefined && !/^[a-z_][a-z0-9_]{0,62}$/.test(schema)) {
       throw new TypeError(`invalid schema "${schema}": use up to 63 lower-case letters, digits and _`);
     }
@@ -42,13 +61,14 @@ export class Store<Tx> {
     this.driver = driver;
     this.prefix = schema ? `${schema}.` : "";
     this.warnings = new Warnings(logger);
+    this.#joinsImplicitly = joins === "implicit";
   }
 
   /**
    * Commits if `work` resolves, and rolls back if it throws. `tx` then stops working. Inside a handler or
-   * another transaction of this store, it is a savepoint of that transaction.
+   * another transaction, pass the option `tx` or `independent`.
    */
-  async transaction<T>(work: (tx: Tx) => Promise<T>, options: TransactionOptions = {}): Promise<T> {
+  async transaction<T>(work: (tx: Tx) => Promise<T>, options: TransactionOptions<Tx> = {}): Promise<T> {
     const checked = async (tx: Tx) => {
       const value = await work(tx);
       // After an error that `work` caught, PostgreSQL answers COMMIT with a rollback and no error.
@@ -56,11 +76,12 @@ export class Store<Tx> {
         await this.query(tx, "SELECT 1");
       return value;
     };
-    const outer = options.independent ? undefined : Scope.current(this.driver);
-    if (!outer) return this.begin(options.isolation)(checked);
-    if (options.isolation) {
+    const outer = this.findImplicitJoin(options, work);
+    if (options.isolation && (outer || options.tx !== undefined)) {
       throw new Error("a nested transaction cannot have an isolation level: set it on the outer transaction");
     }
+    if (options.tx !== undefined) return this.#runNested(options.tx, checked);
+    if (!outer) return this.begin(options.isolation)(checked);
     return outer.nest(async (tx) => {
       const value = await checked(tx);
       for (const id of Scope.current(this.driver)?.events ?? []) outer.root.nestedEvents.push(id);
@@ -89,6 +110,23 @@ export class Store<Tx> {
     const scope = Scope.current(this.driver);
     if (scope?.parent) scope.events.push(id);
     return id;
+  }
+
+  /** @internal Returns the scope that a call joins without having asked for it. */
+  findImplicitJoin({ tx, independent }: JoinOptions<Tx>, work: Work<Tx, unknown>): Scope<Tx> | undefined {
+    if (tx !== undefined && independent) throw new TypeError("pass either tx or independent, but not both");
+    const outer = tx !== undefined || independent ? undefined : Scope.joinable(this.driver);
+    if (!outer) return undefined;
+    if (this.#joinsImplicitly) {
+      this.warnings.once(IMPLICIT_JOIN);
+      return outer;
+    }
+    this.warnings.once(
+      `the function ${JSON.stringify(String(work).slice(0, QUOTED_CHARACTERS_MAX))} got its own transaction ` +
+        "inside another one, so it commits even if the outer one rolls back: pass { tx } to join, or " +
+        "{ independent: true } if that is intended",
+    );
+    return undefined;
   }
 
   /** @internal Returns a function that opens a new transaction, also inside another one. */
@@ -127,6 +165,12 @@ export class Store<Tx> {
   async join(tx: Tx): Promise<Begin<Tx>> {
     if (!(await this.driver.isInTransaction(tx))) throw new Error("tx must be an open transaction");
     return (work) => Scope.join(this.driver, tx, work);
+  }
+
+  /** Nests at once in a running scope, whose commit then waits even if the caller does not await the result. */
+  async #runNested<T>(tx: Tx, work: Work<Tx, T>): Promise<T> {
+    const scope = Scope.joinable(this.driver);
+    return scope && scope.tx === tx ? scope.nest(work) : (await this.join(tx))(work);
   }
 
   /** @internal Runs `work`, and then rolls it back. */

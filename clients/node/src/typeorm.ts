@@ -46,7 +46,8 @@ export function typeormStore<Tx extends { queryRunner?: { isTransactionActive: b
   // An injected repository, or a service with typeorm-transactional, takes a connection of its own.
   const subscriber = {
     beforeQuery({ queryRunner, query }: { queryRunner: object; query: string }): void {
-      if (!storeRunners.has(queryRunner) && isWrite(query)) Scope.active(driver)?.fail(OUTSIDE_WRITE);
+      if (storeRunners.has(queryRunner) || !isWrite(query)) return;
+      if (Scope.active(driver)) store.warnings.once(OUTSIDE_WRITE);
     },
   };
   const driver: Driver<Tx> = {
@@ -78,5 +79,6 @@ export function typeormStore<Tx extends { queryRunner?: { isTransactionActive: b
       return source.createEntityManager(guarded);
     },
   };
-  return new Store(driver, options);
+  const store = new Store(driver, options);
+  return store;
 }

@@ -127,3 +127,19 @@ async def test_child_task_cannot_write_through_its_own_scoped_session() -> None:
 
         assert (await inbox_for(handler, scoped).handle(sale.id, "Sold", body)).outcome == outcome
     await scoped.remove()
+
+
+@in_event_loop
+async def test_explicit_joins_refuse_once_after_a_query_unless_it_is_within() -> None:
+    sale = Sale()
+    scoped = async_scoped_session(async_sessionmaker(engine), asyncio.current_task)
+    inbox = Inbox("billing", scoped, schema=SCHEMA, joins="explicit")
+    await scoped.execute(text("SELECT 1"))
+
+    with pytest.raises(RuntimeError, match="within="):
+        await inbox.once(sale.id, lambda _: pytest.fail("the work ran"))
+    assert await inbox.once(sale.id, lambda session: bill(session, {"id": sale.id}), within=scoped)
+    await scoped.commit()
+    await scoped.remove()
+
+    assert sale.stored() == ONCE

@@ -1,15 +1,17 @@
-"""Django's other aliases."""
+"""Django's other aliases, and its atomic blocks."""
 
+import unittest
 from typing import Any
 
 import django
+import django.test
 import pymysql
 import pytest
 from consign_outbox.django import Inbox, emit
 from django.conf import settings
-from django.db import connections, transaction
+from django.db import connection, connections, transaction
 
-from sales import NOTHING, ONCE, SCHEMA, URL, Sale
+from sales import IS_MYSQL, NOTHING, ONCE, SCHEMA, URL, Sale
 
 pymysql.install_as_MySQLdb()  # mysqlclient would have to be compiled
 DATABASE = {
@@ -67,6 +69,59 @@ def test_handler_that_marks_its_transaction_for_rollback_fails() -> None:
     inbox.handler("Sold", key="{id}")(lambda _: transaction.set_rollback(True))
 
     assert (inbox.handle(*sale.message).outcome, sale.stored()) == ("failed", NOTHING)
+
+
+def test_explicit_joins_refuse_once_in_an_atomic_block_unless_it_is_within() -> None:
+    sale = Sale()
+    inbox = Inbox("billing", schema=SCHEMA, joins="explicit")
+
+    with transaction.atomic():
+        with pytest.raises(RuntimeError, match="within="):
+            inbox.once(sale.id, lambda: pytest.fail("the work ran"))
+        assert inbox.once(sale.id, lambda: execute("default", sale.insert), within=connection)
+        assert sale.stored() == NOTHING
+
+    assert sale.stored() == ONCE
+
+
+def test_once_joins_only_an_atomic_block_of_the_inboxs_alias() -> None:
+    inbox = Inbox("billing", schema=SCHEMA)
+
+    with transaction.atomic("other"):
+        for within in (connection, connections["other"]):
+            with pytest.raises(transaction.TransactionManagementError, match="'default'"):
+                inbox.once("key", lambda: pytest.fail("the work ran"), within=within)
+
+
+def test_explicit_joins_allow_once_in_the_transaction_of_a_test_case() -> None:
+    sale = Sale()
+    inbox = Inbox("billing", schema=SCHEMA, joins="explicit")
+
+    class Case(django.test.TestCase):
+        def test_task(self) -> None:
+            assert inbox.once(sale.id, lambda: execute("default", sale.insert))
+
+    result = unittest.TestSuite([Case("test_task")]).run(unittest.TestResult())
+
+    assert (result.testsRun, result.errors, result.failures, sale.stored()) == (1, [], [], NOTHING)
+
+
+if IS_MYSQL:
+
+    def test_outer_block_raises_if_its_transaction_ended_inside_once() -> None:
+        inbox = Inbox("billing", schema=SCHEMA)
+
+        def hide_a_rollback() -> None:
+            with pytest.raises(Exception, match="ended inside the handler"), transaction.atomic():
+                inbox.once(Sale().id, connection.connection.rollback, within=connection)
+
+        with pytest.raises(RuntimeError, match="ended inside once"), transaction.atomic():
+            hide_a_rollback()
+        with pytest.raises(KeyError), transaction.atomic():
+            hide_a_rollback()
+            raise KeyError
+        with transaction.atomic():
+            transaction.set_rollback(True)
 
 
 def test_sqlite_is_refused_by_name() -> None:

@@ -4,6 +4,7 @@ from contextlib import suppress
 from typing import Any
 
 import pymysql
+import pytest
 from consign_outbox.driver import Inbox, emit
 from consign_outbox.testing import assert_emitted, deliver
 from pymysql_driver import PyMySqlDriver
@@ -52,3 +53,8 @@ def test_commit_that_the_driver_cannot_refuse_is_partly_applied() -> None:
         raise KeyError
 
     assert committing.handle(*sale.message).reason.startswith("partly applied")
+
+
+def test_joined_transaction_that_ended_inside_once_cannot_commit() -> None:
+    with pytest.raises(pymysql.OperationalError), driver.transaction() as connection, suppress(Exception):
+        inbox.once(Sale().id, lambda each: each.rollback(), within=connection)

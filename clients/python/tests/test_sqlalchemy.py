@@ -280,6 +280,38 @@ def test_once_in_a_request_that_never_commits_is_logged(db: SQLAlchemy, caplog: 
     assert f"lost the work of once('{sale.id}')" in caplog.text
 
 
+def test_explicit_joins_refuse_once_after_a_query_unless_it_is_within(db: SQLAlchemy, caplog: Log) -> None:
+    joined, separate = Sale(), Sale()
+    inbox = Inbox("billing", db.session, schema=SCHEMA, joins="explicit")
+    db.session.execute(text("SELECT 1"))
+
+    with pytest.raises(RuntimeError, match="within="):
+        inbox.once(joined.id, lambda _: pytest.fail("the work ran"))
+    assert inbox.once(joined.id, lambda session: session.execute(text(joined.insert)), within=db.session)
+    assert joined.stored() == NOTHING
+    db.session.commit()
+    assert inbox.once(separate.id, lambda session: session.execute(text(separate.insert)))
+
+    assert (joined.stored(), separate.stored(), caplog.messages) == (ONCE, ONCE, [])
+
+
+def test_first_implicit_join_is_reported_with_the_options_name(db: SQLAlchemy, caplog: Log) -> None:
+    inbox = inbox_for(bill, db.session)
+
+    with db.session.begin():
+        assert all(inbox.once(Sale().id, lambda _: None) for _ in range(2))
+
+    (warning,) = caplog.messages
+    assert 'joins="explicit"' in warning
+
+
+def test_invalid_joins_option_is_refused() -> None:
+    misspelled: Any = "explict"
+
+    with pytest.raises(ValueError, match="invalid joins"):
+        Inbox("billing", engine, joins=misspelled)
+
+
 def test_once_sees_a_marker_that_is_newer_than_its_transaction() -> None:
     sale, inbox = Sale(), inbox_for(bill)
 

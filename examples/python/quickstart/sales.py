@@ -6,7 +6,7 @@ from sqlalchemy import create_engine, text
 from sqlalchemy.orm import Session
 
 engine = create_engine(os.environ["DATABASE_URL"])
-inbox = Inbox("app", engine)
+inbox = Inbox("app", engine, joins="explicit")
 app = inbox.asgi(Path("webhook.key").read_text())
 
 

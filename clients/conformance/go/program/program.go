@@ -60,6 +60,12 @@ type request struct {
 	BusinessKey                      string  `json:"business_key"`
 	PayloadJSON                      *string `json:"payload_json"`
 	Steps                            []step
+	Calls                            []call
+}
+
+type call struct {
+	Key     string
+	Payload order
 }
 
 type step struct {
@@ -138,6 +144,9 @@ func (p *program[Tx]) answer(ctx context.Context, r request) any {
 		}
 	case "once":
 		return map[string]bool{"ran": Must(p.once(ctx, r))}
+	case "batch":
+		results, err := p.batch(ctx, r.Calls)
+		return map[string]any{"results": results, "committed": err == nil}
 	case "emit":
 		return map[string]string{"id": Must(p.produce(ctx, r))}
 	case "warnings":
@@ -248,6 +257,21 @@ func (p *program[Tx]) once(ctx context.Context, r request) (ran bool, err error)
 		return p.execAll(ctx, tx, r.After)
 	})
 	return ran, errors.Join(caught, err)
+}
+
+func (p *program[Tx]) batch(ctx context.Context, calls []call) (results []string, err error) {
+	err = p.store.Transact(ctx, func(tx Tx) error {
+		for _, c := range calls {
+			work := func(ctx context.Context, tx Tx) error { return p.handle(ctx, tx, c.Payload) }
+			if ran, err := p.inbox.OnceIn(ctx, tx, c.Key, work); err != nil {
+				results = append(results, err.Error())
+			} else {
+				results = append(results, fmt.Sprint(ran))
+			}
+		}
+		return nil
+	})
+	return results, err
 }
 
 func (p *program[Tx]) produce(ctx context.Context, r request) (id string, err error) {

@@ -56,6 +56,7 @@ type Command =
     }
   | { command: "handle"; id: string | null; type: string | null; body: string; headers?: object }
   | { command: "once"; key: string; values?: object; payload: Order; join: boolean; after: string[] }
+  | { command: "batch"; calls: { key: string; payload: Order }[] }
   | { command: "test"; steps: { deliver?: string; emitted: string; payload?: unknown }[] }
   | { command: "warnings" }
   | {
@@ -163,6 +164,23 @@ export async function serve<Tx>(library: Library<Tx>, listen: Listen = listenWit
     return reply;
   }
 
+  async function batch({ calls }: Of<"batch">): Promise<unknown> {
+    const results: string[] = [];
+    // Drizzle wraps the database's error.
+    const describe = (error: Error) => `${String(error)} ${String(error.cause)}`;
+    try {
+      await library.transaction(async (tx) => {
+        for (const { key, payload } of calls) {
+          const call = inbox.once(key, (joined) => handler(joined, payload), { tx });
+          results.push(await call.then(String, describe));
+        }
+      });
+      return { results, committed: true };
+    } catch {
+      return { results, committed: false };
+    }
+  }
+
   async function test({ steps }: Of<"test">): Promise<string[]> {
     const results: string[] = [];
     await withRollback(inbox.store, async (tx) => {
@@ -198,6 +216,8 @@ export async function serve<Tx>(library: Library<Tx>, listen: Listen = listenWit
       }
       case "once":
         return callOnce(request);
+      case "batch":
+        return batch(request);
       case "emit":
         return emit(request);
       case "test":

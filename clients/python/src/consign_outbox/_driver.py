@@ -77,7 +77,7 @@ class Driver(ABC, Generic[Transaction]):
         """Runs a SELECT, and returns its rows as sequences."""
 
     def current(self) -> Transaction | None:
-        """Returns the framework's open transaction, which `once` joins."""
+        """Returns the framework's open transaction, which `once` joins or refuses."""
         return None
 
     @contextmanager
@@ -91,6 +91,10 @@ class Driver(ABC, Generic[Transaction]):
             self.execute(transaction, f"ROLLBACK TO SAVEPOINT {name}", {})
             raise
         self.execute(transaction, f"RELEASE SAVEPOINT {name}", {})
+
+    def prevent_commit(self, transaction: Transaction) -> None:
+        """Makes the commit of a joined transaction fail, after MySQL has rolled that transaction back."""
+        self.execute(transaction, "ROLLBACK RELEASE", {})  # the server closes the connection
 
     @contextmanager
     def guard(self, transaction: Transaction, guard: Guard) -> Iterator[Transaction]:

@@ -5,6 +5,8 @@ from collections.abc import Iterator
 # Django replaces some of MySQL's errors with its own, without a cause.
 _MYSQL_MODULES = ("MySQLdb", "asyncmy.", "django.db.", "mysql.connector.", "pymysql.")
 _CAUSES_MAX = 16
+_MYSQL_DEADLOCK = "1213"
+_MYSQL_NO_SUCH_SAVEPOINT = "1305"
 
 
 def causes(error: BaseException | None) -> Iterator[BaseException]:
@@ -23,6 +25,17 @@ def database_code(error: BaseException) -> str | None:
             return str(cause.args[0])
         if state := getattr(cause, "sqlstate", None) or getattr(cause, "pgcode", None):
             return str(state)
+    return None
+
+
+def find_hidden_deadlock(error: BaseException) -> BaseException | None:
+    """Returns MySQL's deadlock error, if `error` comes from the rollback to a savepoint that followed it."""
+    for _ in range(_CAUSES_MAX):
+        if database_code(error) != _MYSQL_NO_SUCH_SAVEPOINT or error.__context__ is None:
+            break
+        error = error.__context__
+        if database_code(error) == _MYSQL_DEADLOCK:
+            return error
     return None
 
 

@@ -6,7 +6,7 @@ import inspect
 import json
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
-from typing import Any, Generic, TypedDict, TypeVar, Unpack
+from typing import Any, Generic, Literal, TypedDict, TypeVar, Unpack
 
 from ._callers import Callers
 from ._driver import Driver, Guard, Transaction
@@ -34,6 +34,9 @@ class InboxOptions(TypedDict, total=False):
     """The schema of consign's tables, if it is not the connection's default."""
     isolation: Isolation | None
     """The isolation level of the inbox's own transactions. Default: that of the connection."""
+    joins: Literal["explicit", "implicit"]
+    """With "explicit", which is recommended, `once` refuses to run in the framework's open transaction unless
+    you pass `within`. By default, it joins that transaction."""
     attempts_max: int
     """The number of failures after which `handle` rejects a message. Default: 8."""
     retry_delay: Duration
@@ -78,6 +81,9 @@ class BaseInbox(Generic[Transaction]):
             raise TypeError(f"Inbox() got an unexpected keyword argument {min(unknown)!r}")
         if not 0 < len(name) <= NAME_CHARACTERS_MAX:
             raise ValueError(f"the consumer's name must have 1 to {NAME_CHARACTERS_MAX} characters")
+        self._joins = options.get("joins", "implicit")
+        if self._joins not in ("explicit", "implicit"):
+            raise ValueError(f'invalid joins {self._joins!r}: use "explicit" or "implicit"')
         self.name = name
         self._driver = driver
         self._warnings = Warnings()
@@ -291,8 +297,24 @@ class BaseInbox(Generic[Transaction]):
             )
         fingerprint = fingerprint_of(encode(dict(values))) if values else None
         marker = Marker(self.name, key, event_id, fingerprint)
-        joined = self._driver.current() if within is None else within
+        joined = self._find_implicit_join() if within is None else within
         return self._markers.apply(marker, lambda each: self._run(each, Guard(), work), joined)
+
+    def _find_implicit_join(self) -> Transaction | None:
+        """Returns the transaction that `once` joins without `within`."""
+        current = self._driver.current()
+        if current is None:
+            return None
+        if self._joins == "explicit":
+            raise RuntimeError(
+                f"consumer {self.name!r}: once() was called in an open transaction, which an earlier query "
+                "may have begun: end that transaction first, or join it with within= and commit afterwards"
+            )
+        self._warn(
+            "once() joined an open transaction, so its work is lost unless you commit: "
+            'pass within= to join, and create the inbox with joins="explicit"'
+        )
+        return current
 
     def _warn(self, text: str) -> None:
         self._warnings.warn(f"consumer {self.name!r}: {text}")

@@ -7,9 +7,9 @@ from dataclasses import dataclass
 from typing import Generic, Literal, get_args
 
 from ._driver import Driver, Transaction, is_postgres
-from ._errors import database_code
+from ._errors import database_code, find_hidden_deadlock
 from ._event import qualify
-from ._log import Warnings
+from ._log import Warnings, log
 from ._result import Conflict, PartlyApplied
 
 # A marker has such a fingerprint until its handler has returned.
@@ -57,6 +57,40 @@ class Markers(Generic[Transaction]):
         self, marker: Marker, work: Callable[[Transaction], object], within: Transaction | None
     ) -> bool:
         """Runs the work in a new transaction, or a savepoint of `within`. Returns false for a duplicate."""
+        if within is None or is_postgres(self._driver.dialect(within)):
+            return self._apply(marker, work, within)
+        # A deadlock makes MySQL roll back the whole transaction. Libraries can hide that their own savepoint
+        # is gone, so this one shows whether the caller's earlier changes still exist.
+        savepoint = f"consign_{secrets.token_hex(16)}"
+        self._driver.execute(within, f"SAVEPOINT {savepoint}", {})
+        failure: BaseException | None = None
+        try:
+            has_run = self._apply(marker, work, within)
+        except Exception as error:
+            failure = find_hidden_deadlock(error) or error
+        if not self._release(within, savepoint):
+            log.warning(
+                "consumer %r: the joined transaction has ended, as after a deadlock, and cannot commit: "
+                "repeat the whole transaction, including its earlier calls of once()",
+                marker.name,
+            )
+            with suppress(Exception):  # the connection may be closed already
+                self._driver.prevent_commit(within)
+            raise failure or BrokenTransactionError
+        if failure is not None:
+            raise failure
+        return has_run
+
+    def _release(self, within: Transaction, savepoint: str) -> bool:
+        try:
+            self._driver.execute(within, f"RELEASE SAVEPOINT {savepoint}", {})
+        except Exception:
+            return False
+        return True
+
+    def _apply(
+        self, marker: Marker, work: Callable[[Transaction], object], within: Transaction | None
+    ) -> bool:
         insert_error = None
         try:
             with self._begin(within) as transaction:

@@ -74,6 +74,9 @@ class SessionDriver(Driver[Session]):
         with transaction.begin_nested():
             yield
 
+    def prevent_commit(self, transaction: Session) -> None:
+        _connection(transaction).invalidate()
+
     @contextmanager
     def guard(self, transaction: Session, guard: Guard) -> Iterator[Session]:
         outermost, connection = transaction.get_nested_transaction(), _connection(transaction)

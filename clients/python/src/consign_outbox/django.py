@@ -1,10 +1,11 @@
 """Events and handlers on Django's ORM."""
 
+import sys
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import ExitStack, contextmanager
 from typing import Any, Unpack
 
-from django.db import DEFAULT_DB_ALIAS, connections
+from django.db import DEFAULT_DB_ALIAS, Error, connections
 from django.db.backends.base.base import BaseDatabaseWrapper
 from django.db.transaction import TransactionManagementError, atomic, non_atomic_requests
 from django.http import HttpRequest, HttpResponse
@@ -44,12 +45,21 @@ class Inbox(SyncInbox[BaseDatabaseWrapper]):
         *,
         values: Mapping[str, object] | None = None,
         event_id: str | None = None,
+        within: BaseDatabaseWrapper | None = None,
     ) -> bool:
         """Runs `work` in an `atomic` block and returns true, unless the business key has been applied.
 
+        Inside your own `atomic` block, pass `within=django.db.connection` to join it.
+
         Raises the work's error, `Conflict` if the key was applied with other `values`, or `PartlyApplied`.
         """
-        return self._once(key, work, values, event_id, None)
+        connection = connections[self._using]
+        if within is not None and not (within.alias == self._using and connection.in_atomic_block):
+            raise TransactionManagementError(
+                f"within must be the connection of the inbox's database {self._using!r}, in an atomic block"
+            )
+        is_joined = within is not None or _is_in_test_case_block(connection)
+        return self._once(key, work, values, event_id, connection if is_joined else None)
 
     def as_view(self, secret: str) -> Callable[[HttpRequest], HttpResponse]:
         """Returns a view for the messages that consign pushes."""
@@ -68,6 +78,12 @@ class Inbox(SyncInbox[BaseDatabaseWrapper]):
         self, function: Callable[..., Any], transaction: BaseDatabaseWrapper, *arguments: object
     ) -> object:
         return function(*arguments)
+
+
+def _is_in_test_case_block(connection: BaseDatabaseWrapper) -> bool:
+    """The tested code cannot know the block of Django's TestCase. `durable=True` exempts it too."""
+    blocks = connection.atomic_blocks
+    return bool(blocks) and getattr(blocks[-1], "_from_testcase", False)
 
 
 class _DjangoDriver(Driver[BaseDatabaseWrapper]):
@@ -109,6 +125,24 @@ class _DjangoDriver(Driver[BaseDatabaseWrapper]):
     def savepoint(self, transaction: BaseDatabaseWrapper) -> Iterator[None]:
         with atomic(self._using):
             yield
+
+    def prevent_commit(self, transaction: BaseDatabaseWrapper) -> None:
+        # The outermost block rolls back without an error if it is only marked for that, and Django has no
+        # hook for a rollback. So this replaces the connection's method for one call.
+        connection = connections[self._using]
+        already_handled = sys.exception()
+
+        def rollback_and_raise() -> None:
+            del vars(connection)["rollback"]
+            try:
+                connection.rollback()
+            except Error:
+                connection.close()
+            if sys.exception() in (None, already_handled):
+                raise RuntimeError("the transaction ended inside once(), as after a deadlock: repeat it")
+
+        connection.set_rollback(True)
+        vars(connection)["rollback"] = rollback_and_raise
 
     @contextmanager
     def guard(self, transaction: BaseDatabaseWrapper, guard: Guard) -> Iterator[BaseDatabaseWrapper]:

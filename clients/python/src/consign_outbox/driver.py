@@ -40,8 +40,8 @@ class Inbox(SyncInbox[Transaction]):
     ) -> bool:
         """Runs `work` and returns true, unless the business key has been applied.
 
-        The work runs in a savepoint of `within` or of the framework's open transaction, which you commit.
-        Without either, it runs in a transaction of its own.
+        The work runs in a savepoint of `within`, which you commit, or else in a transaction of its own. The
+        inbox's option `joins` decides about an open transaction that you do not pass.
 
         Raises the work's error, `Conflict` if the key was applied with other `values`, or `PartlyApplied`.
         """

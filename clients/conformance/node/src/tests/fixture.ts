@@ -1,6 +1,13 @@
 import { randomInt, randomUUID } from "node:crypto";
 import { it } from "node:test";
-import { type Handler, type HandlerOptions, Inbox, type Result, type Store } from "consign-outbox";
+import {
+  type Handler,
+  type HandlerOptions,
+  Inbox,
+  type Result,
+  type Store,
+  type StoreOptions,
+} from "consign-outbox";
 import { dialect, type Library, url } from "../library.js";
 
 export const schema = process.env.SCHEMA || undefined;
@@ -37,8 +44,10 @@ export class Fixture<Tx> {
     readonly library: Library<Tx>,
     /** Runs a statement on a connection of the test's own. */
     readonly rows: (sql: string) => Promise<Record<string, unknown>[]>,
+    options: StoreOptions = {},
   ) {
-    this.store = library.store({ schema, logger: { warn: (message) => this.warnings.push(message) } });
+    const logger = { warn: (message: string) => this.warnings.push(message) };
+    this.store = library.store({ schema, logger, ...options });
   }
 
   static async connect<Tx>(library: Library<Tx>): Promise<Fixture<Tx>> {
@@ -49,6 +58,11 @@ export class Fixture<Tx> {
     const client = new (await import("pg")).Client(url);
     await client.connect();
     return new Fixture(library, async (sql) => (await client.query<Record<string, unknown>>(sql)).rows);
+  }
+
+  /** Returns a fixture with a new store, which has logged no warning yet. */
+  withStore(options: StoreOptions = {}): Fixture<Tx> {
+    return new Fixture(this.library, this.rows, options);
   }
 
   async write(tx: Tx, effect: string): Promise<void> {

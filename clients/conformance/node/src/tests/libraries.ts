@@ -9,18 +9,17 @@ export function testLibrary<Tx>(name: string, fixture: Fixture<Tx>): void {
   const onPool = (effect: string) => fixture.write(library.autocommit, effect);
 
   if (name === "typeorm" || name === "drizzle") {
-    test("a handler's write on another connection is refused, even if it hides the error", async () => {
-      const effect = newId();
-      const inTransaction = () => library.transaction((other) => fixture.write(other, effect));
+    test("a handler's write on another connection works, and is reported", async () => {
+      const inTransaction = (effect: string) => library.transaction((other) => fixture.write(other, effect));
 
-      for (const service of [() => onPool(effect), ...(name === "typeorm" ? [inTransaction] : [])]) {
-        const result = await fixture.delivery(() => service().catch(() => {}))();
-        assert.ok(result.action === "retry");
-        assert.match(String(result.error), /would commit on another connection/);
+      for (const audit of [onPool, ...(name === "typeorm" ? [inTransaction] : [])]) {
+        const own = fixture.withStore();
+        const effect = newId();
+
+        assert.equal((await own.delivery(() => audit(effect))()).outcome, "applied");
+        assert.deepEqual(await own.counts(effect), [1]);
+        assert.equal(own.takeWarnings("another connection").length, 1);
       }
-
-      assert.deepEqual(await fixture.counts(effect), [0]);
-      fixture.takeWarnings("did not use");
     });
   }
 

@@ -4,7 +4,7 @@ import { Inbox } from "consign-outbox";
 import { joiningClient, prismaStore } from "consign-outbox/prisma";
 import type { PrismaClient } from "../generated/postgres/client.js";
 import { dialect } from "../library.js";
-import { fail, type Fixture, newAccountId, newId, schema, test } from "./fixture.js";
+import { fail, type Fixture, gate, newAccountId, newId, schema, test } from "./fixture.js";
 
 export function testPrisma<Tx>(fixture: Fixture<Tx>): void {
   const prisma = fixture.library.autocommit as PrismaClient;
@@ -29,6 +29,22 @@ export function testPrisma<Tx>(fixture: Fixture<Tx>): void {
     assert.equal(await count(), 0);
     await inbox.once(newId(), work);
     assert.equal(await count(), 3);
+  });
+
+  test("the joining client cannot write after its attempt has failed", async () => {
+    const id = newAccountId();
+    const ended = gate();
+    let step: Promise<unknown> = ended.opened;
+    const work = () => {
+      step = ended.opened.then(() => create(id));
+      return fail();
+    };
+
+    await assert.rejects(store.transaction(work), /failed on request/);
+    ended.open();
+
+    await assert.rejects(step, /transaction has ended/);
+    assert.equal(await prisma.account.count({ where: { id } }), 0);
   });
 
   test("a write that an extension moves into another transaction is refused", async () => {

@@ -3,6 +3,7 @@ import { describe } from "node:test";
 import type { Library } from "../library.js";
 import { Fixture } from "./fixture.js";
 import { testInputs } from "./inputs.js";
+import { testJoins } from "./joins.js";
 import { testLibrary } from "./libraries.js";
 import { testPrisma } from "./prisma.js";
 import { testTransactions } from "./transactions.js";
@@ -11,6 +12,7 @@ export async function runTests<Tx>(library: Library<Tx>): Promise<void> {
   const fixture = await Fixture.connect(library);
   await describe(process.argv[2], { timeout: 600_000 }, () => {
     testTransactions(fixture);
+    testJoins(fixture);
     testInputs(fixture);
     if (process.argv[2] === "prisma") testPrisma(fixture);
     testLibrary(process.argv[2] ?? "", fixture);

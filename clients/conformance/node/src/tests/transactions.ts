@@ -21,7 +21,7 @@ function testLateSteps<Tx>(fixture: Fixture<Tx>): void {
     const steps: Promise<unknown>[] = [];
     const handle = fixture.delivery(async (tx) => {
       steps.push(opened.then(() => fixture.write(tx, effect)));
-      steps.push(opened.then(() => store.transaction((nested) => fixture.write(nested, effect))));
+      steps.push(opened.then(() => fixture.write(store.current() ?? library.autocommit, effect)));
       steps.push(opened.then(() => library.createAccount?.(tx, account) ?? fixture.write(tx, effect)));
       await Promise.all([...steps, fail()]);
     });

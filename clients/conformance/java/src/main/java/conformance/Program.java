@@ -129,6 +129,9 @@ public final class Program {
                 return request.path("join").asBoolean(false)
                     ? library.inTransaction(connection -> joinOnce(connection, request)) : once(null, request);
             }
+            case "batch" -> {
+                return batch(request.get("calls"));
+            }
             case "warnings" -> {
                 return Map.of("warnings", log.take());
             }
@@ -175,7 +178,7 @@ public final class Program {
         return new Inbox(text(request, "name"), store, options);
     }
 
-    private Object once(Connection joined, JsonNode request) throws Exception {
+    private Map<String, Object> once(Connection joined, JsonNode request) throws Exception {
         var order = JSON.treeToValue(request.get("payload"), Order.class);
         var values = request.hasNonNull("values") ? request.get("values") : null;
         try {
@@ -194,6 +197,21 @@ public final class Program {
             library.execute(connection, statement.stringValue());
         }
         return reply;
+    }
+
+    private Object batch(JsonNode calls) {
+        var results = new ArrayList<String>();
+        try {
+            return library.inTransaction(connection -> {
+                for (var call : calls) {
+                    var reply = once(connection, call);
+                    results.add(reply.getOrDefault("ran", reply.get("error")).toString());
+                }
+                return Map.of("results", results, "committed", true);
+            });
+        } catch (Exception error) {
+            return Map.of("results", results, "committed", false);
+        }
     }
 
     private void handle(Connection connection, Order order, Message message) throws SQLException, IOException {

@@ -16,17 +16,19 @@ record Savepoints(Connection connection) implements Store.Transactions {
             try {
                 connection.rollback(savepoint);
             } catch (SQLException gone) {
-                // The transaction ended inside the work. The caller must not commit what the work did after that.
+                // The transaction ended inside the work, as at a deadlock on MySQL.
                 error.addSuppressed(gone);
-                rollBack(error);
+                preventCommit(error);
             }
             throw error;
         }
     }
 
-    private void rollBack(Throwable error) {
+    /** On an open connection, the caller's COMMIT would succeed without the transaction's earlier changes. */
+    private void preventCommit(Throwable error) {
         try {
             connection.rollback();
+            connection.abort(Runnable::run);
         } catch (SQLException suppressed) {
             error.addSuppressed(suppressed);
         }
