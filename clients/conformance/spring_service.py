@@ -99,34 +99,42 @@ def order(number: int, account: int = 1) -> bytes:
 
 
 def check_listener(
-    service: SpringService, publish: Callable[[bytes], None], take_dead_letters: Callable[[], list[bytes]]
+    service: SpringService,
+    publish: Callable[[str | None, bytes], None],
+    take_dead_letters: Callable[[], list[bytes]],
 ) -> None:
-    """Sends a listener duplicates, a message during an outage, and a message that always fails."""
+    """Sends a listener duplicates, a message during an outage, and a message that always fails.
+
+    `publish` takes the event id and the body. Most messages have no id, like those of RabbitTemplate.
+    """
     until, rows = service.processes.until, service.database.rows
 
     def until_points(points: int) -> None:
         until("the points", lambda: rows("SELECT points FROM account"), [(points,)])
 
     for _ in range(6):
-        publish(order(1))
+        publish(None, order(1))
     until_points(1)
 
     timeouts = service.check("pool", timeoutMs=250)
     service.link.cut()
-    publish(order(10))
+    publish(None, order(10))
     until("an attempt in the outage", lambda: service.check("pool", timeoutMs=250) > timeouts)
     service.link.restore()
     service.check("pool", timeoutMs=30_000)
     until_points(11)
 
     poison, published = order(100, account=2), time.monotonic()
-    publish(poison)
+    publish(None, poison)
     until("the dead letter", take_dead_letters, [poison])
     assert time.monotonic() - published >= RETRIES_SECONDS
-    publish(order(200))
+    publish("event-200", order(200))
     until_points(211)
 
     assert take_dead_letters() == []
     assert rows("SELECT id FROM award WHERE id < 1000 ORDER BY id") == [(1,), (10,), (200,)]
     markers = "SELECT consumer_name, business_key FROM consumed_operation WHERE business_key LIKE 'order:%'"
     assert sorted(rows(markers)) == [("points", f"order:{number}:paid") for number in (10, 1, 200)]
+    assert rows("SELECT business_key FROM consumed_operation WHERE event_id = 'event-200'") == [
+        ("order:200:paid",)
+    ]

@@ -26,6 +26,15 @@ def test_work_runs_once(service: Service) -> None:
     assert service.markers(order.key) == [(service.name, None, None)]
 
 
+@pytest.mark.parametrize("join", [False, True])
+def test_marker_has_the_id_of_the_event_that_was_applied(service: Service, join: bool) -> None:
+    order = Order()
+
+    assert "255" in once(service, order, id="e" * 256)["error"]
+    assert [once(service, order, join, id=event_id) for event_id in ("first", "second")] == [RAN, DUPLICATE]
+    assert service.markers(order.key) == [(service.name, "first", None)]
+
+
 def test_only_the_given_values_are_compared(service: Service) -> None:
     order = Order()
 

@@ -294,7 +294,8 @@ def test_rabbit_listener_survives_an_outage_and_dead_letters_a_poison_message(sp
     with broker.connection:
         spring.processes.until("the listeners", lambda: broker.counts(QUEUE), (3, 0))
 
-        # Like those of RabbitTemplate, these messages have no id.
         check_listener(
-            spring, lambda body: broker.publish("", QUEUE, None, body), lambda: broker.take(f"{QUEUE}-dead")
+            spring,
+            lambda event_id, body: broker.publish("", QUEUE, event_id, body),
+            lambda: broker.take(f"{QUEUE}-dead"),
         )

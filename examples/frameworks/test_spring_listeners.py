@@ -51,8 +51,8 @@ def test_kafka_listener_survives_an_outage_and_dead_letters_a_poison_message(
     admin, producer = AdminClient({"bootstrap.servers": servers}), Producer({"bootstrap.servers": servers})
     reader = Consumer({"bootstrap.servers": servers, "group.id": f"{name}-reader"})
 
-    def publish(body: bytes) -> None:
-        producer.produce(name, body)
+    def publish(event_id: str | None, body: bytes) -> None:
+        producer.produce(name, body, headers={"ce_id": event_id} if event_id else {})
         assert producer.flush(DEADLINE_SECONDS) == 0
 
     def take_dead_letters() -> list[bytes]:
@@ -97,10 +97,10 @@ def test_rocketmq_listener_survives_an_outage_and_dead_letters_a_poison_message(
         service.processes.start([variable("BINARY"), "run"], tmp_path, {"DATABASE_URL": database_url})
         assert service.check("retries", count=3) == 9
 
-        def publish(body: bytes) -> None:
+        def publish(event_id: str | None, body: bytes) -> None:
             service.database.execute(
                 "INSERT INTO outbox_event (event_id, event_type, payload) "
-                f"VALUES (UUID(), 'OrderPaid', '{body.decode()}')"
+                f"VALUES ('{event_id or uuid4()}', 'OrderPaid', '{body.decode()}')"
             )
 
         check_listener(service, publish, lambda: [text.encode() for text in service.check("dead")])

@@ -39,10 +39,12 @@ def award_points(session: Session, order: OrderPaid) -> None:
         raise Reject("the user has no account")
 
 
-def award_welcome_points(session: Session, user_id: int) -> bool:
+def award_welcome_points(session: Session, user_id: int, event_id: str) -> bool:
     add = text("UPDATE account SET points = points + 10 WHERE user_id = :user_id")
     key = f"user:{user_id}:welcomed"
-    return inbox.once(key, lambda db: db.execute(add, {"user_id": user_id}), within=session)
+    return inbox.once(
+        key, lambda db: db.execute(add, {"user_id": user_id}), event_id=event_id, within=session
+    )
 
 
 if __name__ == "__main__":

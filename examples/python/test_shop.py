@@ -40,5 +40,5 @@ def test_an_unknown_user_is_rejected(session: Session) -> None:
 def test_a_user_is_welcomed_once(session: Session) -> None:
     session.execute(text("INSERT INTO account (user_id) VALUES (900)"))
 
-    assert [award_welcome_points(session, 900) for _ in range(2)] == [True, False]
+    assert [award_welcome_points(session, 900, event_id) for event_id in ("e1", "e2")] == [True, False]
     assert session.scalar(text("SELECT points FROM account WHERE user_id = 900")) == 10

@@ -37,13 +37,13 @@ async def handle(*message: Any) -> Result:
 
 
 @blocking
-async def once(key: str, values: Any, order: fixture.Order, after: list[str] | None) -> bool:
+async def once(key: str, options: dict[str, Any], order: fixture.Order, after: list[str] | None) -> bool:
     if after is None:
-        return await inbox.once(key, lambda db: handler(db, order), values=values)
+        return await inbox.once(key, lambda db: handler(db, order), **options)
     with fixture.deferring_errors() as catching:
         async with AsyncSession(engine) as session, session.begin():
             with catching:
-                has_run = await inbox.once(key, lambda db: handler(db, order), values=values, within=session)
+                has_run = await inbox.once(key, lambda db: handler(db, order), **options, within=session)
             for statement in after:
                 await session.execute(text(statement))
     return has_run

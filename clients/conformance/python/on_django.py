@@ -49,12 +49,12 @@ def handle(*message: Any) -> Result:
     return inbox.handle(*message)
 
 
-def once(key: str, values: Any, order: fixture.Order, after: list[str] | None) -> bool:
+def once(key: str, options: dict[str, Any], order: fixture.Order, after: list[str] | None) -> bool:
     if after is None:
-        return inbox.once(key, lambda: handler(order), values=values)
+        return inbox.once(key, lambda: handler(order), **options)
     with fixture.deferring_errors() as catching, transaction.atomic():
         with catching:
-            has_run = inbox.once(key, lambda: handler(order), values=values)
+            has_run = inbox.once(key, lambda: handler(order), **options)
         for statement in after:
             execute(statement)
     return has_run

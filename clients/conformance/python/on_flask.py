@@ -42,13 +42,13 @@ def handle(*message: Any) -> Result:
         return inbox.handle(*message)
 
 
-def once(key: str, values: Any, order: fixture.Order, after: list[str] | None) -> bool:
+def once(key: str, options: dict[str, Any], order: fixture.Order, after: list[str] | None) -> bool:
     with app.app_context(), fixture.deferring_errors() as catching:
         if after is None:
-            return inbox.once(key, lambda session: handler(session, order), values=values)
+            return inbox.once(key, lambda session: handler(session, order), **options)
         load_settings()
         with catching:
-            has_run = inbox.once(key, lambda session: handler(session, order), values=values)
+            has_run = inbox.once(key, lambda session: handler(session, order), **options)
         for statement in after:
             db.session.execute(text(statement))
         db.session.commit()

@@ -27,12 +27,12 @@ def handle(*message: Any) -> Result:
     return inbox.handle(*message)
 
 
-def once(key: str, values: Any, order: fixture.Order, after: list[str] | None) -> bool:
+def once(key: str, options: dict[str, Any], order: fixture.Order, after: list[str] | None) -> bool:
     if after is None:
-        return inbox.once(key, lambda db: handler(db, order), values=values)
+        return inbox.once(key, lambda db: handler(db, order), **options)
     with fixture.deferring_errors() as catching, pool.connection() as connection, connection.transaction():
         with catching:
-            has_run = inbox.once(key, lambda db: handler(db, order), values=values, within=connection)
+            has_run = inbox.once(key, lambda db: handler(db, order), **options, within=connection)
         for statement in after:
             connection.execute(statement)
     return has_run

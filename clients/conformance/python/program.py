@@ -54,7 +54,8 @@ def answer(request: dict[str, Any]) -> object:
             }
         case "once":
             after = request["after"] if request["join"] else None
-            return {"ran": library.once(request["key"], request.get("values"), request["payload"], after)}
+            options = {"values": request.get("values"), "event_id": request.get("id")}
+            return {"ran": library.once(request["key"], options, request["payload"], after)}
         case "batch":
             results: list[str] = []
             errors: list[str] = []

@@ -248,12 +248,12 @@ func (p *program[Tx]) once(ctx context.Context, r request) (ran bool, err error)
 	}
 	if !r.Join {
 		work := func(ctx context.Context, tx Tx) error { return p.handle(ctx, tx, o) }
-		return p.inbox.Once(ctx, r.Key, work, consign.WithValues(r.Values))
+		return p.inbox.Once(ctx, r.Key, work, consign.WithMessageID(r.ID), consign.WithValues(r.Values))
 	}
 	var caught error
 	work := func(ctx context.Context, tx Tx) error { return p.handle(ctx, tx, o) }
 	err = p.store.Transact(ctx, func(tx Tx) error {
-		ran, caught = p.inbox.OnceIn(ctx, tx, r.Key, work, consign.WithValues(r.Values))
+		ran, caught = p.inbox.OnceIn(ctx, tx, r.Key, work, consign.WithMessageID(r.ID), consign.WithValues(r.Values))
 		return p.execAll(ctx, tx, r.After)
 	})
 	return ran, errors.Join(caught, err)

@@ -55,7 +55,15 @@ type Command =
       optional_fingerprint?: boolean;
     }
   | { command: "handle"; id: string | null; type: string | null; body: string; headers?: object }
-  | { command: "once"; key: string; values?: object; payload: Order; join: boolean; after: string[] }
+  | {
+      command: "once";
+      key: string;
+      id?: string;
+      values?: object;
+      payload: Order;
+      join: boolean;
+      after: string[];
+    }
   | { command: "batch"; calls: { key: string; payload: Order }[] }
   | { command: "test"; steps: { deliver?: string; emitted: string; payload?: unknown }[] }
   | { command: "warnings" }
@@ -151,10 +159,10 @@ export async function serve<Tx>(library: Library<Tx>, listen: Listen = listenWit
     );
   }
 
-  async function callOnce({ key, values, payload, join, after }: Of<"once">): Promise<unknown> {
-    if (!join) return { ran: await inbox.once(key, (own) => handler(own, payload), { values }) };
+  async function callOnce({ key, id, values, payload, join, after }: Of<"once">): Promise<unknown> {
+    if (!join) return { ran: await inbox.once(key, (own) => handler(own, payload), { id, values }) };
     const call = async (tx: Tx) => ({
-      ran: await inbox.once(key, (joined) => handler(joined, payload), { values, tx }),
+      ran: await inbox.once(key, (joined) => handler(joined, payload), { id, values, tx }),
     });
     let reply: unknown;
     await library.transaction(async (tx) => {

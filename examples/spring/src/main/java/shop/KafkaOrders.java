@@ -1,6 +1,7 @@
 package shop;
 
 import consign.outbox.Inbox;
+import consign.outbox.OnceKey;
 import consign.outbox.RejectException;
 import org.apache.kafka.common.TopicPartition;
 import org.springframework.beans.factory.annotation.Value;
@@ -11,6 +12,7 @@ import org.springframework.kafka.core.KafkaTemplate;
 import org.springframework.kafka.listener.DeadLetterPublishingRecoverer;
 import org.springframework.kafka.listener.DefaultErrorHandler;
 import org.springframework.kafka.support.ExponentialBackOffWithMaxRetries;
+import org.springframework.messaging.handler.annotation.Header;
 import org.springframework.stereotype.Component;
 
 @Component
@@ -25,8 +27,9 @@ public class KafkaOrders {
     }
 
     @KafkaListener(topics = "${orders.topic}", groupId = "${orders.group}")
-    public void paid(OrderPaid order) {
-        inbox.once("order:" + order.id() + ":paid", () -> points.award(order));
+    public void paid(OrderPaid order, @Header(name = "ce_id", required = false) String eventId) {
+        var key = OnceKey.of("order:" + order.id() + ":paid").withEventId(eventId);
+        inbox.once(key, () -> points.award(order));
     }
 
     @Bean

@@ -1,12 +1,15 @@
 package shop;
 
 import consign.outbox.Inbox;
+import consign.outbox.OnceKey;
 import org.springframework.amqp.core.Queue;
 import org.springframework.amqp.core.QueueBuilder;
 import org.springframework.amqp.rabbit.annotation.RabbitListener;
+import org.springframework.amqp.support.AmqpHeaders;
 import org.springframework.beans.factory.annotation.Value;
 import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.Profile;
+import org.springframework.messaging.handler.annotation.Header;
 import org.springframework.stereotype.Component;
 import org.springframework.transaction.annotation.Transactional;
 
@@ -24,8 +27,9 @@ public class RabbitOrders {
 
     @RabbitListener(queues = "${orders.queue}")
     @Transactional
-    public void paid(OrderPaid order) {
-        inbox.once("order:" + order.id() + ":paid", () -> points.award(order));
+    public void paid(OrderPaid order, @Header(name = AmqpHeaders.MESSAGE_ID, required = false) String eventId) {
+        var key = OnceKey.of("order:" + order.id() + ":paid").withEventId(eventId);
+        inbox.once(key, () -> points.award(order));
     }
 
     @Bean

@@ -3,6 +3,7 @@ package conformance;
 import consign.outbox.EmitOptions;
 import consign.outbox.Event;
 import consign.outbox.Inbox;
+import consign.outbox.OnceKey;
 import consign.outbox.Store;
 import jakarta.servlet.Servlet;
 import java.sql.Connection;
@@ -28,6 +29,5 @@ interface Library {
     Store createStore(Store.Options options);
 
     /** Joins the transaction of {@code joined}, unless that is null. */
-    boolean once(Inbox inbox, Connection joined, String key, Object values, Inbox.JdbcTask<Exception> task)
-        throws Exception;
+    boolean once(Inbox inbox, Connection joined, OnceKey key, Inbox.JdbcTask<Exception> task) throws Exception;
 }

@@ -3,6 +3,7 @@ package conformance;
 import consign.outbox.EmitOptions;
 import consign.outbox.Event;
 import consign.outbox.Inbox;
+import consign.outbox.OnceKey;
 import consign.outbox.PushServlet;
 import consign.outbox.Store;
 import jakarta.servlet.Servlet;
@@ -44,8 +45,7 @@ record OnJdbc(DataSource dataSource, Store store) implements Library {
     }
 
     @Override
-    public boolean once(Inbox inbox, Connection joined, String key, Object values, Inbox.JdbcTask<Exception> task)
-            throws Exception {
-        return joined == null ? inbox.once(key, values, task) : inbox.once(joined, key, values, task::run);
+    public boolean once(Inbox inbox, Connection joined, OnceKey key, Inbox.JdbcTask<Exception> task) throws Exception {
+        return joined == null ? inbox.once(key, task) : inbox.once(joined, key, task::run);
     }
 }

@@ -3,6 +3,7 @@ package conformance;
 import consign.outbox.EmitOptions;
 import consign.outbox.Event;
 import consign.outbox.Inbox;
+import consign.outbox.OnceKey;
 import consign.outbox.PushRoute;
 import consign.outbox.SpringStore;
 import consign.outbox.Store;
@@ -78,9 +79,8 @@ class OnSpring implements Library {
     }
 
     @Override
-    public boolean once(Inbox inbox, Connection joined, String key, Object values, Inbox.JdbcTask<Exception> task)
-            throws Exception {
-        return joined == null ? inbox.once(key, values, () -> task.run(store.connection()))
-            : inbox.once(key, values, () -> task.run(joined));
+    public boolean once(Inbox inbox, Connection joined, OnceKey key, Inbox.JdbcTask<Exception> task) throws Exception {
+        return joined == null ? inbox.once(key, () -> task.run(store.connection()))
+            : inbox.once(key, () -> task.run(joined));
     }
 }

@@ -10,6 +10,7 @@ import consign.outbox.Inbox;
 import consign.outbox.InboxOptions;
 import consign.outbox.Key;
 import consign.outbox.Message;
+import consign.outbox.OnceKey;
 import consign.outbox.PushServlet;
 import consign.outbox.RawJson;
 import consign.outbox.RejectException;
@@ -181,9 +182,9 @@ public final class Program {
     private Map<String, Object> once(Connection joined, JsonNode request) throws Exception {
         var order = JSON.treeToValue(request.get("payload"), Order.class);
         var values = request.hasNonNull("values") ? request.get("values") : null;
+        var key = OnceKey.of(text(request, "key")).withEventId(text(request, "id")).withValues(values);
         try {
-            return Map.of("ran", library.once(inbox, joined, text(request, "key"), values,
-                connection -> handle(connection, order, null)));
+            return Map.of("ran", library.once(inbox, joined, key, connection -> handle(connection, order, null)));
         } catch (ConflictException error) {
             return Map.of("error", "conflict");
         } catch (Exception error) {

@@ -108,7 +108,7 @@ public final class Inbox {
 
     /**
      * Applies a message from your own broker loop. The id and the type may be null. A failure is returned and not
-     * thrown, so a listener that acknowledges when it returns must call {@link #once(String, Task)} instead.
+     * thrown, so a listener that acknowledges when it returns must call {@link #once(OnceKey, Task)} instead.
      */
     public Result handle(String messageId, String eventType, byte[] body) {
         return handle(messageId, eventType, body, Map.of());
@@ -128,24 +128,39 @@ public final class Inbox {
         return once(key, null, task);
     }
 
+    /** Calls {@link #once(OnceKey, Task)} without an event id. */
+    public <E extends Exception> boolean once(String key, Object values, Task<E> task) throws E {
+        return once(OnceKey.of(key).withValues(values), task);
+    }
+
+    /** Calls {@link #once(OnceKey, JdbcTask)} without an event id. */
+    public <E extends Exception> boolean once(String key, Object values, JdbcTask<E> task) throws E, SQLException {
+        return once(OnceKey.of(key).withValues(values), task);
+    }
+
+    /** Calls {@link #once(Connection, OnceKey, JdbcTask)} without an event id. */
+    public <E extends Exception> boolean once(Connection connection, String key, Object values, JdbcTask<E> task)
+            throws E, SQLException {
+        return once(connection, OnceKey.of(key).withValues(values), task);
+    }
+
     /**
      * Runs the task unless the business key was applied before. It joins Spring's current transaction, or else opens
      * one. Any exception makes a joined transaction rollback-only. The inbox must have a {@link SpringStore}.
      *
-     * @param values what a duplicate must share with the first call, such as a map or a record; null compares nothing
      * @return true if the task ran, and false for a duplicate
      * @throws E the task's own exception
      * @throws ConflictException if the key was applied with other values
      * @throws PartlyAppliedException if a failed attempt committed the key's marker
      */
-    public <E extends Exception> boolean once(String key, Object values, Task<E> task) throws E {
+    public <E extends Exception> boolean once(OnceKey key, Task<E> task) throws E {
         if (!(store instanceof SpringStore spring)) {
             throw new IllegalStateException(
                 "without a SpringStore, the task cannot find the transaction: pass a task that takes the connection");
         }
         var tasksError = new AtomicReference<Exception>();
         try {
-            return joinOrOpen(key, values, task.getClass(), connection -> {
+            return joinOrOpen(key, task.getClass(), connection -> {
                 try {
                     task.run();
                 } catch (Exception error) {
@@ -160,30 +175,33 @@ public final class Inbox {
         }
     }
 
-    /** Like {@link #once(String, Object, Task)}, for any store. A plain {@link Store} opens a new transaction. */
-    public <E extends Exception> boolean once(String key, Object values, JdbcTask<E> task) throws E, SQLException {
-        return joinOrOpen(key, values, task.getClass(), task);
+    /** Like {@link #once(OnceKey, Task)}, for any store. A plain {@link Store} opens a new transaction. */
+    public <E extends Exception> boolean once(OnceKey key, JdbcTask<E> task) throws E, SQLException {
+        return joinOrOpen(key, task.getClass(), task);
     }
 
-    /** Joins the connection's transaction. After an exception, it has rolled back the marker and the task's changes. */
-    public <E extends Exception> boolean once(Connection connection, String key, Object values, JdbcTask<E> task)
+    /**
+     * Joins the connection's transaction. After an exception, it has rolled back the marker and the task's changes. If
+     * the database has ended the transaction, as MySQL does at a deadlock, it closes the connection.
+     */
+    public <E extends Exception> boolean once(Connection connection, OnceKey key, JdbcTask<E> task)
             throws E, SQLException {
         if (connection.getAutoCommit()) {
             throw new IllegalStateException("call once() with an open transaction, or without a connection");
         }
-        noteCaller(key, task.getClass());
-        return runOnce(new Savepoints(connection), true, key, values, task);
+        noteCaller(key.text, task.getClass());
+        return runOnce(new Savepoints(connection), true, key, task);
     }
 
-    private <E extends Exception> boolean joinOrOpen(String key, Object values, Class<?> caller, JdbcTask<E> task)
+    private <E extends Exception> boolean joinOrOpen(OnceKey key, Class<?> caller, JdbcTask<E> task)
             throws E, SQLException {
-        noteCaller(key, caller);
+        noteCaller(key.text, caller);
         boolean isJoined = store.isInTransaction();
         if (!isJoined && store instanceof SpringStore spring && spring.isInForeignTransaction()) {
             warnings.warn("consumer %s: once() was called in a transaction of another DataSource, whose changes do not "
                 + "commit with the marker: give the inbox a store on that DataSource", name);
         }
-        return runOnce(isJoined ? store::inCurrentTransaction : store::inTransaction, isJoined, key, values, task);
+        return runOnce(isJoined ? store::inCurrentTransaction : store::inTransaction, isJoined, key, task);
     }
 
     private void noteCaller(String key, Class<?> task) {
@@ -192,13 +210,13 @@ public final class Inbox {
             + "method", name, tasks));
     }
 
-    private <E extends Exception> boolean runOnce(Store.Transactions transactions, boolean isJoined, String key,
-            Object values, JdbcTask<E> task) throws E {
+    private <E extends Exception> boolean runOnce(Store.Transactions transactions, boolean isJoined, OnceKey key,
+            JdbcTask<E> task) throws E {
         try {
             return transactions.run(connection -> {
                 String fingerprint =
-                    values == null ? null : Json.sha256(Json.canonical(Json.parse(store.write(values))));
-                var marker = new Marker(name, Key.check(key), null, fingerprint);
+                    key.values == null ? null : Json.sha256(Json.canonical(Json.parse(store.write(key.values))));
+                var marker = new Marker(name, Key.check(key.text), checkId(key.eventId), fingerprint);
                 return switch (markers.apply(connection, marker, isJoined, () -> guard(connection, "once()", task))) {
                     case APPLIED -> true;
                     case DUPLICATE -> false;
@@ -318,10 +336,7 @@ public final class Inbox {
                 throw new RejectException(
                     "the payload has " + body.length + " bytes, but the limit is " + Store.PAYLOAD_BYTES_MAX);
             }
-            if (id != null && (id.getBytes(UTF_8).length > MESSAGE_ID_BYTES_MAX || id.contains("\0"))) {
-                throw new RejectException(
-                    "the message id is not text of up to " + MESSAGE_ID_BYTES_MAX + " bytes without NUL");
-            }
+            checkId(id);
             try {
                 return UTF_8.newDecoder().decode(ByteBuffer.wrap(body)).toString().replaceFirst("^\uFEFF", "");
             } catch (CharacterCodingException error) {
@@ -378,6 +393,14 @@ public final class Inbox {
         private String failureKey() {
             return marker != null ? marker.key() : "\0" + (id != null ? Json.sha256(id) : Arrays.hashCode(body));
         }
+    }
+
+    private static String checkId(String id) {
+        if (id != null && (id.getBytes(UTF_8).length > MESSAGE_ID_BYTES_MAX || id.contains("\0"))) {
+            throw new RejectException(
+                "the message id is not text of up to " + MESSAGE_ID_BYTES_MAX + " bytes without NUL");
+        }
+        return id;
     }
 
     private static Result refuse(Outcome outcome, RejectException error) {
