@@ -30,6 +30,8 @@ TABLES = [
     "CREATE TABLE account (id BIGINT PRIMARY KEY, points BIGINT NOT NULL CHECK (points >= 0))",
     "CREATE TABLE award (id BIGINT PRIMARY KEY)",
     "INSERT INTO account VALUES (1, 0)",
+    "CREATE TABLE parcel (id BIGINT PRIMARY KEY, scans INT NOT NULL)",
+    "INSERT INTO parcel VALUES (1, 0)",
 ]
 # The tests cut the recipes' longest delay to 3 seconds, so the delays are 1, 2, 3, 3, 3, 3 and 3 seconds.
 RETRIES_SECONDS = 18
@@ -66,16 +68,22 @@ class SpringService:
 
 
 @contextmanager
+def new_database(kind: str) -> Iterator[Database]:
+    schema = subprocess.check_output([variable("BINARY"), "migrate", "--print", "--dialect", kind], text=True)
+    database = Database(kind, f"spring_{uuid4().hex[:12]}")
+    try:
+        database.execute(*(statement for statement in schema.split(";\n") if "CREATE" in statement), *TABLES)
+        yield database
+    finally:
+        database.drop()
+
+
+@contextmanager
 def running(variant: str, kind: str, folder: Path, settings: Mapping[str, str]) -> Iterator[SpringService]:
     """Starts a build of the service on a new database, with these Spring properties."""
     PROJECT.prepare()
     with ExitStack() as cleanup:
-        database = Database(kind, f"spring_{uuid4().hex[:12]}")
-        cleanup.callback(database.drop)
-        schema = subprocess.check_output(
-            [variable("BINARY"), "migrate", "--print", "--dialect", kind], text=True
-        )
-        database.execute(*(statement for statement in schema.split(";\n") if "CREATE" in statement), *TABLES)
+        database = cleanup.enter_context(new_database(kind))
         port = database.url.port or (3306 if database.is_mysql else 5432)
         link = cleanup.enter_context(closing(Link(str(database.url.host), port)))
         port = cleanup.enter_context(reserved_port())

@@ -31,3 +31,12 @@ def test_node_package_works_in_jest(databases: Callable[[str], Database]) -> Non
     FULL_PROGRAM.prepare()
 
     FULL_PROGRAM.run(["npm", "test"], DATABASE_URL=plain_url(databases("postgres").url), SCHEMA="consign")
+
+
+@pytest.mark.full
+def test_services_on_nestjs_cls_commit_with_the_marker(databases: Callable[[str], Database]) -> None:
+    FULL_PROGRAM.prepare()
+
+    FULL_PROGRAM.run(
+        ["node", "dist/cls.test.js"], DATABASE_URL=plain_url(databases("postgres").url), SCHEMA="consign"
+    )

@@ -13,7 +13,8 @@ import pytest
 from standardwebhooks.webhooks import Webhook
 
 from servers import Broker
-from spring_service import PROJECT, SpringService, check_listener, running
+from spring_service import PROJECT, SpringService, check_listener, new_database, running
+from variants_java import jdbc_url
 
 on_servers = pytest.mark.servers
 QUEUE = f"spring-{uuid4().hex[:12]}"
@@ -76,6 +77,19 @@ def insert_marker(key: str) -> str:
     return f"INSERT INTO consumed_operation (consumer_name, business_key) VALUES ('points', '{key}')"
 
 
+def push(spring: SpringService, path: str, event_id: str, payload: object, headers: dict[str, str]) -> int:
+    body = json.dumps(payload)
+    now = datetime.now(UTC)
+    signed = {
+        "Content-Type": "application/json",
+        "Consign-Event-Type": "Pushed",
+        "webhook-id": event_id,
+        "webhook-timestamp": str(int(now.timestamp())),
+        "webhook-signature": Webhook(spring.secret).sign(event_id, now, body),
+    }
+    return spring.post(path, body.encode(), signed | headers)[0]
+
+
 def test_spring_service_builds() -> None:
     PROJECT.check()
 
@@ -88,17 +102,40 @@ def test_configured_store_writes_with_the_applications_mapper(spring: SpringServ
 
 @on_servers
 def test_pushed_message_is_read_with_the_applications_mapper(spring: SpringService, event_id: str) -> None:
-    body, now = '{"order_id": 7}', datetime.now(UTC)
-    headers = {
-        "Content-Type": "application/json",
-        "Consign-Event-Type": "Pushed",
-        "webhook-id": event_id,
-        "webhook-timestamp": str(int(now.timestamp())),
-        "webhook-signature": Webhook(spring.secret).sign(event_id, now, body),
-    }
-
-    assert spring.post("/events", body.encode(), headers)[0] == 204
+    assert push(spring, "/events", event_id, {"order_id": 7}, {}) == 204
     assert payloads(spring, event_id) == [7]
+
+
+@on_servers
+def test_generic_payload_is_read_through_a_named_subclass(spring: SpringService, event_id: str) -> None:
+    headers = {"Consign-Event-Type": "PushedList"}
+
+    assert push(spring, "/events", event_id, {"data": [{"order_id": 7}]}, headers) == 204
+    assert payloads(spring, event_id) == [7]
+
+
+@on_servers
+def test_hook_selects_the_tenants_database_for_the_marker_and_the_effect(
+    spring: SpringService, event_id: str
+) -> None:
+    order = next(ORDERS)
+    markers = f"SELECT 1 FROM consumed_operation WHERE event_id = '{event_id}'"
+
+    with new_database("mysql" if spring.database.is_mysql else "postgres") as database:
+        spring.check("add-tenant", name="b", url=jdbc_url(database.url))
+        for tenant, status in (("unknown", 422), ("b", 204), ("b", 204)):
+            headers = {"Consign-Headers": json.dumps({"X-Tenant": tenant})}
+            assert push(spring, "/tenant-events", event_id, order, headers) == status
+
+        assert (database.rows("SELECT id FROM award"), database.rows(markers)) == ([(order,)], [(1,)])
+    assert (awarded(spring, order), spring.database.rows(markers)) == (False, [])
+
+
+@on_servers
+def test_only_a_plain_listener_emits_for_a_jpa_callback(spring: SpringService, event_id: str) -> None:
+    assert spring.check("post-update", id=event_id, isPlainListener=False) == {}
+    assert spring.check("post-update", id=event_id, isPlainListener=True) == {"value": event_id}
+    assert payloads(spring, event_id) == [{}]
 
 
 @on_servers
@@ -142,7 +179,7 @@ def test_event_after_the_commit_is_refused(
 ) -> None:
     outcome = spring.check("phase", id=event_id, manager=manager, hook=hook, through=through)
 
-    assert "BEFORE_COMMIT" in outcome["error"]
+    assert "plain @EventListener" in outcome["error"]
     assert payloads(spring, event_id) == []
 
 
@@ -155,7 +192,7 @@ def test_event_after_the_commit_is_logged_where_it_cannot_be_refused(
     spring.check("phase", id=event_id, manager=manager, hook=hook, through="methods")
 
     assert payloads(spring, event_id) == []
-    assert len(spring.logged("ERROR", event_id, "BEFORE_COMMIT")) == 1
+    assert len(spring.logged("ERROR", event_id, "plain @EventListener")) == 1
 
 
 @on_servers

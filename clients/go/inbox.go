@@ -40,6 +40,14 @@ type Metadata struct {
 	Headers map[string]string
 }
 
+func newMetadata(message Message, headers map[string]string) Metadata {
+	metadata := Metadata{ID: message.ID, Type: message.Type, Headers: make(map[string]string, len(headers))}
+	for name, value := range headers {
+		metadata.Headers[strings.ToLower(name)] = value
+	}
+	return metadata
+}
+
 type metadataKey struct{}
 
 // MetadataFrom returns the message's metadata from a handler's context. It is empty for any other context.
@@ -137,6 +145,44 @@ func (in *Inbox[Tx]) receive(ctx context.Context, message Message, headers map[s
 	if _, known := in.handlers[message.Type]; !known && in.skipUnknown {
 		return Result{Outcome: Applied, Reason: "skipped: " + unknownTypeError(message.Type).Error()}
 	}
+	attempt := func(ctx context.Context) Result { return in.deliverAndCount(ctx, message, headers, pushed) }
+	var result Result
+	if in.around == nil {
+		result = attempt(ctx)
+	} else {
+		result = in.runHook(ctx, newMetadata(message, headers), attempt)
+	}
+	if result.Action() != Ack {
+		in.warn(ctx, "message not applied", "id", fmt.Sprintf("%.80s", message.ID), "action", result.Action(),
+			"reason", result.Reason, "err", result.Err)
+	}
+	return result
+}
+
+func (in *Inbox[Tx]) runHook(ctx context.Context, message Metadata, attempt func(context.Context) Result) Result {
+	var result Result
+	err := catch(func() error {
+		return in.around(ctx, message, func(ctx context.Context) { result = attempt(ctx) })
+	})
+	delay := min(in.failures.delay, in.failures.delayMax)
+	var reject *RejectError
+	var later *RetryLaterError
+	switch {
+	case err == nil && result.Outcome != "":
+		return result
+	case err == nil:
+		err = errors.New("the around hook returned without calling attempt")
+	case errors.As(err, &reject):
+		return Result{Outcome: Rejected, Reason: reject.Reason, Err: err}
+	case errors.As(err, &later):
+		delay = max(later.Delay, 0)
+	}
+	return Result{Outcome: Failed, Reason: "the around hook failed", Err: err, RetryAfter: delay}
+}
+
+func (in *Inbox[Tx]) deliverAndCount(
+	ctx context.Context, message Message, headers map[string]string, pushed bool,
+) Result {
 	op := operation[Tx]{consumer: in.name}
 	if pushed {
 		op.consumer += pushedSuffix
@@ -161,10 +207,6 @@ func (in *Inbox[Tx]) receive(ctx context.Context, message Message, headers map[s
 	if result.Action() != Retry {
 		in.failures.settle(ref, result.Outcome == Applied)
 	}
-	if result.Action() != Ack {
-		in.warn(ctx, "message not applied", "id", fmt.Sprintf("%.80s", message.ID), "action", result.Action(),
-			"reason", result.Reason, "err", result.Err)
-	}
 	return result
 }
 
@@ -175,11 +217,7 @@ func (in *Inbox[Tx]) deliver(
 	outcome := Failed
 	err := catch(func() error { return in.prepare(ctx, op, message) }) // UnmarshalJSON is application code
 	if err == nil {
-		metadata := Metadata{ID: message.ID, Type: message.Type, Headers: make(map[string]string, len(headers))}
-		for name, value := range headers {
-			metadata.Headers[strings.ToLower(name)] = value
-		}
-		outcome, err = in.apply(context.WithValue(ctx, metadataKey{}, metadata), op, b)
+		outcome, err = in.apply(context.WithValue(ctx, metadataKey{}, newMetadata(message, headers)), op, b)
 	}
 	if outcome == Applied && op.unused && !in.handlers[message.Type].has(OptionalTransaction) &&
 		in.warnings.isFirst("unused", message.Type) {

@@ -1,6 +1,7 @@
 package consign
 
 import (
+	"context"
 	"database/sql"
 	"fmt"
 	"time"
@@ -13,6 +14,16 @@ type inboxOptions struct {
 	failures    failures
 	skipUnknown bool
 	txOptions   sql.TxOptions
+	around      Hook
+}
+
+// Hook surrounds an attempt. It must either call attempt, with ctx or a context derived from it, or return an error.
+type Hook func(ctx context.Context, message Metadata, attempt func(context.Context)) error
+
+// WithAround sets the hook around each attempt. It starts before the inbox takes a connection, so it can select a
+// tenant's database for a [Driver] that reads the context. [Inbox.Once] and the test helpers do not call it.
+func WithAround(hook Hook) InboxOption {
+	return func(o *inboxOptions) { o.around = hook }
 }
 
 // WithAttemptsMax sets the number of counted failures after which [Inbox.Handle] rejects a message. It must be

@@ -6,10 +6,11 @@ import socket
 import threading
 from collections.abc import Iterator
 from contextlib import AbstractContextManager, contextmanager
+from contextvars import ContextVar
 from typing import Any
 from wsgiref.types import WSGIApplication
 
-from consign_outbox import Reject, RetryLater, current_message
+from consign_outbox import Message, Reject, RetryLater, current_message
 
 NAME, SECRET, URL = os.environ["NAME"], os.environ["SECRET"], os.environ["DATABASE_URL"]
 SCHEMA = os.environ["SCHEMA"] or None
@@ -19,6 +20,22 @@ TRACE_ID, SPAN_ID = 0x0AF7651916CD43DD8448EB211C80319C, 0xB7AD6B7169203331
 FOLLOW_UP = {"a": "é", "b": [2]}
 
 Order = dict[str, Any]
+selected_tenant = ContextVar("selected_tenant", default="")
+
+
+@contextmanager
+def around(message: Message) -> Iterator[None]:
+    match message.headers["hook"]:
+        case "reject":
+            raise Reject("no tenant")
+        case "retry_later":
+            raise RetryLater(7)
+        case "return":
+            return
+        case tenant:
+            token = selected_tenant.set(tenant)
+            yield
+            selected_tenant.reset(token)
 
 
 def parse(body: bytes) -> Order:
@@ -28,7 +45,8 @@ def parse(body: bytes) -> Order:
 
 def record(order: Order) -> str:
     message = current_message()
-    return str(order["record"]).format(id=message.id, type=message.type, tenant=message.headers["tenant"])
+    tenant = selected_tenant.get() or message.headers["tenant"]
+    return str(order["record"]).format(id=message.id, type=message.type, tenant=tenant)
 
 
 def finish_handler(order: Order) -> None:

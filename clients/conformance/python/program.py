@@ -38,6 +38,8 @@ def answer(request: dict[str, Any]) -> object:
     match request.pop("command"):
         case "create":
             name, secret, schema = request.pop("name"), request.pop("secret"), request.pop("schema") or None
+            if "around" in request:
+                request["around"] = fixture.around
             vars(library)["inbox"] = library.create(name, secret, schema=schema, **in_seconds(request))
             return {}
         case "register":

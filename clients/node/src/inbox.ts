@@ -54,6 +54,11 @@ export interface InboxOptions extends RetryOptions {
   isolation?: Isolation;
   /** Acknowledges a message whose type has no handler. By default, that message fails. */
   skipUnknownTypes?: boolean;
+  /**
+   * Surrounds each attempt, before the inbox takes a connection, for example to select a tenant's database. It
+   * must await `attempt`, which never throws. `once` and the test helpers do not call it.
+   */
+  around?: (message: Required<Message>, attempt: () => Promise<void>) => Promise<unknown>;
 }
 
 export interface OnceOptions<Tx> extends JoinOptions<Tx> {
@@ -93,6 +98,7 @@ export class Inbox<Tx> {
   readonly #warnings: Warnings;
   readonly #begin: Begin<Tx>;
   readonly #skipsUnknownTypes: boolean;
+  readonly #around: InboxOptions["around"];
 
   constructor(
     readonly name: string,
@@ -106,6 +112,7 @@ export class Inbox<Tx> {
     this.#warnings = new Warnings(options.logger ?? store.warnings.logger);
     this.#begin = store.begin(options.isolation);
     this.#skipsUnknownTypes = options.skipUnknownTypes ?? false;
+    this.#around = options.around;
     this.markers = new Markers(store, this.#warnings, name);
   }
 
@@ -162,6 +169,40 @@ export class Inbox<Tx> {
 
   /** @internal */
   async receive(message: BrokerMessage, pushed: boolean): Promise<Result> {
+    const result = await this.#attemptInHook(message, pushed);
+    if (result.action !== "ack") {
+      const line = `consumer "${this.name}": ${result.action} message ${quote(message.id)}: ${result.reason}`;
+      this.#warnings.logger.warn(line, result.error);
+    }
+    return result;
+  }
+
+  async #attemptInHook(message: BrokerMessage, pushed: boolean): Promise<Result> {
+    if (!this.#around || this.#skips(message)) return this.#attempt(message, pushed);
+    let result: Promise<Result> | undefined;
+    try {
+      await this.#around({ ...message, headers: textHeaders(message.headers ?? {}) }, async () => {
+        result = this.#attempt(message, pushed);
+        await result;
+      });
+      if (!result) throw new Error("the around hook returned without calling attempt()");
+      return await result;
+    } catch (error) {
+      if (error instanceof RejectError) {
+        return { action: "reject", outcome: "rejected", reason: error.message, error };
+      }
+      const reason = `the around hook failed (${errorKind(error)})`;
+      const usualDelayMs = pushed ? undefined : this.#failures.firstDelayMs;
+      const retryAfterMs = error instanceof RetryLaterError ? error.delayMs : usualDelayMs;
+      return { action: "retry", outcome: "failed", reason, error, retryAfterMs };
+    }
+  }
+
+  #skips({ type }: BrokerMessage): boolean {
+    return this.#skipsUnknownTypes && !this.#handlers.has(type ?? "");
+  }
+
+  async #attempt(message: BrokerMessage, pushed: boolean): Promise<Result> {
     let marker: Marker | undefined;
     let result: Result;
     try {
@@ -175,10 +216,6 @@ export class Inbox<Tx> {
     }
     if (result.action !== "retry")
       this.#failures.settle(subject(message, marker), result.outcome === "applied");
-    if (result.action !== "ack") {
-      const line = `consumer "${this.name}": ${result.action} message ${quote(message.id)}: ${result.reason}`;
-      this.#warnings.logger.warn(line, result.error);
-    }
     return result;
   }
 
@@ -186,7 +223,7 @@ export class Inbox<Tx> {
   prepare(received: BrokerMessage, pushed: boolean): Delivery<Tx> | undefined {
     const type = received.type ?? "";
     const registration = this.#handlers.get(type);
-    if (!registration && this.#skipsUnknownTypes) return undefined;
+    if (this.#skips(received)) return undefined;
     const id = checkId(received.id);
     if (!registration) throw new UnknownTypeError(noHandler(received));
     const bytes = received.body.length;

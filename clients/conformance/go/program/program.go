@@ -40,6 +40,7 @@ type settings struct {
 	RetryDelay                      *int64 `json:"retry_delay_ms"`
 	RetryDelayMax                   *int64 `json:"retry_delay_max_ms"`
 	SkipUnknownTypes                bool   `json:"skip_unknown_types"`
+	Around                          bool
 }
 
 type request struct {
@@ -189,10 +190,28 @@ func (p *program[Tx]) create(s settings) {
 	if s.Isolation == "serializable" {
 		opts = append(opts, consign.WithIsolation(sql.LevelSerializable))
 	}
+	if s.Around {
+		opts = append(opts, consign.WithAround(around))
+	}
 	store := p.NewStore(storeOptions...)
 	inbox := consign.NewInbox(s.Name, store, opts...)
 	p.endpoint = Must(inbox.HTTPHandler(s.Secret))
 	p.store, p.inbox = store, inbox
+}
+
+type tenantKey struct{}
+
+func around(ctx context.Context, message consign.Metadata, attempt func(context.Context)) error {
+	switch hook := message.Headers["hook"]; hook {
+	case "reject":
+		return consign.Rejectf("no tenant")
+	case "retry_later":
+		return consign.RetryLater(7 * time.Second)
+	case "return":
+	default:
+		attempt(context.WithValue(ctx, tenantKey{}, hook))
+	}
+	return nil
 }
 
 func (p *program[Tx]) handle(ctx context.Context, tx Tx, o order) error {
@@ -210,7 +229,11 @@ func (p *program[Tx]) handle(ctx context.Context, tx Tx, o order) error {
 	}
 	if o.Record != "" {
 		message := consign.MetadataFrom(ctx)
-		values := strings.NewReplacer("{id}", message.ID, "{type}", message.Type, "{tenant}", message.Headers["tenant"])
+		tenant, selected := ctx.Value(tenantKey{}).(string)
+		if !selected {
+			tenant = message.Headers["tenant"]
+		}
+		values := strings.NewReplacer("{id}", message.ID, "{type}", message.Type, "{tenant}", tenant)
 		if err := p.Exec(ctx, tx, values.Replace(o.Record)); err != nil {
 			return err
 		}

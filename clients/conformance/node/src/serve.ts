@@ -1,4 +1,5 @@
 // The protocol of clients/README.md.
+import { AsyncLocalStorage } from "node:async_hooks";
 import { once } from "node:events";
 import type { AddressInfo } from "node:net";
 import { createInterface } from "node:readline";
@@ -44,6 +45,7 @@ type Command =
       retry_delay_max_ms?: number;
       skip_unknown_types?: boolean;
       isolation?: Isolation;
+      around?: boolean;
     }
   | {
       command: "register";
@@ -91,6 +93,14 @@ function parse(payload: unknown): Order {
   return payload as Order;
 }
 
+const selectedTenant = new AsyncLocalStorage<string>();
+
+async function around({ headers: { hook } }: Required<Message>, attempt: () => Promise<void>): Promise<void> {
+  if (hook === "reject") throw new RejectError("no tenant");
+  if (hook === "retry_later") throw new RetryLaterError(7000);
+  if (hook !== "return") await selectedTenant.run(hook, attempt);
+}
+
 export async function serve<Tx>(library: Library<Tx>, listen: Listen = listenWithExpress): Promise<void> {
   context.setGlobalContextManager(new AsyncLocalStorageContextManager().enable());
   const warnings: string[] = [];
@@ -112,6 +122,7 @@ export async function serve<Tx>(library: Library<Tx>, listen: Listen = listenWit
     if (order.emit) await inbox.store.emit(tx, { type: order.emit, payload: { a: "é", b: [2] } });
     if (order.record) {
       const values: Record<string, unknown> = { ...message, ...message?.headers };
+      values.tenant ??= selectedTenant.getStore();
       await execute(
         tx,
         order.record.replace(/\{(id|type|tenant)\}/g, (_, name: string) => String(values[name])),
@@ -132,6 +143,7 @@ export async function serve<Tx>(library: Library<Tx>, listen: Listen = listenWit
       retryDelayMaxMs: request.retry_delay_max_ms,
       skipUnknownTypes: request.skip_unknown_types,
       isolation: request.isolation,
+      around: request.around ? around : undefined,
     });
     fetchHandler(created, request.secret);
     inbox = created;

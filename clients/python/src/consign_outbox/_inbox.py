@@ -5,6 +5,7 @@ import hashlib
 import inspect
 import json
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import AbstractContextManager, nullcontext
 from dataclasses import dataclass
 from typing import Any, Generic, Literal, TypedDict, TypeVar, Unpack
 
@@ -25,6 +26,7 @@ from ._result import Conflict, Outcome, PartlyApplied, Reject, Result, RetryLate
 PUSHED_SUFFIX = ":pushed"
 NAME_CHARACTERS_MAX = 64 - len(PUSHED_SUFFIX)
 MESSAGE_ID_BYTES_MAX = 255
+UNREADABLE = "the message cannot be read"
 
 Handler = TypeVar("Handler", bound=Callable[..., object])
 
@@ -45,6 +47,9 @@ class InboxOptions(TypedDict, total=False):
     """Default: 30 seconds."""
     skip_unknown_types: bool
     """Acknowledges a message whose type has no handler. By default, such a message fails."""
+    around: Callable[[Message], AbstractContextManager[object]]
+    """Surrounds each attempt, before the inbox takes a connection, for example to select a tenant's database.
+    The handler's errors do not reach it. `once` and the test helpers do not call it."""
 
 
 class UnknownTypeError(LookupError):
@@ -95,6 +100,7 @@ class BaseInbox(Generic[Transaction]):
             seconds("retry_delay_max", options.get("retry_delay_max", 30)),
         )
         self._skips_unknown_types = options.get("skip_unknown_types", False)
+        self._around = options.get("around", lambda _: nullcontext())
         self._handlers: dict[str, Registration] = {}
 
     def handler(
@@ -146,17 +152,34 @@ class BaseInbox(Generic[Transaction]):
         self, message_id: Label, event_type: Label, body: bytes, headers: Headers, pushed: bool = True
     ) -> Result:
         try:
-            # The body of a Kafka tombstone is None.
-            result = self._deliver(decode_message(message_id, event_type, headers), body or b"", pushed)
-        except Reject as error:
-            result = _rejection(error)
+            message = decode_message(message_id, event_type, headers)
         except Exception as error:
-            reason = f"the message cannot be read ({type(error).__name__})"
-            result = Result(Outcome.FAILED, reason, error, self._failures.first_delay)
+            result = self._judge_uncounted(error, UNREADABLE)
+        else:
+            result = self._deliver_in_hook(message, body or b"", pushed)  # a Kafka tombstone's body is None
         if result.action != "ack":
             line = "consumer %r: %s message %.80r: %s"
             log.warning(line, self.name, result.action, message_id, result.reason, exc_info=result.error)
         return result
+
+    def _deliver_in_hook(self, message: Message, body: bytes, pushed: bool) -> Result:
+        is_skipped = self._skips_unknown_types and message.type not in self._handlers
+        try:
+            with nullcontext() if is_skipped else self._around(message):
+                try:
+                    result = self._deliver(message, body, pushed)
+                except Exception as error:
+                    result = self._judge_uncounted(error, UNREADABLE)
+        except Exception as error:
+            return self._judge_uncounted(error, "the around hook failed")
+        return result
+
+    def _judge_uncounted(self, error: Exception, reason: str) -> Result:
+        """Returns the result of an error outside the transaction."""
+        if isinstance(error, Reject):
+            return _rejection(error)
+        delay = error.seconds if isinstance(error, RetryLater) else self._failures.first_delay
+        return Result(Outcome.FAILED, f"{reason} ({type(error).__name__})", error, delay)
 
     def _deliver(self, message: Message, body: bytes, pushed: bool) -> Result:
         try:

@@ -5,4 +5,11 @@
       <id name="id"/>
     </attributes>
   </entity>
+  <entity class="shop.checks.Parcel" access="FIELD">
+    <post-update method-name="updated"/>
+    <attributes>
+      <id name="id"/>
+      <basic name="scans"/>
+    </attributes>
+  </entity>
 </entity-mappings>

@@ -45,6 +45,7 @@ public final class Program {
     private static final JsonMapper JSON = JsonMapper.shared();
     private static final Span SPAN = Span.wrap(SpanContext.create(
         "0af7651916cd43dd8448eb211c80319c", "b7ad6b7169203331", TraceFlags.getSampled(), TraceState.getDefault()));
+    private static final ThreadLocal<String> TENANT = ThreadLocal.withInitial(() -> "");
 
     record Order(List<String> sql, String ignore, String emit, String record, String then) {}
 
@@ -176,7 +177,22 @@ public final class Program {
         if (request.path("allow_unused_transactions").asBoolean(false)) {
             options = options.allowingUnusedTransactions();
         }
-        return new Inbox(text(request, "name"), store, options);
+        var created = new Inbox(text(request, "name"), store, options);
+        return request.has("around") ? created.around(Program::around) : created;
+    }
+
+    private static void around(Message message, Runnable attempt) {
+        String hook = message.headers().get("hook");
+        switch (hook) {
+            case "reject" -> throw new RejectException("no tenant");
+            case "retry_later" -> throw new RetryLaterException(Duration.ofSeconds(7));
+            case "return" -> {}
+            default -> {
+                TENANT.set(hook);
+                attempt.run();
+                TENANT.remove();
+            }
+        }
     }
 
     private Map<String, Object> once(Connection joined, JsonNode request) throws Exception {
@@ -232,7 +248,7 @@ public final class Program {
         }
         if (order.record() != null) {
             library.execute(connection, order.record().replace("{id}", message.id()).replace("{type}", message.type())
-                .replace("{tenant}", message.headers().getOrDefault("tenant", "")));
+                .replace("{tenant}", message.headers().getOrDefault("tenant", TENANT.get())));
         }
         switch (Objects.requireNonNullElse(order.then(), "")) {
             case "reject" -> throw new RejectException("no account");

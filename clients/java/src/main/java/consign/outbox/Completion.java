@@ -18,8 +18,8 @@ import org.springframework.transaction.support.TransactionTemplate;
  * phase from an open transaction, so this class reads the call stack.
  */
 final class Completion {
-    private static final String ADVICE = "use @TransactionalEventListener(phase = BEFORE_COMMIT), or propagation "
-        + "REQUIRES_NEW if the write need not be atomic with the business change";
+    private static final String ADVICE = "use a plain @EventListener, because BEFORE_COMMIT misses the events of JPA "
+        + "callbacks, or propagation REQUIRES_NEW if the write need not be atomic with the business change";
     private static final Set<String> DISPATCHERS = Set.of("invokeAfterCommit", "invokeAfterCompletion");
     private static final StackWalker STACK = StackWalker.getInstance(StackWalker.Option.RETAIN_CLASS_REFERENCE);
     private static final System.Logger LOG = System.getLogger(SpringStore.class.getName());

@@ -52,6 +52,12 @@ public final class Inbox {
         void run(Connection connection) throws E;
     }
 
+    /** Surrounds an attempt. It must run {@code attempt}, which does not throw the handler's exceptions. */
+    @FunctionalInterface
+    public interface Hook {
+        void around(Message message, Runnable attempt) throws Exception;
+    }
+
     private record Registration<T>(Class<T> payloadType, Key key, MessageHandler<? super T> handler) {}
 
     private static final class UnknownTypeException extends IllegalStateException {
@@ -70,6 +76,7 @@ public final class Inbox {
     private final Callers callers = new Callers();
     private final Markers markers;
     private final Failures failures;
+    private volatile Hook hook;
 
     /** Takes the name of the {@code [[consumer]]} in consign's config, which has up to 57 characters. */
     public Inbox(String name, Store store) {
@@ -103,6 +110,18 @@ public final class Inbox {
                     name, otherType, eventType, key.template);
             }
         });
+        return this;
+    }
+
+    /**
+     * Registers the hook around each attempt. It starts before the inbox takes a connection, so it can select a
+     * tenant's database. {@code once} and the test helpers do not call it.
+     */
+    public synchronized Inbox around(Hook hook) {
+        if (this.hook != null) {
+            throw new IllegalStateException("consumer " + name + " already has an around hook: combine the two");
+        }
+        this.hook = Objects.requireNonNull(hook, "hook");
         return this;
     }
 
@@ -250,6 +269,36 @@ public final class Inbox {
     }
 
     Result receive(Delivery delivery) {
+        Result result = hook == null || delivery.isSkipped() ? attempt(delivery) : attemptInHook(delivery);
+        if (result.action() != Action.ACK) {
+            String line = "consumer %s: %s message %.80s: %s";
+            line = line.formatted(name, result.action(), delivery.id, result.reason());
+            String advice = delivery.pushed ? "" : "; it must not be acknowledged, so in a listener call once()";
+            LOG.log(Level.WARNING, line + advice, result.error());
+        }
+        return result;
+    }
+
+    private Result attemptInHook(Delivery delivery) {
+        var result = new AtomicReference<Result>();
+        try {
+            hook.around(delivery.message(), () -> result.set(attempt(delivery)));
+            if (result.get() == null) {
+                throw new IllegalStateException("the around hook returned without running the attempt");
+            }
+            return result.get();
+        } catch (RejectException rejection) {
+            return refuse(Outcome.REJECTED, rejection);
+        } catch (Exception error) {
+            if (error instanceof InterruptedException) {
+                Thread.currentThread().interrupt();
+            }
+            var delay = error instanceof RetryLaterException later ? later.delay() : failures.delay(1);
+            return new Result(Outcome.FAILED, "the around hook failed (" + describe(error) + ")", error, delay);
+        }
+    }
+
+    private Result attempt(Delivery delivery) {
         Result result;
         try {
             result = delivery.apply(store::inTransaction, false);
@@ -258,12 +307,6 @@ public final class Inbox {
         }
         if (result.action() != Action.RETRY) {
             failures.settle(delivery.type, delivery.failureKey(), result.outcome() == Outcome.APPLIED);
-        }
-        if (result.action() != Action.ACK) {
-            String line = "consumer %s: %s message %.80s: %s";
-            line = line.formatted(name, result.action(), delivery.id, result.reason());
-            String advice = delivery.pushed ? "" : "; it must not be acknowledged, so in a listener call once()";
-            LOG.log(Level.WARNING, line + advice, result.error());
         }
         return result;
     }
@@ -292,7 +335,7 @@ public final class Inbox {
 
         Result apply(Store.Transactions transactions, boolean isJoined) throws Exception {
             var registration = handlers.get(type);
-            if (registration == null && options.skipsUnknownTypes) {
+            if (isSkipped()) {
                 return new Result(Outcome.APPLIED, "skipped: the event type has no handler", null);
             } else if (registration == null) {
                 throw new UnknownTypeException(type);
@@ -320,6 +363,15 @@ public final class Inbox {
                     + "Key.withOptionalFingerprint()", name, type, registration.key().fingerprint);
             }
             T payload = store.codec.read(json, registration.payloadType());
+            var message = message();
+            return connection -> registration.handler().handle(connection, payload, message);
+        }
+
+        private boolean isSkipped() {
+            return options.skipsUnknownTypes && !handlers.containsKey(type);
+        }
+
+        private Message message() {
             var texts = new HashMap<String, String>();
             headers.forEach((header, value) -> {
                 if (header != null && value != null) {
@@ -327,8 +379,7 @@ public final class Inbox {
                     texts.put(header.toLowerCase(Locale.ROOT), text);
                 }
             });
-            var message = new Message(id, type, Map.copyOf(texts));
-            return connection -> registration.handler().handle(connection, payload, message);
+            return new Message(id, type, Map.copyOf(texts));
         }
 
         private String readJson() {

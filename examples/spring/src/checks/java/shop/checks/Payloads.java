@@ -33,6 +33,12 @@ class Payloads {
         public long orderId;
     }
 
+    public static class Envelope<T> {
+        public T data;
+    }
+
+    public static class PushedList extends Envelope<List<Pushed>> {}
+
     private final DataSource dataSource;
     private final PlatformTransactionManager transactions;
     private final SpringStore configured;
@@ -48,6 +54,8 @@ class Payloads {
     static RouterFunction<ServerResponse> events(SpringStore store, @Value("${SECRET}") String secret) {
         var inbox = new Inbox("pushed", store).onMessage("Pushed", Pushed.class, Key.of("{event_id}"),
             (connection, pushed, message) -> store.emit(Event.of("Read", pushed.orderId).withId(message.id())));
+        inbox.onMessage("PushedList", PushedList.class, Key.of("{event_id}"), (connection, list, message) ->
+            store.emit(Event.of("Read", list.data.get(0).orderId).withId(message.id())));
         return PushRoute.of("/events", inbox, secret);
     }
 

@@ -10,6 +10,7 @@ import java.util.concurrent.atomic.AtomicReference;
 import javax.sql.DataSource;
 import org.springframework.aop.framework.ProxyFactory;
 import org.springframework.context.ApplicationEventPublisher;
+import org.springframework.context.event.EventListener;
 import org.springframework.jdbc.core.JdbcTemplate;
 import org.springframework.jdbc.datasource.DataSourceTransactionManager;
 import org.springframework.jdbc.datasource.DelegatingDataSource;
@@ -31,6 +32,8 @@ import org.springframework.web.bind.annotation.RestController;
 /** Calls emit in the phases of a transaction, and with several data sources. */
 @RestController
 public class Producers {
+    public record Immediate(Runnable action) {}
+
     public record BeforeCommit(Runnable action) {}
 
     public record AfterCommit(Runnable action) {}
@@ -51,12 +54,20 @@ public class Producers {
     private final PlatformTransactionManager jpa;
     private final Codec codec;
     private final ApplicationEventPublisher events;
+    private final Parcels parcels;
 
-    Producers(DataSource dataSource, PlatformTransactionManager jpa, Codec codec, ApplicationEventPublisher events) {
+    Producers(DataSource dataSource, PlatformTransactionManager jpa, Codec codec, ApplicationEventPublisher events,
+            Parcels parcels) {
         this.dataSource = dataSource;
         this.jpa = jpa;
         this.codec = codec;
         this.events = events;
+        this.parcels = parcels;
+    }
+
+    @EventListener
+    public void immediately(Immediate event) {
+        event.action().run();
     }
 
     @TransactionalEventListener(phase = TransactionPhase.BEFORE_COMMIT)
@@ -97,6 +108,18 @@ public class Producers {
                 });
             }
         });
+        return outcome.get();
+    }
+
+    /** Publishes a Spring event from an entity's PostUpdate callback. Returns the outcome of the listener's emit. */
+    @PostMapping("/checks/post-update")
+    Map<String, Object> postUpdate(String id, boolean isPlainListener) {
+        var store = new SpringStore(dataSource, jpa, codec, null);
+        var outcome = new AtomicReference<Map<String, Object>>(Map.of());
+        Runnable action = () -> outcome.set(Outcome.of(() -> store.emit(event(id))));
+        Object event = isPlainListener ? new Immediate(action) : new BeforeCommit(action);
+        new TransactionTemplate(jpa).executeWithoutResult(
+            status -> parcels.findById(1L).orElseThrow().scan(() -> events.publishEvent(event)));
         return outcome.get();
     }
 

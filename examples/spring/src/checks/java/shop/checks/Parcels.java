@@ -1,0 +1,5 @@
+package shop.checks;
+
+import org.springframework.data.repository.CrudRepository;
+
+public interface Parcels extends CrudRepository<Parcel, Long> {}
