@@ -11,6 +11,7 @@
 use std::time::{Duration, Instant, SystemTime};
 
 use consign_config::Config;
+use consign_config::internal::applied;
 use consign_core::delivery::Message;
 use consign_core::delivery::Position;
 use consign_core::event::{Event, EventId};
@@ -260,14 +261,27 @@ async fn effect(
             || DeadQueue::of(&receiver.config, &receiver.consumer).is_some(),
         operation: &operation,
     };
+    let mut report = Report::default();
+    let mut lines = Lines::of(journey.event_id, &mut report);
+    // A service with its own deduplication table writes no markers, so their absence proves nothing.
+    let own_table =
+        applied(&receiver.config, receiver.consumer.consumer.name()).and_then(|it| it.table.as_ref());
+    if let Some(table) =
+        own_table.filter(|_| receiver.consumer.is_external() && journey.copies != Copies::None)
+    {
+        let text = format!(
+            "the consumer's records are in {}, which trace does not read; run `consign reconcile --check {}`",
+            table.name, to.name
+        );
+        lines.fact((Handoff::Effect, to.name), Evidence::Unknown, None, text);
+        return (report, None);
+    }
     let answer = receiver.delivery(&message, operation.as_ref().ok()).await;
     // A conflict that an operator has reprocessed was pushed under an id of its own.
     let conflict = answer.as_ref().ok().and_then(|found| found.conflict.as_ref());
     if conflict.is_some_and(|conflict| conflict.resolution.as_deref() == Some("reprocessed")) {
         message.headers.push((REPROCESSED_HEADER.into(), "1".into()));
     }
-    let mut report = Report::default();
-    let mut lines = Lines::of(journey.event_id, &mut report);
     if let Ok(found) = &answer
         && judge::state_of(found, operation.as_ref().ok(), journey.event_id) == ConsumerState::Applied
         && marker_age::report_if_older(

@@ -78,3 +78,19 @@ async fn a_provisional_marker_of_an_external_consumer_is_not_applied() {
     deployment.run("DELETE FROM outbox_event").await;
     run_trace(&["e-1"], &deployment.config, 0).assert_stdout(3, &["was partly applied"]);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_consumer_with_its_own_table_is_not_expected_to_have_a_marker() {
+    let deployment = Deployment::on_sqlite_and_embedded().await;
+    deployment.append_config(
+        "[[consumer]]\nname = 'billing'\nsource = 'main'\nqueue = 'audit'\nexternal = true\n\
+         applied = { table = 'done', key = '{id}' }",
+    );
+    deployment.insert_event("e-1", "Billed", "{}").await;
+    deployment.run("UPDATE outbox_event SET status = 'SENT'").await;
+
+    let traced = run_trace(&["e-1"], &deployment.config, 0);
+
+    traced.assert_stdout(3, &["records are in done", "consign reconcile --check billing"]);
+    assert!(!traced.mentions("missing"), "{}", traced.stdout);
+}
