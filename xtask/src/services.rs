@@ -7,17 +7,18 @@
 //!
 //! - [`catalog`] lists the services, ports, URLs and package pins. [`site`] manages folders, the account and
 //!   locks.
-//! - [`archive`], [`maven`], [`python`], [`cache`], [`program`] and [`relocation`] turn packages into runnable
-//!   programs.
+//! - [`archive`], [`maven`], [`python`], [`conda`], [`cache`], [`program`] and [`relocation`] turn packages into
+//!   runnable programs.
 //! - [`server`] starts and stops servers, using [`process`] and [`probe`] to check their state.
 //! - [`database`], [`postgres`], [`rabbitmq`], [`rocketmq`], [`kafka`], [`aws`] and [`certificate`] configure
 //!   them.
 
 pub mod archive;
-mod aws;
+pub mod aws;
 mod cache;
 pub mod catalog;
 mod certificate;
+mod conda;
 mod database;
 pub mod host;
 mod kafka;
@@ -94,6 +95,10 @@ pub fn variables(site: &Site, service: Service) -> Vec<(String, String)> {
     }
     if matches!(service, Service::Sqs | Service::Sns) {
         variables.extend(aws::CLIENT_VARIABLES.map(|(name, value)| (name.into(), value.into())));
+    }
+    if service.is_kafka() {
+        let name = format!("CONSIGN_TEST_{}_DATA", service.name().to_uppercase());
+        variables.push((name, site.data(service).join("data").display().to_string()));
     }
     if service == Service::Sns {
         let python = python::interpreter(&site.program(service.package().name));

@@ -7,6 +7,8 @@ use anyhow::{Result, bail};
 pub enum Service {
     /// MySQL, with TLS.
     Mysql,
+    /// MySQL 8.0, the oldest supported series.
+    Mysql80,
     /// MariaDB, without TLS.
     Mariadb,
     /// PostgreSQL, with TLS.
@@ -40,6 +42,8 @@ pub enum Service {
     Rocketmqproxy,
     /// A single Kafka 4 node, with a second listener that requires TLS and SASL.
     Kafka,
+    /// Like `Kafka`, in the oldest supported version.
+    Kafka36,
     /// The first of the three nodes of a Kafka cluster. A node starts only if a second one runs or starts.
     Kafkac1,
     Kafkac2,
@@ -73,6 +77,11 @@ pub enum Origin {
     Maven(Maven),
     /// Requirements for pip. The first one determines the reported version.
     Python(&'static [&'static str]),
+    /// A package of conda-forge.
+    Conda {
+        package: &'static str,
+        version: &'static str,
+    },
 }
 
 /// Java artifacts of one project and version, which are fetched with their run-time dependencies.
@@ -105,6 +114,13 @@ const fn unpinned(name: &'static str, suite: &'static str, wanted: &'static [&'s
     Package { name, origin: Origin::Debian(Debian { suite, wanted, pin: None }) }
 }
 
+const fn kafka(name: &'static str, version: &'static str) -> Package {
+    // Kafka's artifacts include no logging backend, so a failed start would leave an empty log.
+    let others = &[("org.slf4j", "slf4j-simple", "1.7.36")];
+    let artifacts = Maven { group: "org.apache.kafka", artifacts: &["kafka_2.13"], version, others };
+    Package { name, origin: Origin::Maven(artifacts) }
+}
+
 static MYSQL: Package = Package {
     name: "mysql",
     origin: Origin::Debian(Debian {
@@ -118,6 +134,8 @@ static MYSQL: Package = Package {
         }),
     }),
 };
+static MYSQL80: Package =
+    Package { name: "mysql80", origin: Origin::Conda { package: "mysql-server", version: "8.0.33" } };
 // mariadb-install-db needs my_print_defaults, which is in the client package.
 static MARIADB: Package = unpinned("mariadb", "bookworm", &["mariadb-server-core", "mariadb-client-core"]);
 static POSTGRES: Package = unpinned("postgres17", "trixie", &["postgresql-17"]);
@@ -137,16 +155,8 @@ static ROCKETMQ: Package = Package {
         others: &[],
     }),
 };
-static KAFKA: Package = Package {
-    name: "kafka",
-    origin: Origin::Maven(Maven {
-        group: "org.apache.kafka",
-        artifacts: &["kafka_2.13"],
-        version: "4.4.0",
-        // Kafka's artifacts include no logging backend, so a failed start would leave an empty log.
-        others: &[("org.slf4j", "slf4j-simple", "1.7.36")],
-    }),
-};
+static KAFKA: Package = kafka("kafka", "4.4.0");
+static KAFKA36: Package = kafka("kafka36", "3.6.1");
 static ELASTICMQ: Package = Package {
     name: "elasticmq",
     origin: Origin::Maven(Maven {
@@ -185,8 +195,9 @@ impl RocketmqPorts {
 }
 
 impl Service {
-    pub const ALL: [Self; 24] = [
+    pub const ALL: [Self; 26] = [
         Self::Mysql,
+        Self::Mysql80,
         Self::Mariadb,
         Self::Postgres,
         Self::Pgbouncer,
@@ -205,6 +216,7 @@ impl Service {
         Self::Rocketmqflush,
         Self::Rocketmqproxy,
         Self::Kafka,
+        Self::Kafka36,
         Self::Kafkac1,
         Self::Kafkac2,
         Self::Kafkac3,
@@ -231,6 +243,7 @@ impl Service {
     pub fn name(self) -> &'static str {
         match self {
             Self::Mysql => "mysql",
+            Self::Mysql80 => "mysql80",
             Self::Mariadb => "mariadb",
             Self::Postgres => "postgres",
             Self::Pgbouncer => "pgbouncer",
@@ -249,6 +262,7 @@ impl Service {
             Self::Rocketmqflush => "rocketmqflush",
             Self::Rocketmqproxy => "rocketmqproxy",
             Self::Kafka => "kafka",
+            Self::Kafka36 => "kafka36",
             Self::Kafkac1 => "kafkac1",
             Self::Kafkac2 => "kafkac2",
             Self::Kafkac3 => "kafkac3",
@@ -260,6 +274,7 @@ impl Service {
     pub fn package(self) -> &'static Package {
         match self {
             Self::Mysql => &MYSQL,
+            Self::Mysql80 => &MYSQL80,
             Self::Mariadb => &MARIADB,
             Self::Postgres | Self::PostgresReplica => &POSTGRES,
             Self::Pgbouncer => &PGBOUNCER,
@@ -272,13 +287,14 @@ impl Service {
             Self::Rabbitmq43 => &RABBITMQ43,
             Self::Rocketmq | Self::Rocketmqsync | Self::Rocketmqflush | Self::Rocketmqproxy => &ROCKETMQ,
             Self::Kafka | Self::Kafkac1 | Self::Kafkac2 | Self::Kafkac3 => &KAFKA,
+            Self::Kafka36 => &KAFKA36,
             Self::Sqs => &ELASTICMQ,
             Self::Sns => &MOTO,
         }
     }
 
     pub fn is_kafka(self) -> bool {
-        self.package().name == KAFKA.name
+        [KAFKA.name, KAFKA36.name].contains(&self.package().name)
     }
 
     pub fn is_rabbitmq(self) -> bool {
@@ -314,6 +330,7 @@ impl Service {
         base + match self {
             Self::Mysql => 6,
             Self::Mariadb => 7,
+            Self::Mysql80 => 8,
             Self::Nats => 22,
             Self::Sqs => 24,
             Self::Sns => 25,
@@ -331,6 +348,7 @@ impl Service {
             Self::Kafkac1 => 86,
             Self::Kafkac2 => 87,
             Self::Kafkac3 => 88,
+            Self::Kafka36 => 89,
             Self::Rocketmq => 90,
             Self::Kafka => 92,
             Self::Rocketmqsync => 100,
@@ -382,9 +400,9 @@ impl Service {
     /// Returns the TLS port, if the service has one.
     pub fn tls_port(self, base: u16) -> Option<u16> {
         match self {
-            Self::Redis | Self::Rabbitmq4 | Self::Kafka => Some(self.port(base) + 400),
+            Self::Redis | Self::Rabbitmq4 | Self::Kafka | Self::Kafka36 => Some(self.port(base) + 400),
             // The databases negotiate TLS in their protocols, and the RocketMQ proxy detects it.
-            Self::Mysql | Self::Postgres | Self::Rocketmq => Some(self.port(base)),
+            Self::Mysql | Self::Mysql80 | Self::Postgres | Self::Rocketmq => Some(self.port(base)),
             _ => None,
         }
     }
@@ -392,7 +410,7 @@ impl Service {
     pub fn url(self, base: u16) -> String {
         let port = self.port(base);
         match self {
-            Self::Mysql | Self::Mariadb => format!("mysql://root@127.0.0.1:{port}/mysql"),
+            Self::Mysql | Self::Mysql80 | Self::Mariadb => format!("mysql://root@127.0.0.1:{port}/mysql"),
             Self::Postgres | Self::Pgbouncer | Self::PostgresReplica => {
                 format!("postgres://postgres@127.0.0.1:{port}/postgres")
             }
@@ -415,7 +433,7 @@ impl Service {
                 let (user, secret) = ACCOUNT;
                 format!("rocketmq://{user}:{secret}@127.0.0.1:{port}")
             }
-            Self::Kafka | Self::Kafkac1 | Self::Kafkac2 | Self::Kafkac3 => {
+            Self::Kafka | Self::Kafka36 | Self::Kafkac1 | Self::Kafkac2 | Self::Kafkac3 => {
                 format!("kafka://127.0.0.1:{port}")
             }
         }
@@ -424,11 +442,11 @@ impl Service {
     pub fn tls_url(self, base: u16) -> Option<String> {
         let port = self.tls_port(base)?;
         Some(match self {
-            Self::Mysql => format!("mysql://root@localhost:{port}/mysql"),
+            Self::Mysql | Self::Mysql80 => format!("mysql://root@localhost:{port}/mysql"),
             Self::Postgres => format!("postgres://postgres@localhost:{port}/postgres"),
             Self::Redis => format!("rediss://localhost:{port}/"),
             Self::Rocketmq => format!("rocketmqs://localhost:{port}"),
-            Self::Kafka => format!("kafkas://{}:{}@localhost:{port}", ACCOUNT.0, ACCOUNT.1),
+            Self::Kafka | Self::Kafka36 => format!("kafkas://{}:{}@localhost:{port}", ACCOUNT.0, ACCOUNT.1),
             _ => format!("amqps://guest:guest@localhost:{port}/%2f"),
         })
     }

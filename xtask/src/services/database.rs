@@ -1,6 +1,6 @@
 //! Commands that initialise and start MySQL, MariaDB, Redis and NATS.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use super::catalog::Service;
@@ -12,8 +12,8 @@ use super::{certificate, postgres};
 pub fn initialisation(site: &Site, service: Service, program: &Program) -> Option<Command> {
     let data = site.data(service).join("data");
     match service {
-        Service::Mysql => {
-            let mut command = site.command(program.path("usr/sbin/mysqld"), service);
+        Service::Mysql | Service::Mysql80 => {
+            let mut command = site.command(mysqld(service, program), service);
             command.args(["--no-defaults", "--initialize-insecure", "--innodb-redo-log-capacity=64M"]);
             mysql_paths(&mut command, program, &data);
             Some(command)
@@ -52,6 +52,7 @@ pub fn initialisation(site: &Site, service: Service, program: &Program) -> Optio
         | Service::Rocketmqflush
         | Service::Rocketmqproxy
         | Service::Kafka
+        | Service::Kafka36
         | Service::Kafkac1
         | Service::Kafkac2
         | Service::Kafkac3
@@ -60,19 +61,20 @@ pub fn initialisation(site: &Site, service: Service, program: &Program) -> Optio
     }
 }
 
-pub fn mysql(site: &Site, program: &Program) -> Command {
-    let mut command = site.command(program.path("usr/sbin/mysqld"), Service::Mysql);
+pub fn mysql(site: &Site, service: Service, program: &Program) -> Command {
+    let mut command = site.command(mysqld(service, program), service);
     command.arg("--no-defaults");
-    mysql_paths(&mut command, program, &site.data(Service::Mysql).join("data"));
-    command.arg(option("plugin-dir", &program.path("usr/lib/mysql/plugin")));
+    mysql_paths(&mut command, program, &site.data(service).join("data"));
+    let plugins = if service == Service::Mysql80 { "usr/lib/plugin" } else { "usr/lib/mysql/plugin" };
+    command.arg(option("plugin-dir", &program.path(plugins)));
     // The X protocol would need another port, and the default folder for file imports does not exist.
     command.args(["--mysqlx=OFF", "--secure-file-priv=", "--innodb-redo-log-capacity=128M"]);
     for (name, file) in
         [("ssl-ca", certificate::AUTHORITY), ("ssl-cert", "server.pem"), ("ssl-key", "server.key")]
     {
-        command.arg(option(name, &site.certificates(Service::Mysql).join(file)));
+        command.arg(option(name, &site.certificates(service).join(file)));
     }
-    mysql_service(&mut command, site, Service::Mysql);
+    mysql_service(&mut command, site, service);
     command
 }
 
@@ -109,6 +111,10 @@ pub fn nats(site: &Site, program: &Program) -> Command {
     command.args(["-a", "127.0.0.1", "-p", &Service::Nats.port(site.port_base).to_string()]);
     command.arg("-js").arg("-sd").arg(site.data(Service::Nats).join("js"));
     command
+}
+
+fn mysqld(service: Service, program: &Program) -> PathBuf {
+    program.path(if service == Service::Mysql80 { "usr/bin/mysqld" } else { "usr/sbin/mysqld" })
 }
 
 fn mysql_paths(command: &mut Command, program: &Program, data: &Path) {

@@ -58,9 +58,9 @@ fn java(site: &Site, service: Service, program: &Program, is_brief: bool) -> Res
 /// Writes the configuration before every start, in case ports changed.
 pub fn configure(site: &Site, service: Service) -> Result<()> {
     let base = site.port_base;
-    let (nodes, availability): (&[Service], _) = if service == Service::Kafka {
+    let (nodes, availability): (&[Service], _) = if matches!(service, Service::Kafka | Service::Kafka36) {
         // A stall of ten seconds must not fence the only node. A restart after a kill waits this long.
-        (&[Service::Kafka], "broker.session.timeout.ms=15000")
+        (&[service], "broker.session.timeout.ms=15000")
     } else {
         // A controlled shutdown needs a majority of the controllers, which the last nodes to stop lack.
         // A restarted node should soon lead its partitions again.

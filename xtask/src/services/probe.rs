@@ -17,7 +17,9 @@ pub fn answers(service: Service, base: u16) -> bool {
     let port = service.port(base);
     match service {
         // The server sends first: length, sequence number, then protocol version 10, or 255 for an error.
-        Service::Mysql | Service::Mariadb => exchange(port, b"", 5).is_some_and(|bytes| bytes[4] == 10),
+        Service::Mysql | Service::Mysql80 | Service::Mariadb => {
+            exchange(port, b"", 5).is_some_and(|bytes| bytes[4] == 10)
+        }
         // Send a protocol 3.0 startup message. A reply of `R` requests or grants authentication.
         Service::Postgres | Service::Pgbouncer | Service::PostgresReplica => {
             exchange(port, POSTGRES_STARTUP, 1).is_some_and(|bytes| bytes == b"R")
@@ -47,7 +49,7 @@ pub fn answers(service: Service, base: u16) -> bool {
                 && service.rocketmq_ports(base).is_some_and(|ports| knows_topics(ports.name_server))
         }
         // The reply has its length, a correlation id, a throttle time and then the error code.
-        Service::Kafka | Service::Kafkac1 | Service::Kafkac2 | Service::Kafkac3 => {
+        Service::Kafka | Service::Kafka36 | Service::Kafkac1 | Service::Kafkac2 | Service::Kafkac3 => {
             exchange(port, KAFKA_FIND_COORDINATOR, 14).is_some_and(|bytes| bytes[12..] == [0, 0])
         }
     }

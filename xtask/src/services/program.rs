@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use super::archive::{Archive, Deb, Unavailable};
 use super::catalog::{Debian, Origin, PATCHELF, Package};
 use super::site::Site;
-use super::{maven, progress, python, relocation};
+use super::{conda, maven, progress, python, relocation};
 
 #[derive(Clone, Debug)]
 pub struct Program {
@@ -37,6 +37,7 @@ pub fn present(site: &Site, package: &Package) -> Option<Program> {
         Origin::Debian(_) => true,
         Origin::Maven(artifacts) => version == artifacts.version,
         Origin::Python(requirements) => version == python::version(requirements),
+        Origin::Conda { version: wanted, .. } => version == *wanted,
     };
     (is_here && is_wanted).then_some(Program { folder, version })
 }
@@ -53,6 +54,7 @@ pub fn fetch(site: &Site, package: &'static Package) -> Result<Program> {
         Origin::Debian(debian) => from_archive(site, package.name, debian, &folder)?,
         Origin::Maven(artifacts) => maven::fetch(package.name, artifacts, &folder)?,
         Origin::Python(requirements) => python::fetch(package.name, requirements, &folder)?,
+        Origin::Conda { package, version } => conda::fetch(package, version, &folder)?,
     };
     let content = json!({ "folder": folder, "version": version, "content": content });
     fs::write(manifest(&folder), format!("{content:#}\n"))?;

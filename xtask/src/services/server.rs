@@ -296,7 +296,7 @@ fn prepare(site: &Site, service: Service) -> Result<()> {
 
 fn command(site: &Site, service: Service, program: &Program) -> Result<Command> {
     Ok(match service {
-        Service::Mysql => database::mysql(site, program),
+        Service::Mysql | Service::Mysql80 => database::mysql(site, service, program),
         Service::Mariadb => database::mariadb(site, program),
         Service::Postgres | Service::PostgresReplica => postgres::server(site, service, program)?,
         Service::Pgbouncer => postgres::pgbouncer(site, program)?,
@@ -315,7 +315,7 @@ fn command(site: &Site, service: Service, program: &Program) -> Result<Command> 
             rocketmq::server(site, service, program)?
         }
         Service::Rocketmqproxy => rocketmq::standalone_proxy(site, service, program)?,
-        Service::Kafka | Service::Kafkac1 | Service::Kafkac2 | Service::Kafkac3 => {
+        Service::Kafka | Service::Kafka36 | Service::Kafkac1 | Service::Kafkac2 | Service::Kafkac3 => {
             kafka::server(site, service, program)?
         }
     })

@@ -1,5 +1,5 @@
 //! Tests against Kafka. They need `CONSIGN_TEST_KAFKA_URL`, `CONSIGN_TEST_KAFKA_TLS_URL`,
-//! `CONSIGN_TEST_KAFKA_TLS_CA` and the program `kcat`.
+//! `CONSIGN_TEST_KAFKA_TLS_CA`, `CONSIGN_TEST_KAFKA_DATA` (the server's `log.dirs`) and the program `kcat`.
 
 mod destination;
 mod fixture;

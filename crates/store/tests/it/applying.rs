@@ -58,6 +58,9 @@ async fn a_concurrent_duplicate_waits_and_is_applied_when_the_first_rolls_back(p
         let mut first = site.begin_at(level).await;
         assert_eq!(first.apply(&site, &operation).await, Ok(Processed::Applied));
         let waiting = match place {
+            // MySQL 8.0 does not show the text of a prepared statement in its list of sessions.
+            Place::MYSQL => "SELECT COUNT(*) FROM performance_schema.data_locks
+                WHERE object_schema = DATABASE() AND object_name = 'consumed_operation' AND lock_status = 'WAITING'".into(),
             Place::Server(server) => format!(
                 "SELECT COUNT(*) FROM {} WHERE db = DATABASE() AND info LIKE 'INSERT INTO `consumed_operation`%'",
                 server.sessions()

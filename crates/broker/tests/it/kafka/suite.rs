@@ -17,7 +17,7 @@ use rdkafka::{Offset, TopicPartitionList};
 use super::fixture::{ADMIN, Publisher, TestTopic, client};
 use crate::events::{PATIENCE, event, freeze, interrupt, route};
 
-consign_conformance::broker_suite!(on_4, Kafka, (), ignore = "needs Kafka");
+consign_conformance::broker_suite!(single_node, Kafka, (), ignore = "needs Kafka");
 
 const LARGE: usize = 5_000_000;
 

@@ -3,7 +3,7 @@
 use std::fs::File;
 use std::future::ready;
 use std::os::unix::fs::FileExt;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::Command;
 use std::time::Duration;
 
@@ -53,7 +53,7 @@ async fn a_source_that_cannot_join_its_group_reports_that_until_it_can() {
 #[ignore = "needs Kafka"]
 async fn a_corrupted_record_is_neither_delivered_nor_skipped() {
     let log = Log::with(&[&["before", "amount 100", "after"]]).await;
-    let data = Path::new(&environment("CONSIGN_SERVICES_DIR")).join("run/kafka/data");
+    let data = PathBuf::from(environment("CONSIGN_TEST_KAFKA_DATA"));
     let segment = data.join(format!("{}-0/{:020}.log", log.topic.name, 0));
     let at = std::fs::read(&segment).unwrap().windows(10).position(|bytes| bytes == b"amount 100").unwrap();
     let file = File::options().write(true).open(segment).unwrap();
