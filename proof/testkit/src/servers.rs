@@ -1,7 +1,8 @@
 //! Finds and controls the servers that `cargo xtask services` runs.
 
 use std::fmt::Display;
-use std::io;
+use std::fs::File;
+use std::io::{self, Write as _};
 use std::net::{SocketAddr, TcpListener, ToSocketAddrs};
 use std::process::Command;
 use std::str::FromStr;
@@ -14,15 +15,21 @@ use crate::proxy::Proxy;
 
 /// Returns an environment variable that `cargo xtask test` sets, such as `CONSIGN_TEST_MYSQL_URL`.
 pub fn environment(name: &str) -> String {
+    // The runner compares this list with the servers that the test's `ignore` reason names.
+    if let Some(path) = std::env::var_os("CONSIGN_TEST_READ_LOG") {
+        let log = File::options().append(true).create(true).open(path);
+        let _ = log.and_then(|mut log| log.write_all(format!("{name}\n").as_bytes()));
+    }
     std::env::var(name).unwrap_or_else(|_| {
         panic!(
-            "{name} is not set: run `cargo xtask test`, or export the output of `cargo xtask services urls`"
+            "{name} is not set: name the server in the test's `ignore` reason and run `cargo xtask test FILTER`, or \
+             export the output of `cargo xtask services urls`"
         )
     })
 }
 
-/// Returns whether this is `cargo xtask test --full`, which has several versions of some servers.
-fn is_full_run() -> bool {
+/// Returns whether this is `cargo xtask test --full`, which has larger sizes and several versions of some servers.
+pub fn is_full_run() -> bool {
     std::env::var("CONSIGN_TEST_FULL").is_ok_and(|value| value == "1")
 }
 

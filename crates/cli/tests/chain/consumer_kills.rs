@@ -5,6 +5,7 @@
 //! conflict one record, and each poison message one dead letter.
 
 use consign_testkit::random::Random;
+use consign_testkit::servers::is_full_run;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -42,7 +43,7 @@ impl Traffic {
                     order(known - 1 - back, AMOUNT)
                 }
                 // Conflict only with a much older order, which is certain to have been applied first.
-                30 if known > deliveries / 4 => {
+                30 if known > (deliveries / 4).max(3_000) => {
                     traffic.conflicts += 1;
                     order(traffic.conflicts, AMOUNT + 1)
                 }
@@ -121,7 +122,8 @@ bindings = ["dead"]
 
 /// Returns the number of deliveries, which `CONSIGN_TEST_DELIVERIES` can override.
 fn deliveries() -> u64 {
-    std::env::var("CONSIGN_TEST_DELIVERIES").ok().and_then(|text| text.parse().ok()).unwrap_or(12_000)
+    let default = if is_full_run() { 12_000 } else { 6_000 };
+    std::env::var("CONSIGN_TEST_DELIVERIES").ok().and_then(|text| text.parse().ok()).unwrap_or(default)
 }
 
 async fn open_accounts(deployment: &Deployment) {
@@ -178,6 +180,7 @@ async fn randomly_killed_consumers_apply_each_order_once() {
     let mut consumers: Vec<Child> =
         (0..CONSUMERS).map(|_| Child::start("consume", &config, &quiet)).collect();
 
+    let markers_per_kill = if is_full_run() { 1_000 } else { 500 };
     let mut kills = 0_u32;
     let mut sequence = Random::new(7);
     let sending = rabbitmq.send_all(&queue, "OrderPaid", traffic.messages.iter().cloned());
@@ -187,7 +190,7 @@ async fn randomly_killed_consumers_apply_each_order_once() {
             .eventually(DEADLINE, "everything is processed in spite of the kills", async || {
                 let markers = deployment.number("SELECT COUNT(*) FROM consumed_operation").await;
                 // Kill by progress rather than by time, so that the machine's speed does not matter.
-                if markers >= seen + 1000 {
+                if markers >= seen + markers_per_kill {
                     seen = markers;
                     let victim = usize::try_from(sequence.below(CONSUMERS as u64)).unwrap();
                     consumers[victim].kill();
@@ -216,6 +219,7 @@ async fn randomly_killed_consumers_apply_each_order_once() {
         consumer.drain(DEADLINE).await;
     }
 
+    assert!(traffic.conflicts > 0, "no conflict was sent: send more deliveries");
     assert!(kills >= 3, "only {kills} consumers were killed: send more deliveries");
     assert_eq!(rabbitmq.count_ready(&queue).await, 0, "a delivery was not acknowledged");
     assert_exact(&deployment, &traffic).await;

@@ -106,7 +106,7 @@ async fn the_first_event_of_a_new_outbox_reaches_a_queue_and_doctor_has_no_warni
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs the script program"]
+#[ignore = "needs RabbitMQ and the script program"]
 async fn on_a_terminal_init_asks_again_for_a_server_that_fails_and_proposes_order() {
     let folder = tempfile::tempdir().unwrap();
     let answers = "mysql://app@127.0.0.1:$CLOSED/shop\nsqlite:shop.db\nperhaps\n\namqp://127.0.0.1:$CLOSED\n\n\

@@ -4,6 +4,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use consign_conformance::proxy::{Cut, Direction, Flow};
+use consign_testkit::servers::is_full_run;
 
 use crate::harness::audit::{count_duplicates, group_by_event};
 use crate::harness::command::run_json;
@@ -14,20 +15,20 @@ const DEADLINE: Duration = Duration::from_mins(1);
 /// dotnetcore/CAP#1257: several relays that start together share the rows and send each one once.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RabbitMQ"]
-async fn three_relays_send_twenty_thousand_rows_once_each() {
-    const ROWS: u32 = 20_000;
+async fn three_relays_send_each_row_of_a_backlog_once() {
+    let rows: u32 = if is_full_run() { 20_000 } else { 5_000 };
     let deployment = Deployment::migrated().await;
     let config = deployment.prepare(deployment.config_builder().without_consumer_queues());
-    deployment.insert_paid_events(ROWS).await;
+    deployment.insert_paid_events(rows).await;
 
     let relays = [(); 3].map(|()| Child::start("relay", &config, &[]));
 
-    deployment.until_sent(2 * DEADLINE, ROWS).await;
+    deployment.until_sent(2 * DEADLINE, rows).await;
     assert_eq!(
         deployment.number("SELECT COUNT(*) FROM outbox_event WHERE attempts = 1").await,
-        i64::from(ROWS)
+        i64::from(rows)
     );
-    let copies = deployment.assert_sent(ROWS).await;
+    let copies = deployment.assert_sent(rows).await;
     assert_eq!(count_duplicates(&copies), 0);
     drop(relays);
 }

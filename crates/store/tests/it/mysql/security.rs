@@ -12,11 +12,9 @@ use sqlx::{AssertSqlSafe, Row, raw_sql};
 
 use crate::findings::with_code;
 use crate::mysql::server::{Bench, Server};
-use crate::site::{Place, inbox_on};
+use crate::site::inbox_on;
 
 on_both_servers!(excess_and_missing_privileges_are_reported, a_server_cannot_read_local_files,);
-on!(mysql: tls_verification_accepts_only_the_genuine_server);
-on!(mysql: an_insecure_connection_is_reported_until_the_server_is_verified);
 
 /// An address that counts as remote but reaches this machine.
 const ELSEWHERE: &str = "0.0.0.0";
@@ -41,7 +39,9 @@ async fn encryption(options: &Options) -> Finding {
     with_code(Database::open(options).unwrap().findings(0).await, "session-encryption").remove(0)
 }
 
-async fn tls_verification_accepts_only_the_genuine_server(_: Place) {
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL, MariaDB and the certificate authority of RabbitMQ"]
+async fn tls_verification_accepts_only_the_genuine_server() {
     const OWN: &str = "CONSIGN_TEST_MYSQL_TLS_CA";
     let server = address(&environment("CONSIGN_TEST_MYSQL_TLS_URL"));
     let proxy = Proxy::start_on(Ipv4Addr::new(127, 0, 0, 2), server).await.expect("a port is free");
@@ -60,7 +60,9 @@ async fn tls_verification_accepts_only_the_genuine_server(_: Place) {
 }
 
 /// Existing insecure configurations must still connect, but get a finding.
-async fn an_insecure_connection_is_reported_until_the_server_is_verified(_: Place) {
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and MariaDB"]
+async fn an_insecure_connection_is_reported_until_the_server_is_verified() {
     let port = address(&environment("CONSIGN_TEST_MYSQL_TLS_URL")).port();
     let verified = verified(ELSEWHERE, port, "CONSIGN_TEST_MYSQL_TLS_CA");
     let with = |encryption| Options { encryption, certificate_authority: None, ..verified.clone() };
