@@ -26,7 +26,7 @@ pub fn write() -> Result<ExitCode> {
         fs::write(folder().join(file), text)?;
     }
     let mut tests = workspace::cargo();
-    tests.args(["test", "--features", build::FEATURES, "--bin", "consign", "reference::"]);
+    tests.args(["test", "--bin", "consign", "reference::"]).args(build::flags());
     succeeds(tests.env("CONSIGN_WRITE_REFERENCE", "1"))?;
     println!("wrote the lists; review `git diff api`: a released line must not change or disappear");
     Ok(ExitCode::SUCCESS)

@@ -6,7 +6,7 @@ use std::process::{ExitCode, Stdio};
 use anyhow::{Context, Result, bail, ensure};
 use serde_json::{Value, json};
 
-use crate::test::build::FEATURES;
+use crate::test::build;
 use crate::workspace;
 
 /// The prefix of the line that a target prints when it passes; see `proof/fuzz`.
@@ -55,8 +55,7 @@ pub fn run(words: &[&str]) -> Result<ExitCode> {
     let options = Options::parse(words)?;
     let mut cargo = workspace::cargo();
     cargo.args(["test", "--quiet", "--workspace", "--no-fail-fast", "--lib", "--bins", "--tests"]);
-    // Use the same features as the tests, so that nothing is compiled twice.
-    cargo.args(["--features", FEATURES, "--"]);
+    cargo.args(build::flags()).arg("--");
     cargo.arg(format!("fuzz::{}", options.target)).arg("--nocapture");
     cargo.env("CONSIGN_FUZZ_SECONDS", options.seconds.to_string());
     cargo.env("CONSIGN_FUZZ_SEED", options.seed.to_string());

@@ -45,21 +45,23 @@ usage: cargo xtask <command>
   services fetch [NAME...]     download and unpack without starting
   services wipe NAME...        stop the server and delete its data, but keep its programs
   services ctl NAME ARG...     run psql against PostgreSQL, or rabbitmqctl against a RabbitMQ node
-        NAME: mysql mariadb postgres pgbouncer postgres-replica redis nats rabbitmq rabbitmq4 rabbitmq4b rabbitmq43
-        rabbitmq-cluster (the nodes rabbitmqc1 rabbitmqc2 rabbitmqc3)
+        NAME: mysql mysql80 mariadb postgres pgbouncer postgres-replica redis nats
+        rabbitmq rabbitmq4 rabbitmq4b rabbitmq43 rabbitmq-cluster (the nodes rabbitmqc1 rabbitmqc2 rabbitmqc3)
         rocketmq rocketmqsync (replication always times out) rocketmqflush (disk flushes time out)
         rocketmqproxy (an additional proxy for rocketmq, in cluster mode)
-        kafka kafka-cluster (the nodes kafkac1 kafkac2 kafkac3) sqs sns
+        kafka kafka36 kafka-cluster (the nodes kafkac1 kafkac2 kafkac3) sqs sns
         `up` and `fetch` default to: mysql mariadb postgres pgbouncer rabbitmq rabbitmq4
 
-  test [--full] [--strict] [--only STEP]... [--keep]
-        run the linters, and the tests that `cargo test` ignores on one server of each product
-        STEP: fmt tidy deny clippy api test clients examples browser torture,
+  test [--full] [--strict] [--only STEP]... [--skip STEP]... [--keep]
+        run the checks; if they pass, run the tests that `cargo test` ignores on one server of each product
+        STEP: checks (which are fmt tidy deny clippy api) alerts test clients examples browser torture,
               and with --full: features semver sim fuzz frameworks
-        --full adds further server versions and table layouts; --keep leaves the servers running
-        --strict fails the run if a check could not run, for example because its tool is missing
-  test [--full] [--keep] -- ARG...
-        start the servers and run `cargo test ARG...`, including the ignored tests
+        --full adds further server versions, table layouts and sizes; --keep leaves the servers running
+        --strict fails the run on a warning, for example if the tool of a check is missing
+  test [--full] [--keep] FILTER...
+        run the tests, ignored or not, whose name has every word of a FILTER; start only their servers
+  test [--keep] --failed       repeat the tests and steps whose latest result is a failure
+  flags                        print the arguments with which `cargo test` shares the build of `test`
   api                          rewrite the lists in api/, and the generated parts of the reference pages
   kafka-toolchain              check for the packages that the feature `kafka` needs; install them as root
   model [--ci | --full] [--json] [--trace GUARD]
@@ -115,7 +117,11 @@ fn main() -> ExitCode {
         }
         ["api"] => api::write(),
         ["services", rest @ ..] => services::run(rest),
-        ["test", rest @ ..] => test::run(rest),
+        ["test", rest @ ..] if !rest.contains(&"--help") => test::run(rest),
+        ["flags"] => {
+            println!("{}", test::build::flags().join(" "));
+            Ok(ExitCode::SUCCESS)
+        }
         ["kafka-toolchain"] => services::host::kafka_toolchain().map(|()| ExitCode::SUCCESS),
         ["tidy"] => tidy::run(),
         ["model", rest @ ..] => model::run(rest),
@@ -127,7 +133,7 @@ fn main() -> ExitCode {
         ["compare", rest @ ..] if !rest.contains(&"--help") => compare::run(rest),
         ["dump", rest @ ..] if !rest.contains(&"--help") => dump::run(rest),
         ["dist", rest @ ..] => dist::run(rest),
-        [] | ["help" | "--help" | "-h"] | ["cost" | "compare" | "dump", ..] => {
+        [] | ["help" | "--help" | "-h"] | ["test" | "cost" | "compare" | "dump", ..] => {
             print!("{USAGE}");
             return ExitCode::SUCCESS;
         }

@@ -1,4 +1,4 @@
-//! `cargo xtask test`: runs the linters and the tests that `cargo test` ignores, and prints a summary.
+//! `cargo xtask test`: runs the checks and then the selected tests, and prints a summary.
 //!
 //! The steps run one after another, so nothing compiles while tests wait for servers.
 
@@ -6,32 +6,39 @@ mod alerts;
 pub mod build;
 mod cpu_time;
 mod features;
-mod ignored;
+mod history;
 mod languages;
+mod listing;
+mod needs;
 mod options;
 mod pytest;
 mod runner;
 mod scratch;
+mod selection;
 mod semver;
 mod servers;
 mod summary;
 
+use std::collections::BTreeMap;
 use std::process::{Command, ExitCode};
 use std::thread;
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
 
+use crate::services::archive::Unavailable;
 use crate::services::catalog::Service;
 use crate::services::site::{FLUSH, Site};
-use crate::services::{self, host};
+use crate::services::{self, host, program};
 use crate::{api, dependencies, fuzz, simulate, tidy, torture, workspace};
 use build::Build;
+use history::History;
 use options::{Options, Step};
-use runner::Job;
+use runner::{Finished, Job};
 use scratch::Scratch;
+use selection::{Filter, OLDER_SERVERS, Selection, Test};
 use servers::Servers;
-use summary::{Summary, TestResults};
+use summary::Summary;
 
 /// Longer than the deadlines inside the tests, whose failures say what the test was waiting for.
 const TEST_TIMEOUT: Duration = Duration::from_mins(10);
@@ -41,188 +48,257 @@ const SUITE_TIMEOUT: Duration = Duration::from_mins(20);
 const FULL_SUITE_TIMEOUT: Duration = Duration::from_hours(1);
 /// The number of tests that use the shared servers at once. Most of them wait for leases, locks or servers.
 const PARALLEL_TESTS: usize = 6;
-/// The test binary that breaks servers. Its tests run one at a time, on a second set of servers.
-const OUTAGE_TESTS: &str = "cli outage";
 /// The seed is fixed, so that every run injects the same faults.
 const TORTURE_ARGUMENTS: [&str; 5] = ["--short", "--events", "10000", "--seed", "1"];
 /// The servers that the torture takes over from the outage tests.
 const TORTURED: [Service; 3] = [Service::Mysql, Service::Postgres, Service::Rabbitmq4];
 
 pub fn run(words: &[&str]) -> Result<ExitCode> {
-    let options = Options::parse(words)?;
-    let mut summary = Summary::default();
-    if options.includes_any(&Step::COMPILING) {
-        host::kafka_toolchain()?;
+    let mut options = Options::parse(words)?;
+    let mut history =
+        History { file: workspace::target_folder()?.join("test-results.tsv"), is_full: options.full };
+    if options.repeats_failures {
+        let failures = history.failures()?;
+        if failures.ids.is_empty() {
+            println!("xtask test: nothing to repeat, because {} lists no failure", history.file.display());
+            return Ok(ExitCode::SUCCESS);
+        }
+        options.select_failures(failures);
+        history.is_full = options.full;
     }
-    check_without_servers(&options, &mut summary);
-    let has_suites = pytest::selected(&options).next().is_some();
-    if has_suites || options.includes_any(&[Step::Test, Step::Torture]) {
+    let mut run = Run { options, history, summary: Summary::default() };
+    if let Some(build) = run.check_and_build() {
+        run.test_without_servers()?;
+        run.test_on_servers(&build)?;
+    } else {
+        eprintln!("xtask: a check or the build failed, so the later steps did not run");
+    }
+    run.finish()
+}
+
+struct Run {
+    options: Options,
+    history: History,
+    summary: Summary,
+}
+
+impl Run {
+    /// Runs a step if it is selected. Returns `None` if the step failed or did not run.
+    fn step<T>(&mut self, step: Step, work: impl FnOnce() -> Result<T>) -> Option<T> {
+        if self.options.includes(step) { self.summary.step(step.name(), work) } else { None }
+    }
+
+    /// Runs each cheap check as early as possible. Returns `None` if the run must stop.
+    fn check_and_build(&mut self) -> Option<Build> {
+        self.step(Step::Format, || succeeds(workspace::cargo().args(["fmt", "--all", "--check"])));
+        self.step(Step::Tidy, tidy::check);
+        if self.summary.has_failure() {
+            return None;
+        }
+        // This step downloads all dependencies.
+        let unchecked = self.step(Step::Deny, dependencies::check);
+        self.summary.warnings.extend(unchecked.unwrap_or_default());
+        if self.summary.has_failure() {
+            return None;
+        }
+        let needs_build = self.options.includes_any(&Step::NEEDING_BUILD)
+            || (self.has_suites() && pytest::given_binary().is_none());
+        let build =
+            if needs_build { self.summary.step("build", build::all_targets)? } else { Build::default() };
+        self.step(Step::Clippy, || build.lint());
+        self.step(Step::Api, api::check);
+        (!self.summary.has_failure()).then_some(build)
+    }
+
+    fn has_suites(&self) -> bool {
+        pytest::selected(&self.options).next().is_some()
+    }
+
+    fn test_without_servers(&mut self) -> Result<()> {
+        if self.options.includes_any(&[Step::Semver, Step::Features]) {
+            host::kafka_toolchain()?;
+        }
+        let unchecked = self.step(Step::Semver, semver::check);
+        self.summary.warnings.extend(unchecked.flatten());
+        self.step(Step::Features, features::check);
+        self.step(Step::Simulate, simulate::run);
+        self.step(Step::Fuzz, fuzz::run_briefly);
+        let untested = self.step(Step::Alerts, || alerts::test(&Site::from_environment()?));
+        self.summary.warnings.extend(untested.flatten());
+        // The ignored tests include the browser test.
+        if !self.options.runs_ignored_tests() {
+            self.step(Step::Browser, run_browser_test);
+        }
+        for suite in pytest::linted(&self.options) {
+            self.summary.step(suite.build_step, || suite.build_and_lint());
+        }
+        Ok(())
+    }
+
+    /// Runs the selected Rust tests and the pytest suites, and then the torture.
+    fn test_on_servers(&mut self, build: &Build) -> Result<()> {
+        if !self.has_suites() && !self.options.includes_any(&[Step::Test, Step::Torture]) {
+            return Ok(());
+        }
         let mut site = Site::from_environment()?;
         site.flushes = false;
-        if options.runs_selected_tests() {
-            run_selected_tests(&options, &site, &mut summary)?;
+        let tests = if self.options.includes(Step::Test) { self.select(build, &site)? } else { Vec::new() };
+        if self.has_suites() || !tests.is_empty() {
+            self.start_servers_and_test(&site, &tests)?;
         }
-        if has_suites || options.runs_ignored_tests() || options.includes(Step::Torture) {
-            check_on_servers(&options, &site, &mut summary)?;
+        self.step(Step::Torture, || run_torture(&site));
+        if self.options.includes(Step::Torture) || tests.iter().any(Test::breaks_servers) {
+            services::down(&site.isolated(), &Service::ALL)?;
         }
+        Ok(())
     }
-    if options.strict {
-        summary.fail_on_warnings();
-    }
-    summary.print();
-    Ok(if summary.has_failure() { ExitCode::FAILURE } else { ExitCode::SUCCESS })
-}
 
-fn check_without_servers(options: &Options, summary: &mut Summary) {
-    if options.includes(Step::Deny) {
-        let unchecked = summary.step(Step::Deny.name(), dependencies::check);
-        summary.warnings.extend(unchecked.unwrap_or_default());
-    }
-    if options.includes(Step::Semver) {
-        let unchecked = summary.step(Step::Semver.name(), semver::check);
-        summary.warnings.extend(unchecked.flatten());
-    }
-    let mut check = |step: Step, work: fn() -> Result<()>| {
-        if options.includes(step) {
-            summary.step(step.name(), work);
-        }
-    };
-    check(Step::Format, || succeeds(workspace::cargo().args(["fmt", "--all", "--check"])));
-    check(Step::Tidy, tidy::check);
-    check(Step::Clippy, build::lint);
-    check(Step::Api, api::check);
-    check(Step::Features, features::check);
-    check(Step::Simulate, simulate::run);
-    check(Step::Fuzz, fuzz::run_briefly);
-    // The step `test` includes the browser test.
-    if !options.runs_ignored_tests() {
-        check(Step::Browser, run_browser_test);
-    }
-}
-
-/// Runs the ignored tests and the pytest suites, and then the torture.
-fn check_on_servers(options: &Options, site: &Site, summary: &mut Summary) -> Result<()> {
-    let needs_build = options.includes_any(&[Step::Test, Step::Torture]) || pytest::given_binary().is_none();
-    let build = if needs_build { summary.step("build", build::all_targets) } else { Some(Build::default()) };
-    let Some(build) = build else { return Ok(()) };
-    if options.runs_ignored_tests() {
-        let untested = summary.step("alerts", || alerts::test(site));
-        summary.warnings.extend(untested.flatten());
-    }
-    for suite in pytest::linted(options) {
-        summary.step(suite.build_step, || suite.build_and_lint());
-    }
-    if options.runs_ignored_tests() || pytest::selected(options).next().is_some() {
-        with_servers(options, site, summary, |servers, summary| {
-            let mut results = TestResults::default();
-            summary.step(Step::Test.name(), || {
-                results = run_tests(options, &build, site, servers)?;
+    /// Returns the selected tests that can run on this host.
+    fn select<'a>(&mut self, build: &'a Build, site: &Site) -> Result<Vec<Test<'a>>> {
+        let Selection { mut tests, skipped } =
+            selection::select(&build.tests, &self.options.filter, self.options.full)?;
+        self.summary.tests.skipped = skipped;
+        match &self.options.filter {
+            Filter::Ignored => self.remove_tests_of_unavailable_servers(site, &mut tests)?,
+            Filter::Patterns(_) => {}
+            Filter::Ids(ids) => {
+                let missing: Vec<_> =
+                    ids.iter().filter(|&id| tests.iter().all(|test| test.id() != *id)).cloned().collect();
+                self.history.compact(&missing)?;
                 ensure!(
-                    results.failed() == 0,
-                    "{} of {} tests failed",
-                    results.failed(),
-                    results.finished.len()
+                    missing.is_empty(),
+                    "these failed tests no longer exist, and the next --failed omits them; if you renamed one, \
+                     run it with a filter: {}",
+                    missing.join(", ")
                 );
+            }
+        }
+        Ok(tests)
+    }
+
+    /// Replaces the tests on an older server with a warning, if that server cannot be downloaded.
+    fn remove_tests_of_unavailable_servers(&mut self, site: &Site, tests: &mut Vec<Test>) -> Result<()> {
+        for service in OLDER_SERVERS.map(|older| older.service) {
+            let needs_service = |test: &Test| test.shared_services().contains(&service);
+            if servers::is_given(service) || !tests.iter().any(needs_service) {
+                continue;
+            }
+            match program::fetch(site, service.package()) {
+                Ok(_) => {}
+                Err(error) if error.is::<Unavailable>() => {
+                    tests.retain(|test| !needs_service(test));
+                    self.summary.warnings.push(format!("NO TEST RAN ON {}: {error:#}", service.name()));
+                }
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(())
+    }
+
+    fn start_servers_and_test(&mut self, site: &Site, tests: &[Test]) -> Result<()> {
+        let Self { options, history, summary } = self;
+        let mut needed: Vec<_> = tests.iter().flat_map(Test::shared_services).collect();
+        needed.extend(pytest::selected(options).flat_map(|suite| suite.services(options.full)));
+        let scratch = Scratch::new();
+        let mut servers = Servers::default();
+        servers.variables.extend(scratch.as_ref().map(Scratch::variable));
+        let mut warnings = Vec::new();
+        let ready = summary.step("services", || {
+            let is_needed = |name| tests.iter().any(|test| test.needs.mentions(name));
+            if is_needed("Kafka") {
+                host::program("kcat", &["kcat"])?;
+            }
+            if is_needed("sqlite3") {
+                host::program("sqlite3", &["sqlite3"])?;
+            }
+            if is_needed("Chromium") {
+                install_chromium()?;
+            }
+            if is_needed("toolchains") {
+                servers.variables.insert(languages::VARIABLE.into(), languages::ready(&mut warnings));
+            }
+            servers.start(site, &needed, options.full)
+        });
+        summary.warnings.append(&mut warnings);
+        summary.servers.clone_from(&servers.used);
+        if ready.is_some() {
+            let mut finished = Vec::new();
+            summary.step(Step::Test.name(), || {
+                finished = run_tests(options, tests, site, &servers, history)?;
+                let failed = finished.iter().filter(|test| test.failure.is_some()).count();
+                ensure!(failed == 0, "{failed} of {} tests failed", finished.len());
                 Ok(())
             });
-            summary.tests = results;
-        })?;
+            summary.warnings.extend(find_incomplete_reasons(site, tests, &finished));
+            summary.tests.finished = finished;
+        }
+        if !options.keep_servers {
+            services::down(site, &servers.started)?;
+        }
+        Ok(())
     }
-    if options.includes(Step::Torture) {
-        summary.step(Step::Torture.name(), || run_torture(site));
+
+    fn finish(mut self) -> Result<ExitCode> {
+        if self.options.strict {
+            self.summary.fail_on_warnings();
+        }
+        self.summary.print();
+        self.summary.save_steps(&self.history);
+        self.history.compact(&[])?;
+        Ok(if self.summary.has_failure() { ExitCode::FAILURE } else { ExitCode::SUCCESS })
     }
-    services::down(&site.isolated(), &Service::ALL).map(drop)
 }
 
-/// Passes the user's arguments to `cargo test`, which then runs the ignored tests too.
-fn run_selected_tests(options: &Options, site: &Site, summary: &mut Summary) -> Result<()> {
-    let cargo_test = |flag: &str| {
-        let mut cargo = workspace::cargo();
-        cargo.args(["test", flag]).args(options.cargo_test_arguments());
-        cargo
-    };
-    if summary.step("build", || succeeds(&mut cargo_test("--no-run"))).is_none() {
-        return Ok(());
-    }
-    with_servers(options, site, summary, |servers, summary| {
-        summary.step(Step::Test.name(), || succeeds(cargo_test("--no-fail-fast").envs(&servers.variables)));
-    })
-}
-
-/// Calls `test` once all servers and host programs are ready, and then stops the servers.
-fn with_servers(
+fn run_tests(
     options: &Options,
+    tests: &[Test],
     site: &Site,
-    summary: &mut Summary,
-    test: impl FnOnce(&Servers, &mut Summary),
-) -> Result<()> {
-    let scratch = Scratch::new();
-    let mut servers = Servers::default();
-    servers.variables.extend(scratch.as_ref().map(Scratch::variable));
-    let mut warnings = Vec::new();
-    let ready = summary.step("services", || {
-        if options.includes(Step::Test) {
-            // Tests use these independent clients.
-            host::program("kcat", &["kcat"])?;
-            host::program("sqlite3", &["sqlite3"])?;
-            servers.variables.insert(languages::VARIABLE.into(), languages::ready(&mut warnings));
-        }
-        if options.runs_ignored_tests() {
-            install_chromium()?;
-        }
-        servers.start(site, options)
-    });
-    summary.warnings.append(&mut warnings);
-    summary.servers.clone_from(&servers.used);
-    if ready.is_some() {
-        test(&servers, summary);
-    }
-    if !options.keep_servers {
-        services::down(site, &servers.started)?;
-    }
-    Ok(())
-}
-
-fn run_tests(options: &Options, build: &Build, site: &Site, servers: &Servers) -> Result<TestResults> {
-    let isolated = site.isolated();
+    servers: &Servers,
+    history: &History,
+) -> Result<Vec<Finished>> {
     let mut shared_jobs = Vec::new();
     let mut outage_jobs = Vec::new();
-    let mut skipped = 0;
     let suite_timeout = if options.full { FULL_SUITE_TIMEOUT } else { SUITE_TIMEOUT };
     for suite in pytest::selected(options) {
         let mut command = suite.on_servers()?;
         command.envs(&servers.variables);
         shared_jobs.push(Job::new(suite.step.name(), "pytest", command, suite_timeout));
     }
-    for binary in build.tests.iter().filter(|_| options.runs_ignored_tests()) {
-        let (jobs, variables) = match binary.name.as_str() {
-            OUTAGE_TESTS => (&mut outage_jobs, &servers.isolated_variables(&isolated)),
-            _ => (&mut shared_jobs, &servers.variables),
-        };
-        for test in ignored::list(binary)? {
-            if test.needs_full_run && !options.full {
-                skipped += 1;
-                continue;
-            }
-            let mut command = binary.command();
-            command.args(["--ignored", "--nocapture", "--exact", &test.name]).envs(variables);
-            jobs.push(Job::new(&binary.name, &test.name, command, TEST_TIMEOUT));
-        }
+    for test in tests {
+        let mut command = test.binary.command();
+        command.args(["--include-ignored", "--nocapture", "--exact", &test.name]);
+        servers.configure(&mut command, site, test);
+        let jobs = if test.breaks_servers() { &mut outage_jobs } else { &mut shared_jobs };
+        jobs.push(Job::new(&test.binary.name, &test.label(), command, TEST_TIMEOUT));
     }
-    ensure!(!shared_jobs.is_empty(), "found no test to run");
     let logs = runner::empty_log_folder(site.folder.join("tests"))?;
     thread::scope(|scope| {
+        // The outage tests run one at a time, on a second set of servers.
         let outages = scope.spawn(|| {
-            let finished = runner::run(outage_jobs, 1, &logs);
-            // An idle RocketMQ uses a tenth of a core. The final shutdown reports any error.
-            let unused: Vec<_> = Service::ALL.into_iter().filter(|other| !TORTURED.contains(other)).collect();
-            let _ = services::down(&isolated, &unused);
+            let finished = runner::run(outage_jobs, 1, &logs, history);
+            if !finished.is_empty() {
+                // An idle RocketMQ uses a tenth of a core. The final shutdown reports any error.
+                let unused: Vec<_> =
+                    Service::ALL.into_iter().filter(|other| !TORTURED.contains(other)).collect();
+                let _ = services::down(&site.isolated(), &unused);
+            }
             finished
         });
-        let mut finished = runner::run(shared_jobs, PARALLEL_TESTS, &logs);
+        let mut finished = runner::run(shared_jobs, PARALLEL_TESTS, &logs, history);
         finished.extend(outages.join().expect("the runner returns failures instead of panicking"));
-        Ok(TestResults { finished, skipped })
+        Ok(finished)
     })
+}
+
+/// Returns a warning for each test that would miss a server if a filter selected only that test.
+fn find_incomplete_reasons(site: &Site, tests: &[Test], finished: &[Finished]) -> Vec<String> {
+    let results: BTreeMap<_, _> = finished.iter().map(|result| (result.id(), result)).collect();
+    let warn = |test: &Test| {
+        let id = test.id();
+        let names = servers::undeclared(site, test, &results.get(&id)?.variables_read).join(", ");
+        (!names.is_empty()).then(|| format!("{id} uses servers that its `ignore` reason must name: {names}"))
+    };
+    tests.iter().filter(|test| !test.breaks_servers()).filter_map(warn).collect()
 }
 
 fn install_chromium() -> Result<()> {
@@ -232,7 +308,7 @@ fn install_chromium() -> Result<()> {
 fn run_browser_test() -> Result<()> {
     install_chromium()?;
     let mut cargo = workspace::cargo();
-    cargo.args(["test", "--features", build::FEATURES, "--test", "chain"]);
+    cargo.args(["test", "--test", "chain"]).args(build::flags());
     succeeds(cargo.args(["--", "browser::", "--ignored", "--nocapture"]))
 }
 

@@ -9,7 +9,7 @@ use anyhow::{Context, Result, ensure};
 
 use crate::services::host;
 use crate::services::site::Site;
-use crate::test::build::{FEATURES, programs_folder};
+use crate::test::build::{flags, programs_folder};
 use crate::workspace;
 
 /// Replaces this process with the torture, so that it receives terminal signals and can clean up after them.
@@ -34,7 +34,7 @@ fn build() -> Result<()> {
     build.args(["build", "--profile", "test", "--workspace", "--bin", "consign", "--bin", "consign-torture"]);
     // Include a test target, so that cargo selects the test features and reuses the `cargo test` build.
     build.args(["--test", "chain"]);
-    let status = build.args(["--features", FEATURES]).status().context("cannot run cargo")?;
+    let status = build.args(flags()).status().context("cannot run cargo")?;
     ensure!(status.success(), "cargo build failed: {status}");
     Ok(())
 }

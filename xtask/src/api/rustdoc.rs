@@ -25,7 +25,7 @@ pub fn describe_libraries(output: &Path) -> Result<()> {
         fs::remove_dir_all(output)?;
     }
     let mut cargo = workspace::cargo();
-    cargo.args(["test", "--quiet", "--doc", "--features", build::FEATURES]);
+    cargo.args(["test", "--quiet", "--doc"]).args(build::flags());
     succeeds(cargo.env("RUSTDOC", workspace::runner()).env(OUTPUT, output))
 }
 

@@ -1,4 +1,4 @@
-//! Builds and lints the workspace. The build is that of `cargo test --features aws,kafka`, and reuses its output.
+//! The one build that all tests, the linter and the API lists share, and its settings.
 
 use std::io::{BufRead, BufReader};
 use std::path::{Path, PathBuf};
@@ -7,10 +7,29 @@ use std::process::{Command, Stdio};
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 
+use crate::services::host;
 use crate::workspace;
 
-/// The features that `cargo test` leaves out: the AWS SDK is slow to compile, and Kafka needs CMake and OpenSSL.
-pub const FEATURES: &str = "consign-cli/aws,consign-cli/kafka";
+const FLAGS: [&str; 3] = [
+    // A plain `cargo test` leaves these out: the AWS SDK is slow to compile, and Kafka needs CMake and OpenSSL.
+    "--features=consign-cli/aws,consign-cli/kafka",
+    // A panic message has its line number without debug information.
+    "--config=profile.test.debug=false",
+    // Huge pages for the compiler's allocator, jemalloc. In a virtual machine they save a sixth of its CPU time.
+    "--config=env.MALLOC_CONF='thp:always,metadata_thp:always,dirty_decay_ms:-1,muzzy_decay_ms:-1'",
+];
+/// Clippy acts as the compiler of our crates, so linting needs no build of its own.
+const CLIPPY_FLAG: &str = "--config=build.rustc-workspace-wrapper='clippy-driver'";
+
+/// Returns the arguments with which a cargo command shares this build. The command must use the profile `test`, and
+/// select no package, because cargo resolves the features of dependencies for the selected packages.
+pub fn flags() -> Vec<&'static str> {
+    FLAGS.into_iter().chain(has_clippy().then_some(CLIPPY_FLAG)).collect()
+}
+
+fn has_clippy() -> bool {
+    Command::new("clippy-driver").arg("--version").output().is_ok_and(|output| output.status.success())
+}
 
 #[derive(Debug, Default)]
 pub struct Build {
@@ -29,6 +48,11 @@ pub struct TestBinary {
 }
 
 impl TestBinary {
+    #[cfg(test)]
+    pub fn named(name: &str) -> Self {
+        Self { name: name.into(), path: PathBuf::new(), package: PathBuf::new() }
+    }
+
     /// Returns a command that starts the binary in its package's folder, as cargo does.
     pub fn command(&self) -> Command {
         let mut command = Command::new(&self.path);
@@ -47,8 +71,11 @@ impl TestBinary {
 
 /// Compiles all libraries, programs, tests and examples.
 pub fn all_targets() -> Result<Build> {
+    host::kafka_toolchain()?;
     let mut cargo = workspace::cargo();
-    cargo.args(["build", "--profile", "test", "--all-targets", "--features", FEATURES]);
+    cargo.args(["build", "--profile", "test", "--all-targets"]).args(flags());
+    // This variable would override the flag for clippy.
+    cargo.env_remove("RUSTC_WORKSPACE_WRAPPER");
     cargo.args(["--message-format", "json"]);
     let mut cargo = cargo.stdout(Stdio::piped()).spawn().context("cannot run cargo")?;
     let mut build = Build::default();
@@ -65,6 +92,13 @@ pub fn all_targets() -> Result<Build> {
 }
 
 impl Build {
+    /// Fails if clippy had a warning.
+    pub fn lint(&self) -> Result<()> {
+        ensure!(has_clippy(), "clippy is not installed: run `rustup component add clippy`");
+        ensure!(self.warnings == 0, "clippy has {} warnings (listed under the step `build`)", self.warnings);
+        Ok(())
+    }
+
     fn record(&mut self, message: &Value) {
         self.warnings += usize::from(message["message"]["level"] == "warning");
         self.tests.extend(TestBinary::from_message(message));
@@ -74,17 +108,6 @@ impl Build {
 /// Returns the folder of the programs that are built with the tests.
 pub fn programs_folder() -> Result<PathBuf> {
     Ok(workspace::target_folder()?.join("debug"))
-}
-
-/// Fails if clippy has a warning. In `.ci/run` clippy is the compiler, so the build already has the warnings.
-pub fn lint() -> Result<()> {
-    if std::env::var("RUSTC_WORKSPACE_WRAPPER").is_ok_and(|wrapper| wrapper == "clippy-driver") {
-        let warnings = all_targets()?.warnings;
-        ensure!(warnings == 0, "clippy has {warnings} warnings");
-        return Ok(());
-    }
-    let arguments = ["clippy", "--all-targets", "--features", FEATURES, "--", "-D", "warnings"];
-    super::succeeds(workspace::cargo().args(arguments))
 }
 
 #[cfg(test)]

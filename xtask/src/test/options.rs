@@ -1,10 +1,11 @@
 //! The command line of `cargo xtask test`.
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, bail, ensure};
 
-use super::build::FEATURES;
+use super::history::Failures;
+use super::selection::Filter;
 
-/// A part of the run that `--only` can select.
+/// A part of the run that `--only` and `--skip` can name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Step {
     Format,
@@ -16,6 +17,7 @@ pub enum Step {
     Semver,
     Simulate,
     Fuzz,
+    Alerts,
     Test,
     Clients,
     Examples,
@@ -25,7 +27,7 @@ pub enum Step {
 }
 
 impl Step {
-    const ALL: [Self; 15] = [
+    const ALL: [Self; 16] = [
         Self::Format,
         Self::Tidy,
         Self::Deny,
@@ -35,6 +37,7 @@ impl Step {
         Self::Semver,
         Self::Simulate,
         Self::Fuzz,
+        Self::Alerts,
         Self::Test,
         Self::Clients,
         Self::Examples,
@@ -43,20 +46,11 @@ impl Step {
         Self::Torture,
     ];
     const FULL_ONLY: [Self; 5] = [Self::Features, Self::Semver, Self::Simulate, Self::Fuzz, Self::Frameworks];
-    /// The steps that compile the Kafka adapter.
-    pub const COMPILING: [Self; 11] = [
-        Self::Clippy,
-        Self::Api,
-        Self::Features,
-        Self::Semver,
-        Self::Fuzz,
-        Self::Test,
-        Self::Clients,
-        Self::Examples,
-        Self::Frameworks,
-        Self::Browser,
-        Self::Torture,
-    ];
+    /// The cheap steps, whose failure stops the run.
+    const CHECKS: [Self; 5] = [Self::Format, Self::Tidy, Self::Deny, Self::Clippy, Self::Api];
+    /// The steps that always need the build of the tests.
+    pub const NEEDING_BUILD: [Self; 6] =
+        [Self::Clippy, Self::Api, Self::Fuzz, Self::Test, Self::Browser, Self::Torture];
 
     pub fn name(self) -> &'static str {
         match self {
@@ -69,6 +63,7 @@ impl Step {
             Self::Semver => "semver",
             Self::Simulate => "sim",
             Self::Fuzz => "fuzz",
+            Self::Alerts => "alerts",
             Self::Test => "test",
             Self::Clients => "clients",
             Self::Examples => "examples",
@@ -78,9 +73,19 @@ impl Step {
         }
     }
 
-    fn from_name(name: &str) -> Result<Self> {
-        let found = Self::ALL.into_iter().find(|step| step.name() == name);
-        found.with_context(|| format!("unknown step `{name}`; use one of: {}", Self::names()))
+    /// Returns the step that a saved result belongs to: `clients` for `clients pytest` and `clients: build and lint`.
+    /// Returns `None` for Rust tests, which are repeated one by one.
+    pub fn of_result(id: &str) -> Option<Self> {
+        let name = id.split_once(": ").map_or(id.trim_end_matches(" pytest"), |(name, _)| name);
+        Self::ALL.into_iter().find(|&step| step != Self::Test && step.name() == name)
+    }
+
+    fn parse(name: &str) -> Result<Vec<Self>> {
+        if name == "checks" {
+            return Ok(Self::CHECKS.into());
+        }
+        let found = Self::ALL.into_iter().find(|step| step.name() == name).map(|step| vec![step]);
+        found.with_context(|| format!("unknown step `{name}`; use one of: checks {}", Self::names()))
     }
 
     fn names() -> String {
@@ -89,47 +94,76 @@ impl Step {
 }
 
 #[derive(Debug, Default, PartialEq, Eq)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a flag of the command line")]
 pub struct Options {
     /// The steps to run. Empty selects the default steps.
     only: Vec<Step>,
-    /// Adds further server versions and table layouts, and the steps in [`Step::FULL_ONLY`].
+    skipped: Vec<Step>,
+    /// Selects the tests of the step `test`.
+    pub filter: Filter,
+    pub repeats_failures: bool,
+    /// Adds further server versions, table layouts and sizes, and the steps in [`Step::FULL_ONLY`].
     pub full: bool,
-    /// Fails the run if a check could not run, for example because its tool is missing.
+    /// Fails the run on a warning, for example if the tool of a check is missing.
     pub strict: bool,
     pub keep_servers: bool,
-    for_cargo_test: Vec<String>,
 }
 
 impl Options {
     pub fn parse(words: &[&str]) -> Result<Self> {
         let mut options = Self::default();
+        let mut patterns = Vec::new();
         let mut words = words.iter();
         while let Some(&word) = words.next() {
+            let mut steps = || {
+                Step::parse(words.next().with_context(|| format!("{word} needs a step: {}", Step::names()))?)
+            };
             match word {
-                "--only" => {
-                    let name =
-                        words.next().with_context(|| format!("--only needs a step: {}", Step::names()))?;
-                    options.only.push(Step::from_name(name)?);
-                }
+                "--only" => options.only.extend(steps()?),
+                "--skip" => options.skipped.extend(steps()?),
+                "--failed" => options.repeats_failures = true,
                 "--full" => options.full = true,
                 "--strict" => options.strict = true,
                 "--keep" => options.keep_servers = true,
-                "--" => options.for_cargo_test = words.by_ref().map(|&word| word.to_owned()).collect(),
-                other => bail!(
-                    "unknown option `{other}` for `xtask test`; use --full, --strict, --only, --keep or --"
+                "--" => {}
+                other if other.starts_with('-') => bail!(
+                    "unknown option `{other}` for `xtask test`; use --failed, --full, --strict, --only, --skip or \
+                     --keep, or select tests with a filter such as 'store claim'"
                 ),
+                pattern => patterns.push(pattern.to_owned()),
             }
         }
+        if !patterns.is_empty() {
+            options.only.push(Step::Test);
+            options.filter = Filter::Patterns(patterns);
+        }
+        ensure!(
+            !options.repeats_failures || options.only.is_empty(),
+            "--failed selects the tests itself: remove --only and the filters"
+        );
+        ensure!(options.includes_any(&Step::ALL), "--skip leaves no step to run");
         Ok(options)
     }
 
+    /// Limits the run to these failed steps and tests.
+    pub fn select_failures(&mut self, failures: Failures) {
+        let mut tests = failures.ids;
+        self.full |= failures.is_full;
+        self.only = tests.iter().filter_map(|id| Step::of_result(id)).collect();
+        tests.retain(|id| Step::of_result(id).is_none());
+        if !tests.is_empty() {
+            self.only.push(Step::Test);
+            self.filter = Filter::Ids(tests);
+        }
+    }
+
     pub fn includes(&self, step: Step) -> bool {
-        if !self.only.is_empty() {
-            self.only.contains(&step)
-        } else if !self.for_cargo_test.is_empty() {
-            step == Step::Test
-        } else {
+        if self.skipped.contains(&step) {
+            false
+        } else if self.only.is_empty() {
             self.full || !Step::FULL_ONLY.contains(&step)
+        } else {
+            self.only.contains(&step)
         }
     }
 
@@ -137,32 +171,9 @@ impl Options {
         steps.iter().any(|&step| self.includes(step))
     }
 
-    /// Returns whether the step `test` runs the tests that `cargo test` ignores.
+    /// Returns whether the step `test` runs all tests that `cargo test` ignores.
     pub fn runs_ignored_tests(&self) -> bool {
-        self.includes(Step::Test) && self.for_cargo_test.is_empty()
-    }
-
-    /// Returns whether the step `test` runs the tests that the arguments after `--` select.
-    pub fn runs_selected_tests(&self) -> bool {
-        self.includes(Step::Test) && !self.for_cargo_test.is_empty()
-    }
-
-    /// Returns the user's arguments for `cargo test`, extended so that no selected test is ignored.
-    pub fn cargo_test_arguments(&self) -> Vec<&str> {
-        let mut words = self.for_cargo_test.iter().map(String::as_str);
-        let mut arguments: Vec<&str> = words.by_ref().take_while(|&word| word != "--").collect();
-        let selects_packages =
-            arguments.iter().any(|word| word.starts_with("-p") || word.starts_with("--package"));
-        // Cargo rejects a feature of a package that is not selected.
-        if !selects_packages || arguments.contains(&"consign-cli") {
-            arguments.extend(["--features", FEATURES]);
-        }
-        arguments.push("--");
-        arguments.extend(words);
-        if !arguments.iter().any(|word| matches!(*word, "--ignored" | "--include-ignored")) {
-            arguments.push("--include-ignored");
-        }
-        arguments
+        self.includes(Step::Test) && self.filter == Filter::Ignored
     }
 }
 
@@ -176,36 +187,35 @@ mod tests {
         included.map(Step::name).collect::<Vec<_>>().join(" ")
     }
 
-    fn cargo_test_arguments(words: &[&str]) -> String {
-        Options::parse(words).unwrap().cargo_test_arguments().join(" ")
+    #[test]
+    fn the_checks_and_the_other_steps_can_run_separately() {
+        assert_eq!(steps(&["--only", "checks"]), "fmt tidy deny clippy api");
+        assert_eq!(steps(&["--skip", "checks"]), "alerts test clients examples browser torture");
     }
 
     #[test]
-    fn arguments_after_the_dashes_go_to_cargo_test_and_select_ignored_tests_too() {
-        let arguments = cargo_test_arguments(&["--keep", "--", "-p", "x", "--", "--nocapture"]);
+    fn failures_select_their_steps_and_tests_at_the_size_at_which_they_failed() {
+        let ids = ["clients pytest", "examples: build and lint", "sim runs seeds::all", "torture"];
+        let mut options = Options::parse(&["--failed"]).unwrap();
 
-        assert_eq!(arguments, "-p x -- --nocapture --include-ignored");
-        assert_eq!(cargo_test_arguments(&["--", "-p", "x", "--", "--ignored"]), "-p x -- --ignored");
-    }
+        options.select_failures(Failures { ids: ids.map(String::from).into(), is_full: true });
 
-    #[test]
-    fn kafka_is_compiled_in_whenever_the_program_is_tested() {
-        assert!(cargo_test_arguments(&["--", "claim", "--", "-p"]).contains(FEATURES));
-        assert!(cargo_test_arguments(&["--", "-p", "consign-cli"]).contains(FEATURES));
-        assert!(!cargo_test_arguments(&["--", "-p", "consign-store"]).contains(FEATURES));
+        assert_eq!(options.only, [Step::Clients, Step::Examples, Step::Torture, Step::Test]);
+        assert_eq!(options.filter, Filter::Ids(["sim runs seeds::all".into()].into()));
+        assert!(options.full);
     }
 
     #[test]
     fn feature_sets_and_the_long_simulation_run_only_on_request() {
-        assert_eq!(steps(&[]), "fmt tidy deny clippy api test clients examples browser torture");
+        assert_eq!(steps(&[]), "fmt tidy deny clippy api alerts test clients examples browser torture");
         assert_eq!(steps(&["--full"]), Step::names());
         assert_eq!(steps(&["--only", "sim"]), "sim");
     }
 
     #[test]
     fn a_test_filter_skips_other_steps_unless_they_are_requested() {
-        assert_eq!(steps(&["--", "claim"]), "test");
-        assert_eq!(steps(&["--only", "torture", "--", "claim"]), "torture");
+        assert_eq!(steps(&["claim"]), "test");
+        assert_eq!(steps(&["--only", "torture", "claim"]), "test torture");
     }
 
     #[test]

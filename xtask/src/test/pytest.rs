@@ -7,6 +7,7 @@ use anyhow::Result;
 
 use super::build;
 use super::options::{Options, Step};
+use crate::services::catalog::Service;
 use crate::services::host;
 use crate::workspace;
 
@@ -49,6 +50,15 @@ impl Suite {
         host::program("javac", &["default-jdk-headless"])?;
         host::program("mvn", &["maven"])?;
         super::succeeds(&mut self.command("not servers"))
+    }
+
+    pub fn services(self, is_full: bool) -> Vec<Service> {
+        let mut services = vec![Service::Mysql, Service::Postgres, Service::Rabbitmq4];
+        if self.step == Step::Frameworks {
+            services.push(Service::Kafka);
+            services.extend(is_full.then_some(Service::Rocketmq));
+        }
+        services
     }
 
     pub fn on_servers(self) -> Result<Command> {

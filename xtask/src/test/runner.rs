@@ -12,7 +12,11 @@ use anyhow::{Context, Result, ensure};
 use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, waitid};
 
 use super::cpu_time;
+use super::history::History;
 use crate::services::process::Leader;
+
+/// Names the file in which `servers::environment` of testkit lists the variables that a test reads.
+const READ_LOG: &str = "CONSIGN_TEST_READ_LOG";
 
 /// A test that is ready to run.
 #[derive(Debug)]
@@ -33,6 +37,14 @@ pub struct Finished {
     pub cpu: Duration,
     /// How the process ended, followed by the start of its first panic message.
     pub failure: Option<String>,
+    /// The environment variables through which the test has looked for servers.
+    pub variables_read: Vec<String>,
+}
+
+impl Finished {
+    pub fn id(&self) -> String {
+        format!("{} {}", self.group, self.name)
+    }
 }
 
 impl Job {
@@ -43,23 +55,28 @@ impl Job {
     fn run(self, logs: &Path) -> Finished {
         let Self { group, name, mut command, timeout } = self;
         let log = logs.join(format!("{group} {name}.log").replace("::", ".").replace(' ', "."));
+        let read_log = log.with_extension("env");
+        command.env(READ_LOG, &read_log);
         let started = Instant::now();
         let outcome = File::create(&log).context("cannot create the test's log").and_then(|file| {
             command.stdin(Stdio::null()).stderr(file.try_clone()?).stdout(file);
             run_with_timeout(&mut command, timeout)
         });
         let took = started.elapsed();
+        let variables_read =
+            fs::read_to_string(&read_log).unwrap_or_default().lines().map(str::to_owned).collect();
+        let _ = fs::remove_file(read_log);
         let heading = format!("{:>6.1} s  {group} {name}", took.as_secs_f64());
         match outcome {
             Ok(cpu) => {
                 print(&format!("ok     {heading} (CPU {:.1} s)\n", cpu.as_secs_f64()));
-                Finished { group, name, took, cpu, failure: None }
+                Finished { group, name, took, cpu, failure: None, variables_read }
             }
             Err(error) => {
                 let output = String::from_utf8_lossy(&fs::read(&log).unwrap_or_default()).into_owned();
                 print(&format!("FAILED {heading}: {error:#}\n{output}\n"));
                 let failure = format!("{error:#}; see {}\n{}", log.display(), first_panic(&output));
-                Finished { group, name, took, cpu: Duration::ZERO, failure: Some(failure) }
+                Finished { group, name, took, cpu: Duration::ZERO, failure: Some(failure), variables_read }
             }
         }
     }
@@ -73,10 +90,11 @@ pub fn empty_log_folder(folder: PathBuf) -> Result<PathBuf> {
 }
 
 /// Starts the jobs in order, `parallel` at a time. A failed test is never retried.
-pub fn run(jobs: Vec<Job>, parallel: usize, logs: &Path) -> Vec<Finished> {
+pub fn run(jobs: Vec<Job>, parallel: usize, logs: &Path, history: &History) -> Vec<Finished> {
     let waiting = Mutex::new(jobs.into_iter());
     let next = || waiting.lock().unwrap_or_else(PoisonError::into_inner).next();
-    let work = || std::iter::from_fn(next).map(|job| job.run(logs)).collect::<Vec<_>>();
+    let record = |test: &Finished| history.record(&test.id(), test.failure.is_none(), test.took, test.cpu);
+    let work = || std::iter::from_fn(next).map(|job| job.run(logs)).inspect(record).collect::<Vec<_>>();
     thread::scope(|scope| {
         let workers: Vec<_> = (0..parallel).map(|_| scope.spawn(work)).collect();
         workers.into_iter().flat_map(|worker| worker.join().expect("a job does not panic")).collect()
@@ -153,9 +171,11 @@ mod tests {
             job("is_missing", "/nowhere/sh", "", long),
             job("passes", "sh", "exit 0", long),
         ];
+        let history = History { file: logs.join("history"), is_full: false };
 
-        let finished = run(jobs, 1, &logs);
+        let finished = run(jobs, 1, &logs, &history);
 
+        assert_eq!(history.failures().unwrap().ids.len(), 3);
         fs::remove_dir_all(&logs).unwrap();
         let failure = |name: &str| finished.iter().find(|test| test.name == name).unwrap().failure.clone();
         assert!(failure("hangs").unwrap().starts_with("timed out after 50ms"));

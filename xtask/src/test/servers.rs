@@ -1,33 +1,19 @@
 //! Provides the test servers: uses those that environment variables name and starts the others.
 
 use std::collections::BTreeMap;
+use std::process::Command;
 use std::thread;
 
 use anyhow::{Result, ensure};
 
-use super::options::{Options, Step};
+use super::selection::Test;
+use crate::services::aws;
 use crate::services::catalog::Service;
 use crate::services::server::{self, UpResult};
 use crate::services::site::{FLUSH, Site};
 use crate::{services, workspace};
 
-/// One server of each supported product.
-const ONE_OF_EACH: [Service; 10] = [
-    Service::Mysql,
-    Service::Mariadb,
-    Service::Postgres,
-    Service::Pgbouncer,
-    Service::Redis,
-    Service::Rabbitmq4,
-    Service::Rocketmq,
-    Service::Kafka,
-    Service::Sqs,
-    Service::Sns,
-];
-const FOR_FULL_RUN: [Service; 3] = [Service::Rabbitmq, Service::Rabbitmq43, Service::Rocketmqproxy];
-const FOR_PYTEST: [Service; 3] = [Service::Mysql, Service::Postgres, Service::Rabbitmq4];
-
-/// Makes the tests that loop over server versions use all of them. See `servers::is_full_run` in testkit.
+/// Makes tests use their full sizes and all versions of RabbitMQ. See `servers::is_full_run` in testkit.
 const FULL_RUN: &str = "CONSIGN_TEST_FULL";
 
 #[derive(Debug, Default)]
@@ -42,11 +28,15 @@ pub struct Servers {
 
 impl Servers {
     /// Starts each server that the run needs, unless an environment variable provides it.
-    pub fn start(&mut self, site: &Site, options: &Options) -> Result<()> {
-        let wanted = needed_services(options);
-        self.set(FULL_RUN, u8::from(options.full).to_string());
+    pub fn start(&mut self, site: &Site, needed: &[Service], is_full: bool) -> Result<()> {
+        let wanted: Vec<_> = Service::ALL.into_iter().filter(|service| needed.contains(service)).collect();
+        self.set(FULL_RUN, u8::from(is_full).to_string());
         self.set("CONSIGN_XTASK", workspace::runner().display().to_string());
         self.variables.extend(site.variables());
+        // No test may find the developer's own AWS account, even if no emulator runs.
+        if !is_given(Service::Sqs) || !is_given(Service::Sns) {
+            self.variables.extend(aws::CLIENT_VARIABLES.map(|(name, value)| (name.into(), value.into())));
+        }
         // Tests that restart a server need this setting too.
         self.set(FLUSH, "never".into());
         // Start a proxy or pooler after its backend, and only if this run starts that backend.
@@ -71,17 +61,28 @@ impl Servers {
         Ok(())
     }
 
-    /// Returns the environment for tests that start and break their own servers.
-    pub fn isolated_variables(&self, isolated: &Site) -> BTreeMap<String, String> {
-        let mut variables = self.variables.clone();
-        variables.extend(isolated.variables());
-        variables.extend(
-            ONE_OF_EACH
-                .into_iter()
-                .chain(FOR_FULL_RUN)
-                .flat_map(|service| services::variables(isolated, service)),
-        );
-        variables
+    /// Sets the variables through which a test finds its servers.
+    pub fn configure(&self, command: &mut Command, site: &Site, test: &Test) {
+        command.env(FULL_RUN, u8::from(test.is_full).to_string());
+        if test.needs.is_empty() {
+            return;
+        }
+        command.envs(self.variables.iter().filter(|(name, _)| *name != FULL_RUN));
+        if test.breaks_servers() {
+            let isolated = site.isolated();
+            command.envs(isolated.variables());
+            command
+                .envs(Service::ALL.into_iter().flat_map(|service| services::variables(&isolated, service)));
+        }
+        if let Some(older) = test.older_server {
+            let names = |service| services::variables(site, service).into_iter().map(|(name, _)| name);
+            for (usual_name, older_name) in names(older.replaces).zip(names(older.service)) {
+                match self.variables.get(&older_name).cloned().or_else(|| std::env::var(&older_name).ok()) {
+                    Some(value) => command.env(usual_name, value),
+                    None => command.env_remove(usual_name),
+                };
+            }
+        }
     }
 
     fn record(&mut self, site: &Site, service: Service, server: &UpResult) {
@@ -97,16 +98,13 @@ impl Servers {
     }
 }
 
-fn needed_services(options: &Options) -> Vec<Service> {
-    if !options.includes(Step::Test) {
-        let kafka = options.includes(Step::Frameworks).then_some(Service::Kafka);
-        let rocketmq = (options.includes(Step::Frameworks) && options.full).then_some(Service::Rocketmq);
-        FOR_PYTEST.into_iter().chain(kafka).chain(rocketmq).collect()
-    } else if options.full || options.runs_selected_tests() {
-        [&ONE_OF_EACH[..], &FOR_FULL_RUN].concat()
-    } else {
-        ONE_OF_EACH.to_vec()
-    }
+/// Returns the servers that the test has used, although its reason does not name them.
+pub fn undeclared(site: &Site, test: &Test, variables_read: &[String]) -> Vec<&'static str> {
+    let declared = test.needs.services(test.is_full);
+    let is_used =
+        |service| services::variables(site, service).iter().any(|(name, _)| variables_read.contains(name));
+    let others = Service::ALL.into_iter().filter(|service| !declared.contains(service));
+    others.filter(|&service| is_used(service)).map(Service::name).collect()
 }
 
 fn start_in_parallel(site: &Site, services: &[Service]) -> Vec<(Service, Result<UpResult>)> {
@@ -121,6 +119,6 @@ fn start_in_parallel(site: &Site, services: &[Service]) -> Vec<(Service, Result<
 }
 
 /// Returns true if an environment variable provides this server.
-fn is_given(service: Service) -> bool {
+pub fn is_given(service: Service) -> bool {
     std::env::var(service.url_variable()).is_ok_and(|url| !url.is_empty())
 }

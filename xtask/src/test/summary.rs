@@ -7,6 +7,8 @@ use std::time::{Duration, Instant};
 use anyhow::{Result, ensure};
 
 use super::cpu_time;
+use super::history::History;
+use super::options::Step;
 use super::runner::Finished;
 
 const SLOWEST_TESTS: usize = 20;
@@ -17,7 +19,7 @@ pub struct Summary {
     pub tests: TestResults,
     /// Each server's name with its version or source.
     pub servers: Vec<String>,
-    /// Checks that could not run.
+    /// Checks that could not run, and tests whose reason omits a server.
     pub warnings: Vec<String>,
 }
 
@@ -58,13 +60,20 @@ impl Summary {
         outcome.ok()
     }
 
-    /// Adds a step that fails if any check could not run.
+    /// Adds a step that fails if there is a warning.
     pub fn fail_on_warnings(&mut self) {
         let count = self.warnings.len();
         self.step("strict", || {
-            ensure!(count == 0, "checks that did not run: {count} (see the warnings below)");
+            ensure!(count == 0, "warnings (listed below): {count}");
             Ok(())
         });
+    }
+
+    /// Saves the results of the steps that `--failed` can repeat.
+    pub fn save_steps(&self, history: &History) {
+        for step in self.steps.iter().filter(|step| Step::of_result(step.name).is_some()) {
+            history.record(step.name, step.failure.is_none(), step.took, step.cpu);
+        }
     }
 
     pub fn has_failure(&self) -> bool {
@@ -99,6 +108,9 @@ impl Summary {
             let failed = self.tests.failed();
             let passed = self.tests.finished.len() - failed;
             println!("tests: {passed} passed, {failed} failed, {} skipped", self.tests.skipped);
+        }
+        if self.tests.failed() > 0 {
+            println!("`cargo xtask test --failed` repeats the failed tests");
         }
         if self.tests.skipped > 0 {
             println!("`cargo xtask test --full` also runs the skipped tests");

@@ -1,29 +1,32 @@
-//! Lists the tests that `cargo test` ignores. The reason in a test's `ignore` attribute decides when it runs.
+//! Lists the tests of a test binary, with the reasons in their `ignore` attributes.
 
 use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
 
 use super::build::TestBinary;
+use super::needs::Needs;
 
-/// Ends the reason of a test that only `cargo xtask test --full` runs.
-const FULL_RUN: &str = "(--full)";
-
-#[derive(Debug, PartialEq, Eq)]
-pub struct IgnoredTest {
-    pub name: String,
-    pub needs_full_run: bool,
+/// Returns the name and the needs of each test.
+pub fn list(binary: &TestBinary) -> Result<Vec<(String, Needs)>> {
+    let ignored = names(binary, "--ignored")?;
+    // The listing has no reasons. The test harness prints them when it skips the tests.
+    let report = if ignored.is_empty() {
+        String::new()
+    } else {
+        output_of(binary.command().arg("--exact").args(&ignored))?
+    };
+    let mut tests = Vec::new();
+    for name in names(binary, "--include-ignored")? {
+        let needs = if ignored.contains(&name) { find_in_report(&name, &report)? } else { Needs::default() };
+        tests.push((name, needs));
+    }
+    Ok(tests)
 }
 
-pub fn list(binary: &TestBinary) -> Result<Vec<IgnoredTest>> {
-    let listing = output_of(binary.command().args(["--list", "--ignored"]))?;
-    let names: Vec<&str> = listing.lines().filter_map(|line| line.strip_suffix(": test")).collect();
-    if names.is_empty() {
-        return Ok(Vec::new());
-    }
-    // The listing has no reasons. The test harness prints them when it skips the tests.
-    let report = output_of(binary.command().arg("--exact").args(&names))?;
-    names.into_iter().map(|name| find_in_report(name, &report)).collect()
+fn names(binary: &TestBinary, flag: &str) -> Result<Vec<String>> {
+    let listing = output_of(binary.command().args(["--list", flag]))?;
+    Ok(listing.lines().filter_map(|line| line.strip_suffix(": test")).map(str::to_owned).collect())
 }
 
 fn output_of(command: &mut Command) -> Result<String> {
@@ -33,12 +36,12 @@ fn output_of(command: &mut Command) -> Result<String> {
     Ok(String::from_utf8(output.stdout)?)
 }
 
-fn find_in_report(name: &str, report: &str) -> Result<IgnoredTest> {
+fn find_in_report(name: &str, report: &str) -> Result<Needs> {
     let prefix = format!("test {name} ... ignored, needs ");
     let needs = report.lines().find_map(|line| line.strip_prefix(&prefix)).with_context(|| {
         format!("the ignored test {name} does not say what it needs: write #[ignore = \"needs MySQL\"], for example")
     })?;
-    Ok(IgnoredTest { name: name.into(), needs_full_run: needs.ends_with(FULL_RUN) })
+    Ok(Needs(needs.into()))
 }
 
 #[cfg(test)]
@@ -50,8 +53,8 @@ mod tests {
 
     #[test]
     fn the_reason_says_whether_a_test_needs_the_full_run() {
-        assert!(find_in_report("a::old", REPORT).unwrap().needs_full_run);
-        assert!(!find_in_report("a", REPORT).unwrap().needs_full_run);
+        assert!(find_in_report("a::old", REPORT).unwrap().is_full_only());
+        assert!(!find_in_report("a", REPORT).unwrap().is_full_only());
     }
 
     #[test]
