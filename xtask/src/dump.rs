@@ -24,11 +24,25 @@ use database::Database;
 use scenario::Scenario;
 use stage::Stage;
 
-/// The folder of the scenario, and of a subfolder for each format.
+/// The folder of the scenarios, and of a subfolder for each format.
 const TESTS: &str = "crates/cli/tests/chain/upgrade";
 /// The first format whose release can run the scenario.
 const FIRST_FORMAT: i64 = 3;
 const SERVERS: [Service; 2] = [Service::Postgres, Service::Mysql];
+
+/// A scenario, and the place of its dumps.
+struct ScenarioFile {
+    name: &'static str,
+    /// The folder within that of the format.
+    subfolder: &'static str,
+    first_format: i64,
+}
+
+const SCENARIOS: [ScenarioFile; 3] = [
+    ScenarioFile { name: "scenario.toml", subfolder: "", first_format: FIRST_FORMAT },
+    ScenarioFile { name: "ordered.toml", subfolder: "ordered", first_format: 5 },
+    ScenarioFile { name: "exclusive.toml", subfolder: "exclusive", first_format: 5 },
+];
 
 struct Options {
     binary: PathBuf,
@@ -97,14 +111,31 @@ fn start_servers(site: &Site, started: &mut Vec<Service>) -> Result<()> {
     Ok(())
 }
 
-/// Writes no file unless the scenario has reached its states on every server.
+/// Writes no file unless every scenario has reached its states on every server.
 fn write_dumps(site: &Site, options: &Options, target: &Path) -> Result<()> {
     let release = match &options.release {
         Some(name) => name.clone(),
         None => output(Command::new(&options.binary).arg("--version"))?.trim().to_owned(),
     };
     let origin = format!("Written by `cargo xtask dump` with release {release}. Do not edit.");
-    let scenario = Scenario::read(&workspace::root().join(TESTS).join("scenario.toml"), options.format)?;
+    let mut dumps = Vec::new();
+    for scenario in SCENARIOS.iter().filter(|scenario| scenario.first_format <= options.format) {
+        dumps.push((target.join(scenario.subfolder), dump_scenario(site, options, scenario.name, &origin)?));
+    }
+
+    for (folder, files) in dumps {
+        fs::create_dir(&folder).with_context(|| format!("cannot create {}", folder.display()))?;
+        for (file, text) in files {
+            fs::write(folder.join(file), text.trim_end().to_owned() + "\n")?;
+        }
+    }
+    eprintln!("dump: wrote {}", target.display());
+    Ok(())
+}
+
+/// Runs the scenario in `file` on every server, and returns the name and the text of each file of its dump.
+fn dump_scenario(site: &Site, options: &Options, file: &str, origin: &str) -> Result<Vec<(String, String)>> {
+    let scenario = Scenario::read(&workspace::root().join(TESTS).join(file), options.format)?;
     let mut files = vec![("consign.toml".to_owned(), format!("# {origin}\n\n{}", scenario.config))];
 
     for service in SERVERS {
@@ -113,9 +144,9 @@ fn write_dumps(site: &Site, options: &Options, target: &Path) -> Result<()> {
         let database = Database::create(site, service)?;
         let mut stage = Stage::new(&options.binary, &database, &folder, &scenario.config)?;
         let states = stage.play(&scenario).with_context(|| {
-            format!("the scenario failed on {name}; the processes' logs are in {}", folder.display())
+            format!("{file} failed on {name}; the processes' logs are in {}", folder.display())
         })?;
-        eprintln!("dump: {name}: reached {states} states");
+        eprintln!("dump: {file} on {name}: reached {states} states");
 
         // The tests move the dump's times by the difference between this time and their own.
         let header =
@@ -125,12 +156,7 @@ fn write_dumps(site: &Site, options: &Options, target: &Path) -> Result<()> {
         database.remove()?;
     }
 
-    fs::create_dir(target).with_context(|| format!("cannot create {}", target.display()))?;
-    for (file, text) in files {
-        fs::write(target.join(file), text.trim_end().to_owned() + "\n")?;
-    }
-    eprintln!("dump: wrote {}", target.display());
-    Ok(())
+    Ok(files)
 }
 
 /// Runs a command, and returns its standard output.

@@ -17,6 +17,7 @@ pub struct Handler {
 pub struct Request {
     pub name: String,
     pub idempotency_key: String,
+    is_push: bool,
 }
 
 impl Handler {
@@ -43,7 +44,8 @@ fn serve(mut stream: &TcpStream, requests: &Sender<Request>) -> Option<()> {
         let status = if request.name.contains("fails") {
             500
         } else if request.name.contains("rejected") {
-            402
+            // Only 422 rejects a push. For other calls, 402 saves a retry.
+            if request.is_push { 422 } else { 402 }
         } else {
             let hangs = request.name.contains("hangs");
             requests.send(request).ok()?;
@@ -71,5 +73,6 @@ fn read_request(reader: &mut BufReader<&TcpStream>) -> Option<Request> {
     Some(Request {
         name: payload["name"].as_str()?.into(),
         idempotency_key: header("idempotency-key")?.into(),
+        is_push: header("consign-event-type") == Some("Billed"),
     })
 }

@@ -79,12 +79,14 @@ impl Step {
 }
 
 fn insert(template: &str, event: &Value) -> Result<String> {
-    let optional = |key, default| event.get(key).and_then(Value::as_str).unwrap_or(default);
     let id = text(field(event, "id")?)?;
+    let optional = |key, default| event.get(key).and_then(Value::as_str).unwrap_or(default);
     let payload =
         format!(r#"{{"name": "{id}", "account": "{}", "amount": 10}}"#, optional("account", "open"));
     let statement = (template.replace("{id}", &id).replace("{type}", &text(field(event, "type")?)?))
         .replace("{headers}", optional("headers", r#"{"tenant": "7"}"#))
+        .replace("{aggregate}", optional("aggregate", &id))
+        .replace("{version}", optional("version", "1"))
         .replace("{payload}", &payload);
     Ok(statement + ";\n")
 }

@@ -1,57 +1,73 @@
 //! Upgrades from the tables and queue files of released versions.
 //!
 //! From format 3 on, `cargo xtask dump` writes a folder for each format. [`dump`] loads it, and [`in_flight`] has the
-//! tests. Formats 1 and 2 have other events, and tests of their own.
+//! tests. From format 5 on, it has a subfolder for each of the relay's other [`modes`]. Formats 1 and 2 have other events,
+//! and tests of their own.
 
 mod dump;
 mod format1;
 mod format2;
 mod in_flight;
+mod modes;
 
 use std::collections::BTreeSet;
+use std::path::Path;
 
 use crate::harness::Database;
 use dump::Upgrade;
 
-/// Declares the tests of each format, on both servers.
+/// Declares the tests of each format and of its further modes.
 macro_rules! formats {
-    ($($module:ident = $format:literal),*) => {
-        const FORMATS: &[i64] = &[$($format),*];
+    ($($module:ident = $format:literal [$($mode:ident),*]),*) => {
+        const DUMPS: &[(i64, Option<&str>)] = &[$(($format, None), $(($format, Some(stringify!($mode))),)*)*];
         $(mod $module {
-            on_server!(on_postgres, "needs PostgreSQL", Postgres, $format);
-            on_server!(on_mysql, "needs MySQL", MySql, $format);
+            on_servers!($format, None, in_flight:
+                the_leases_of_the_old_relay_last_until_they_expire
+                each_event_in_flight_has_one_effect
+                dead_letters_and_passed_by_rows_can_be_repaired
+            );
+            $(mod $mode {
+                on_servers!($format, Some(stringify!($mode)), modes:
+                    nothing_is_published_while_the_old_relay_has_its_leases
+                    each_event_has_one_effect_in_the_order_of_its_aggregate
+                );
+            })*
         })*
     };
 }
 
-macro_rules! on_server {
-    ($module:ident, $needs:literal, $database:ident, $format:literal) => {
-        on_server!($module, $needs, $database, $format:
-            the_leases_of_the_old_relay_last_until_they_expire
-            each_event_in_flight_has_one_effect
-            dead_letters_and_passed_by_rows_can_be_repaired
-        );
+macro_rules! on_servers {
+    ($($tests:tt)*) => {
+        on_server!(on_postgres, "needs PostgreSQL", Postgres, $($tests)*);
+        on_server!(on_mysql, "needs MySQL", MySql, $($tests)*);
     };
-    ($module:ident, $needs:literal, $database:ident, $format:literal: $($name:ident)*) => {
+}
+
+macro_rules! on_server {
+    ($module:ident, $needs:literal, $database:ident, $format:literal, $mode:expr, $tests:ident: $($name:ident)*) => {
         mod $module {
-            use crate::upgrade::{Database, Upgrade, in_flight};
+            use crate::upgrade::{Database, Upgrade, $tests};
 
             $(#[tokio::test(flavor = "multi_thread")]
             #[ignore = $needs]
             async fn $name() {
-                in_flight::$name(Upgrade::from_dump($format, Database::$database).await).await;
+                $tests::$name(Upgrade::from_dump($format, $mode, Database::$database).await).await;
             })*
         }
     };
 }
 
-formats!(format3 = 3, format4 = 4);
+formats!(format3 = 3 [], format4 = 4 [], format5 = 5 [ordered, exclusive]);
 
 #[test]
 fn every_dump_is_tested() {
-    let folders = std::fs::read_dir(dump::FOLDER).unwrap().map(|entry| entry.unwrap().path());
-    let dumped: BTreeSet<_> = folders.filter(|folder| folder.join("consign.toml").exists()).collect();
+    let dumps_in = |folder: &Path| {
+        let entries = std::fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
+        entries.filter(|entry| entry.join("consign.toml").exists()).collect::<BTreeSet<_>>()
+    };
+    let formats = dumps_in(Path::new(dump::FOLDER));
+    let modes: BTreeSet<_> = formats.iter().flat_map(|format| dumps_in(format)).collect();
 
-    let tested = FORMATS.iter().map(|format| dump::folder(*format)).collect();
-    assert_eq!(dumped, tested, "list each dump in `formats!`");
+    let tested: BTreeSet<_> = DUMPS.iter().map(|(format, mode)| dump::folder(*format, *mode)).collect();
+    assert_eq!(&formats | &modes, tested, "list each dump in `formats!`");
 }

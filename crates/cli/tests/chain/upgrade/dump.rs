@@ -1,4 +1,4 @@
-//! Loads a dump of `cargo xtask dump`, and reads from `scenario.toml` what it contains.
+//! Loads a dump of `cargo xtask dump`, and reads from its scenario what it contains.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -12,14 +12,17 @@ use crate::operations::pushes::Handler;
 
 pub const FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/chain/upgrade");
 
-pub fn folder(format: i64) -> PathBuf {
-    Path::new(FOLDER).join(format!("format{format}"))
+/// `mode` is the relay's mode, unless that is the default.
+pub fn folder(format: i64, mode: Option<&str>) -> PathBuf {
+    Path::new(FOLDER).join(format!("format{format}")).join(mode.unwrap_or_default())
 }
 
 /// An event of the scenario.
 pub struct Event {
     pub id: String,
     pub table: String,
+    /// The ids of an aggregate's events sort in the order of the events.
+    pub aggregate: Option<String>,
     /// Whether its effect is a request to the handler, and not a row in `effect`.
     pub is_sent_by_http: bool,
     /// Whether the event needs a repair.
@@ -42,11 +45,11 @@ pub struct Upgrade {
 }
 
 impl Upgrade {
-    pub async fn from_dump(format: i64, database: Database) -> Self {
+    pub async fn from_dump(format: i64, mode: Option<&str>, database: Database) -> Self {
         let is_postgres = database == Database::Postgres;
         let server = if is_postgres { "postgres" } else { "mysql" };
-        let read = |file: &str| std::fs::read_to_string(folder(format).join(file)).unwrap();
-        let steps = steps(format, server);
+        let read = |file: &str| std::fs::read_to_string(folder(format, mode).join(file)).unwrap();
+        let steps = steps(format, mode, server);
         let deployment = Deployment::new(database, Broker::Embedded).await;
         let handler = Handler::start().await;
         handler.fix();
@@ -140,8 +143,9 @@ impl Upgrade {
 }
 
 /// Returns the steps that made the dump.
-fn steps(format: i64, server: &str) -> Vec<Value> {
-    let scenario: toml::Table = include_str!("scenario.toml").parse().unwrap();
+fn steps(format: i64, mode: Option<&str>, server: &str) -> Vec<Value> {
+    let file = format!("{FOLDER}/{}.toml", mode.unwrap_or("scenario"));
+    let scenario: toml::Table = std::fs::read_to_string(file).unwrap().parse().unwrap();
     let applies = |step: &&Value| {
         let bound = |key| step.get(key).and_then(Value::as_integer).unwrap_or(format);
         (bound("since")..=bound("last")).contains(&format)
@@ -158,6 +162,7 @@ fn events(steps: &[Value]) -> Vec<Event> {
             events.push(Event {
                 id: text(&event["id"]),
                 table: text(&step["table"]),
+                aggregate: event.get("aggregate").map(text),
                 is_sent_by_http: text(&event["type"]) != "Paid",
                 is_stuck: event.get("stuck").and_then(Value::as_bool).unwrap_or(false),
             });

@@ -11,7 +11,7 @@ use crate::harness::command::{run_command, run_json};
 use crate::harness::{Child, WAIT_LIMIT};
 
 /// Longer than every lease and retry delay of the old config.
-const PAST_ALL_LEASES: Duration = Duration::from_hours(2);
+pub const PAST_ALL_LEASES: Duration = Duration::from_hours(2);
 
 /// The row that the old relay published, and could not delete. Each try publishes it again.
 const UNDELETABLE: &str = "log-undeletable";
@@ -24,11 +24,7 @@ pub async fn the_leases_of_the_old_relay_last_until_they_expire(upgrade: Upgrade
 
     let service = Child::monitored("run", config, &[]);
     until_effects_include(&upgrade, &["new".into(), "push-new".into()]).await;
-    // Each relay must have had the chance to take over.
-    for outbox in run_json(&["status"], config, 0)["outbox"].as_array().unwrap() {
-        let label = format!("outbox={}", outbox["name"]);
-        service.until_metric("consign_claims_total", &label, |claims| claims >= 2).await;
-    }
+    until_each_relay_has_claimed(&upgrade, &service).await;
     drain(service).await;
 
     let requested: Vec<_> = upgrade.later_requests().into_iter().map(|request| request.name).collect();
@@ -121,6 +117,14 @@ pub async fn dead_letters_and_passed_by_rows_can_be_repaired(upgrade: Upgrade) {
     run_command(&["doctor"], config).assert_success();
 }
 
+/// Waits until the relay of each outbox has had the chance to take over.
+pub async fn until_each_relay_has_claimed(upgrade: &Upgrade, service: &Child) {
+    for outbox in run_json(&["status"], &upgrade.deployment.config, 0)["outbox"].as_array().unwrap() {
+        let label = format!("outbox={}", outbox["name"]);
+        service.until_metric("consign_claims_total", &label, |claims| claims >= 2).await;
+    }
+}
+
 /// Starts the current release after the old leases have expired, and lets its consumers work.
 async fn take_over(upgrade: &Upgrade) -> Child {
     let config = &upgrade.deployment.config;
@@ -132,12 +136,12 @@ async fn take_over(upgrade: &Upgrade) -> Child {
 }
 
 /// Returns an event's id for each time that it was published to the embedded queue, sorted.
-async fn publishes(upgrade: &Upgrade) -> Vec<String> {
+pub async fn publishes(upgrade: &Upgrade) -> Vec<String> {
     let select = "SELECT message_id FROM consign_queue_message WHERE queue = 'audit' ORDER BY message_id";
     upgrade.deployment.embedded_queue().lines(select).await
 }
 
-async fn until_effects_include(upgrade: &Upgrade, ids: &[String]) {
+pub async fn until_effects_include(upgrade: &Upgrade, ids: &[String]) {
     let mut missing = Vec::new();
     let arrived = poll(WAIT_LIMIT, 10 * QUICKLY, async || {
         let effects = upgrade.effects().await;
