@@ -162,15 +162,22 @@ fn main() -> ExitCode {
             return Exit::Failed.into();
         }
     };
-    match runtime.block_on(dispatch(cli.command)) {
-        Ok(exit) => exit.into(),
+    let exit = match runtime.block_on(dispatch(cli.command)) {
+        Ok(exit) => exit,
         // As in `consign status | head`. A shell gives this code to a program that SIGPIPE ended.
-        Err(_) if output::is_closed() => ExitCode::from(141),
+        Err(_) if output::is_closed() => return ExitCode::from(141),
         Err(error) => {
             cli.log_format.report_fatal(format_args!("{error:#}"));
-            exit_of(&error).into()
+            exit_of(&error)
+        }
+    };
+    if exit == Exit::Failed {
+        // An old server's own error, such as one about syntax, does not show the cause.
+        for note in consign_store::internal::outdated_servers() {
+            cli.log_format.report_fatal(note);
         }
     }
+    exit.into()
 }
 
 async fn dispatch(command: Command) -> anyhow::Result<Exit> {

@@ -61,6 +61,7 @@ pub(crate) mod session;
 pub mod sqlite;
 pub(crate) mod unit;
 mod value;
+pub(crate) mod version;
 
 /// Generates [`Database`] and the dispatch to each driver, from lines of `Variant = module if "feature";`.
 macro_rules! drivers {

@@ -3,6 +3,7 @@
 pub use crate::driver::failure::is_missing;
 pub use crate::driver::identity::ServerIdentity;
 pub use crate::driver::server_pool::{LoginKey, Servers};
+pub use crate::driver::version::outdated_servers;
 pub use crate::inbox::content::content_findings;
 pub use crate::inbox::purge::{find_old_marker, purge_markers_with_pauses};
 pub use crate::inbox::skip::skip_parked;

@@ -246,6 +246,10 @@ async fn connect(draft: &mut Draft, arguments: &Arguments, url: &str) -> anyhow:
         Database::Sqlite { path } => (stem(path), Some(parts::open_to_look(&store, None).await?)),
         Database::MySql { url, .. } => {
             let opened = parts::open_to_look(&store, None).await.map_err(|error| {
+                // A server that has reported its version has accepted the login.
+                if !consign_store::internal::outdated_servers().is_empty() {
+                    return anyhow!("{error:#}");
+                }
                 anyhow!("{error:#}\nCheck the address, user and password, and that the database exists.")
             })?;
             let opened = session_settings(draft, arguments, opened).await?;

@@ -6,7 +6,8 @@
 //! - Faults: `crash`, `consumer_kills`, `lost_confirms`, `recovery`, `row_locks`, `constraints`, `clock`,
 //!   `signals`
 //! - Systemic failures: `route_circuit`, `consumer_circuit`
-//! - Existing systems and data: `init`, `source_rows`, `pollers`, `preview`, `interop`, `upgrade`, `migrate`, `languages`
+//! - Existing systems and data: `init`, `source_rows`, `pollers`, `preview`, `interop`, `upgrade`, `migrate`, `languages`,
+//!   `old_servers`
 //! - Operator tools: `commands`, `operations`, `replaying`, `browser`, `metrics`, `telemetry`, `security`,
 //!   `rotation`, `lab`
 //! - PostgreSQL: `postgres` (poolers, TLS and notifications)
@@ -45,6 +46,7 @@ mod many_relays;
 mod metrics;
 mod migrate;
 mod migration_tools;
+mod old_servers;
 mod operations;
 mod ordered;
 mod pollers;

@@ -70,7 +70,7 @@ pub enum AdminError {
         reason: String,
     },
     /// The server returned an error code.
-    #[error("{address} rejected the request {call} with code {code}: {remark}{}", advice(.remark))]
+    #[error("{address} rejected the request {call} with code {code}: {remark}{}", advice(*.code, .remark))]
     Refused {
         /// The server's `host:port`.
         address: String,
@@ -89,9 +89,14 @@ pub enum AdminError {
     },
 }
 
-fn advice(remark: &str) -> &'static str {
+/// The response code for a request that the server does not know.
+const REQUEST_CODE_NOT_SUPPORTED: i32 = 3;
+
+fn advice(code: i32, remark: &str) -> &'static str {
     if remark.contains("MIXED message type is not supported") {
         "; use a topic of another type, or set enableMixedMessageType=true at the broker"
+    } else if code == REQUEST_CODE_NOT_SUPPORTED {
+        "; consign needs RocketMQ 5.3 or later: check the address, and run `consign doctor` to see the broker's version"
     } else {
         ""
     }
@@ -101,5 +106,24 @@ impl AdminError {
     /// Returns whether the server rejected the call with this response code.
     pub fn is_refusal(&self, wanted: i32) -> bool {
         matches!(self, Self::Refused { code, .. } if *code == wanted)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_an_unknown_request_names_the_minimum_version() {
+        for (code, names_minimum) in [(3, true), (17, false)] {
+            let error = AdminError::Refused {
+                address: "broker:10911".into(),
+                call: "get topic",
+                code,
+                remark: String::new(),
+            };
+
+            assert_eq!(error.to_string().contains("RocketMQ 5.3"), names_minimum);
+        }
     }
 }

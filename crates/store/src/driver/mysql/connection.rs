@@ -22,8 +22,13 @@ use crate::driver::server::{Pools, Server, check_time_zone};
 use crate::driver::server_pool::{LoginKey, Servers};
 use crate::driver::session::{Dedicated, Live, Session};
 use crate::driver::unit::{UnitError, Work};
+use crate::driver::version::Minimum;
 use crate::driver::{Driver, SqlxBackend};
 
+const MYSQL_MINIMUM: Minimum = Minimum { product: "MySQL", version: "8.0.17" };
+const MARIADB_MINIMUM: Minimum = Minimum { product: "MariaDB", version: "10.6" };
+
+const SERVER_VERSION: &str = include_str!("sql/server_version.sql");
 const SESSION: &str = include_str!("sql/session.sql");
 const SESSION_ISOLATION: &str = include_str!("sql/session_isolation.sql");
 const SESSION_UNLIMITED: &str = include_str!("sql/session_unlimited.sql");
@@ -244,6 +249,7 @@ impl Server for Sessions {
         fast: bool,
     ) -> BoxFuture<'c, sqlx::Result<()>> {
         async move {
+            check_version(connection).await?;
             prepare_session(connection).await?;
             let set = match self.wait_timeout {
                 Some(seconds) => format!("SET SESSION autocommit = 0, wait_timeout = {seconds}"),
@@ -404,6 +410,15 @@ pub(crate) async fn begin_operation(
          STRICT_TRANS_TABLES"
     ))
     .into())
+}
+
+async fn check_version(connection: &mut MySqlConnection) -> Result<(), sqlx::Error> {
+    let row =
+        raw_sql(AssertSqlSafe(DIALECT.rendering().render(SERVER_VERSION))).fetch_one(connection).await?;
+    let version: String = row.try_get_unchecked(0)?;
+    let minimum = if version.contains(MARIADB_MINIMUM.product) { MARIADB_MINIMUM } else { MYSQL_MINIMUM };
+    minimum.check(&version);
+    Ok(())
 }
 
 /// Applies consign's session settings and verifies the isolation level.

@@ -24,7 +24,10 @@ use crate::driver::server::{Pools, Server};
 use crate::driver::server_pool::{LoginKey, Servers};
 use crate::driver::session::{Dedicated, Live, Session};
 use crate::driver::unit::Work;
+use crate::driver::version::Minimum;
 use crate::driver::{Driver, SqlxBackend};
+
+const MINIMUM: Minimum = Minimum { product: "PostgreSQL", version: "14" };
 
 /// The timeouts bound work on the server even if the client is gone. There is no READ WRITE, because
 /// operators fence an old primary with `default_transaction_read_only`. Every statement is short, so JIT
@@ -221,6 +224,9 @@ impl Server for Sessions {
     /// their connections would use up the server's. Cancelling them would make unreplicated markers visible.
     fn prepare<'c>(&'c self, connection: &'c mut PgConnection, _: bool) -> BoxFuture<'c, sqlx::Result<()>> {
         async move {
+            if let Some(number) = connection.server_version_num() {
+                MINIMUM.check(&(number / 10_000).to_string());
+            }
             if !self.abandoned_commit.load(Ordering::Relaxed) {
                 return Ok(());
             }
