@@ -33,6 +33,7 @@ pub(crate) mod handler_error;
 pub(crate) mod handlers;
 pub(crate) mod held;
 pub(crate) mod marker;
+mod message_row;
 mod parking;
 pub(crate) mod progress;
 pub(crate) mod purge;

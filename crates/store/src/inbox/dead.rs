@@ -140,7 +140,7 @@ async fn find(session: &mut Session<'_>, file: File, id: i64) -> Result<Option<R
 /// Fails if the database replaced characters of the message id, which could then give another message's key.
 fn require_exact_id(parked: &ParkedDraft, row: &Row) -> Result<(), UnitError> {
     let is_replaced = parked.message.id.as_ref().is_some_and(|id| id.contains(char::REPLACEMENT_CHARACTER));
-    if is_replaced && parked.digest != row.get::<String>("content_digest")? {
+    if is_replaced && !parked.identity.digests.contains(&row.get("content_digest")?) {
         let reason = "the message id contained NUL, which this database cannot store: discard the dead letter, \
                       and resend the message with another id";
         return Err(StoreError::Data(reason.into()).into());

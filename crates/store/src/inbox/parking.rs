@@ -19,15 +19,17 @@ use uuid::Uuid;
 
 use crate::driver::database::{Backend, Purpose};
 use crate::driver::failure::with_migration_advice;
-use crate::driver::session::{Bind, Row, Session, query};
+use crate::driver::session::{Bind, Query, Row, Session, query};
 use crate::driver::unit::UnitError;
 use crate::inbox::Inbox;
+use crate::inbox::message_row::MessageRow;
 use crate::inbox::record::check_packet;
-use crate::operators::record::draft::{ParkedDraft, message_digest, reason_of, reason_word};
+use crate::operators::record::draft::identity::MessageIdentity;
+use crate::operators::record::draft::{ParkedDraft, reason_of, reason_word};
 use crate::outbox::settling::micros;
 use crate::sql::{
-    DEAD_DELIVERY_FIND, PARK, PARKED_ADOPT, PARKED_DELETE, PARKED_FETCH, PARKED_GIVE_BACK, PARKED_LEASE,
-    PARKED_LOCK, PARKED_LOOK, PARKED_RELEASE, PARKED_SELECT, UNPARK,
+    DEAD_DELIVERY_FIND, PARK, PARKED_ADOPT, PARKED_DELETE, PARKED_FETCH, PARKED_FIND, PARKED_GIVE_BACK,
+    PARKED_LEASE, PARKED_LOCK, PARKED_LOOK, PARKED_RELEASE, PARKED_SELECT, UNPARK,
 };
 use crate::statement::rendered::Sql;
 use crate::table::headers;
@@ -129,18 +131,31 @@ impl<D: Backend> Parking for Inbox<D> {
 
     async fn remove_copy(&self, consumer: &str, message: &Message) -> Result<(), StoreError> {
         let consumer = consumer.to_owned();
-        let digest = message_digest(message);
+        let identity = MessageIdentity::new(message, None);
         let unit = self.store().transact(Purpose::General, move |session| {
-            async move { delete(session, &consumer, &digest).await }.boxed()
+            async move {
+                let copy = MessageRow { select: PARKED_FIND, consumer: &consumer, identity: &identity };
+                let Some(row) = copy.find(session).await? else { return Ok(()) };
+                delete(session, row.get("id")?).await
+            }
+            .boxed()
         });
         unit.await
     }
 
     async fn has_dead_letter(&self, consumer: &str, message: &Message) -> Result<bool, StoreError> {
-        let select = query(&Sql::own(self.store().dialect(), DEAD_DELIVERY_FIND));
-        let select = select.set("consumer", consumer).list("keys", [message_digest(message)]);
-        let resolutions = self.store().list(select, |row| row.get::<Option<String>>("resolution")).await?;
-        Ok(resolutions.contains(&None))
+        let consumer = consumer.to_owned();
+        let identity = MessageIdentity::new(message, None);
+        let reading = self.store().read(move |session| {
+            async move {
+                let dead =
+                    MessageRow { select: DEAD_DELIVERY_FIND, consumer: &consumer, identity: &identity };
+                let Some(row) = dead.find(session).await? else { return Ok(false) };
+                Ok(row.get::<Option<String>>("resolution")?.is_none())
+            }
+            .boxed()
+        });
+        reading.await
     }
 
     /// Makes *held* messages due now: those that failed while no other message succeeded. Returns whether
@@ -185,9 +200,14 @@ struct Polled {
 /// because the next attempt could derive another business key from them.
 pub(super) async fn insert(session: &mut Session<'_>, draft: &ParkedDraft) -> Result<(), UnitError> {
     check_packet(session, &draft.message).await?;
-    query(&session.own(PARK))
+    let upsert = session.own(PARK);
+    let row = MessageRow { select: PARKED_FIND, consumer: &draft.consumer, identity: &draft.identity };
+    row.write(session, &|| bind_parked(&upsert, draft)).await.map(drop)
+}
+
+fn bind_parked(upsert: &Sql, draft: &ParkedDraft) -> Query {
+    query(upsert)
         .set("consumer", &draft.consumer)
-        .set("digest", &draft.digest)
         .set("key", &draft.key)
         .set("message_id", &draft.message.id)
         .set("message_type", &draft.message.message_type)
@@ -200,14 +220,10 @@ pub(super) async fn insert(session: &mut Session<'_>, draft: &ParkedDraft) -> Re
         .set("aggregate", &draft.aggregate)
         .set("version", draft.version)
         .set("delay", draft.delay_micros)
-        .execute(session)
-        .await
-        .map_err(with_migration_advice)?;
-    Ok(())
 }
 
-pub(super) async fn delete(session: &mut Session<'_>, consumer: &str, digest: &str) -> Result<(), UnitError> {
-    let delete = query(&session.own(PARKED_DELETE)).set("consumer", consumer).set("digest", digest);
+pub(super) async fn delete(session: &mut Session<'_>, id: i64) -> Result<(), UnitError> {
+    let delete = query(&session.own(PARKED_DELETE)).set("id", id);
     delete.execute(session).await.map_err(with_migration_advice)?;
     Ok(())
 }

@@ -10,13 +10,16 @@ use crate::driver::session::{Bind, Query, Session, query};
 use crate::driver::unit::UnitError;
 use crate::findings;
 use crate::inbox::held::read_held_deliveries;
-use crate::operators::record::draft::{ConflictDraft, DeadDraft, MessageDraft, PAYLOAD_BYTES_MAX};
+use crate::inbox::message_row::MessageRow;
+use crate::operators::record::draft::{
+    ConflictDraft, DeadDraft, MessageDraft, PAYLOAD_BYTES_MAX, part_digest,
+};
 use crate::operators::status::{InboxStatus, OpenDeliveries};
 use crate::outbox::settling::count;
 use crate::outbox::status::Counter;
 use crate::sql::{
-    CONFLICT_COUNT, CONFLICT_RECORD, DEAD_DELIVERY_COUNT, DEAD_DELIVERY_RECORD, EVENT_PAYLOAD, INBOX_OPEN,
-    MARKER_COUNT, PARKED_COUNT,
+    CONFLICT_COUNT, CONFLICT_RECORD, DEAD_DELIVERY_COUNT, DEAD_DELIVERY_FIND, DEAD_DELIVERY_RECORD,
+    EVENT_PAYLOAD, INBOX_OPEN, MARKER_COUNT, PARKED_COUNT,
 };
 use crate::statement::rendered::Sql;
 use crate::table::introspection::TableShape;
@@ -150,33 +153,38 @@ pub(super) fn record_dead_letter<'a>(
     draft: &'a DeadDraft,
 ) -> BoxFuture<'a, Result<(), UnitError>> {
     Box::pin(async move {
+        let upsert = session.own(DEAD_DELIVERY_RECORD);
+        let row =
+            MessageRow { select: DEAD_DELIVERY_FIND, consumer: &draft.consumer, identity: &draft.identity };
         let Some(largest) = exceeded_limit(session, &draft.message).await? else {
-            return insert_dead_letter(session, draft).await;
+            return row.write(session, &|| bind_dead_letter(&upsert, draft)).await.map(drop);
         };
         let largest = usize::try_from(largest).unwrap_or(usize::MAX);
         // Each part repeats the headers. The lower bound keeps a part from being empty if they are very
         // large.
         let part_bytes = largest.saturating_sub(draft.message.headers.len()).max(OVERHEAD_BYTES_MAX);
-        for part in draft.parts(part_bytes) {
-            insert_dead_letter(session, &part).await?;
+        let mut first_digest = String::new();
+        for (number, part) in draft.parts(part_bytes).enumerate() {
+            let bind = || bind_dead_letter(&upsert, &part);
+            if number == 0 {
+                first_digest = row.write(session, &bind).await?;
+            } else {
+                let digest = part_digest(&first_digest, number);
+                bind().set("digest", &digest).execute(session).await.map_err(with_migration_advice)?;
+            }
         }
         Ok(())
     })
 }
 
-async fn insert_dead_letter(session: &mut Session<'_>, draft: &DeadDraft) -> Result<(), UnitError> {
-    bind_message(query(&session.own(DEAD_DELIVERY_RECORD)), &draft.message)
+fn bind_dead_letter(upsert: &Sql, draft: &DeadDraft) -> Query {
+    bind_message(query(upsert), &draft.message)
         .set("consumer", &draft.consumer)
-        .set("digest", &draft.digest)
         .set("key", Bind::lossy(&draft.key))
         .set("reason", Bind::lossy(&draft.reason))
         .set("attempts", draft.attempts.min(i32::MAX.into()))
         .set("payload", &draft.message.body[..])
         .set("payload_bytes", draft.payload_bytes)
-        .execute(session)
-        .await
-        .map_err(with_migration_advice)?;
-    Ok(())
 }
 
 /// Counts unresolved conflicts, dead letters and parked messages, by consumer.

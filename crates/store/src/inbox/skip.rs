@@ -44,7 +44,7 @@ pub async fn skip_parked(
             };
             let draft = DeadDraft::new(&dead)?;
             record::record_dead_letter(session, &draft).await?;
-            parking::delete(session, &consumer, &draft.digest).await?;
+            parking::delete(session, row.get("id")?).await?;
             let subject = format!("parked message: {consumer} {name}");
             audit::insert(session, &AuditDraft::new(&audit, "message_skip", &subject)).await?;
             Ok(Some(error))

@@ -13,7 +13,9 @@ use crate::driver::session::{Bind, Row, Session, query};
 use crate::driver::unit::UnitError;
 use crate::inbox::Inbox;
 use crate::inbox::marker::Prepared;
-use crate::operators::record::draft::{comparison_digest, message_digest};
+use crate::inbox::message_row::read_envelope;
+use crate::operators::record::draft::comparison_digest;
+use crate::operators::record::draft::identity::{MessageIdentity, StoredMessages};
 use crate::operators::trace::{TracedDelivery, TracedKey, TracedParked, TracedRecord};
 use crate::sql::{CONFLICT_FIND, DEAD_DELIVERY_FIND, File, MARKER_FIND, PARKED_FIND, PROGRESS_FIND};
 use crate::statement::flag::Flag;
@@ -75,18 +77,21 @@ impl<D: Backend> Inbox<D> {
         messages: &[(&Message, Option<&Operation>)],
     ) -> Result<Vec<TracedDelivery>, StoreError> {
         let operations: Vec<&Operation> = messages.iter().filter_map(|(_, operation)| *operation).collect();
-        let digests: Vec<String> = messages.iter().map(|(message, _)| message_digest(message)).collect();
+        let identities: Vec<MessageIdentity> = messages
+            .iter()
+            .map(|(message, operation)| MessageIdentity::new(message, operation.map(|it| it.key.as_str())))
+            .collect();
         let keys: Vec<String> = operations.iter().map(|operation| operation.key.clone()).collect();
         let guards = operations.iter().filter_map(|operation| operation.guard.as_ref());
         let aggregates: Vec<String> = guards.map(|guard| guard.aggregate.clone()).collect();
-        // Parked rows and dead letters are found by the message's digest, and conflicts by its business key.
+        // Parked rows and dead letters are found by the message's digests, and conflicts by its business key.
         let name = consumer.to_owned();
-        let lookup_keys = digests.clone();
+        let digests: Vec<String> = identities.iter().flat_map(|identity| identity.digests.clone()).collect();
         // Read the tables in the order that a message moves through them, so a move cannot hide it.
         let reading = self.store().read(move |session| {
             async move {
-                let parked = find_records(session, PARKED, &name, &lookup_keys, read_parked).await?;
-                let dead = find_records(session, DEAD, &name, &lookup_keys, read_record).await?;
+                let parked = find_messages(session, PARKED, &name, &digests, read_parked).await?;
+                let dead = find_messages(session, DEAD, &name, &digests, read_record).await?;
                 let conflicts = find_records(session, CONFLICTS, &name, &keys, read_conflict).await?;
                 let progress = find_records(session, PROGRESS, &name, &aggregates, read_progress).await?;
                 Ok((parked, dead, conflicts, progress))
@@ -96,7 +101,7 @@ impl<D: Backend> Inbox<D> {
         let (parked, dead, conflicts, progress) = reading.await?;
         let mut markers = self.markers(&operations).await?.into_iter();
         let dated = self.keeps("applied_at").await?;
-        let traced = messages.iter().zip(&digests).map(|((_, operation), digest)| TracedDelivery {
+        let traced = messages.iter().zip(&identities).map(|((_, operation), identity)| TracedDelivery {
             marker: operation.and_then(|_| markers.next()?),
             applied_at: None,
             dated,
@@ -105,8 +110,8 @@ impl<D: Backend> Inbox<D> {
                 let content = comparison_digest(&operation.comparison);
                 with_same_key.find(|found| found.content_digest == content).map(|found| found.record.clone())
             }),
-            dead: dead.get(digest).and_then(|found| found.first().cloned()),
-            parked: parked.get(digest).and_then(|found| found.first().cloned()),
+            dead: identity.find_closest(&dead).cloned(),
+            parked: identity.find_closest(&parked).cloned(),
             progress: operation
                 .and_then(|operation| progress.get(&operation.guard.as_ref()?.aggregate)?.first().cloned()),
         });
@@ -169,13 +174,26 @@ async fn find_marker(
     Ok(row.map(read).transpose()?)
 }
 
+/// Looks up the parked rows or dead letters with these digests.
+async fn find_messages<T>(
+    session: &mut Session<'_>,
+    table: LookupTable,
+    consumer: &str,
+    digests: &[String],
+    read: fn(&Row) -> Result<T, sqlx::Error>,
+) -> Result<StoredMessages<T>, UnitError> {
+    let with_envelope = move |row: &Row| Ok((read_envelope(row)?, read(row)?));
+    let found = find_records(session, table, consumer, digests, with_envelope).await?;
+    Ok(found.into_iter().filter_map(|(digest, mut rows)| Some((digest, rows.pop()?))).collect())
+}
+
 /// Looks up the rows for the keys in `lookup_keys`, grouped by their first column.
 async fn find_records<T>(
     session: &mut Session<'_>,
     (table, file): LookupTable,
     consumer: &str,
     lookup_keys: &[String],
-    read: fn(&Row) -> Result<T, sqlx::Error>,
+    read: impl Fn(&Row) -> Result<T, sqlx::Error>,
 ) -> Result<HashMap<String, Vec<T>>, UnitError> {
     let mut found: HashMap<String, Vec<T>> = HashMap::new();
     if lookup_keys.is_empty() {

@@ -7,6 +7,7 @@ mod history;
 pub mod parked;
 pub mod purge;
 mod retention;
+mod same_content;
 mod sampled;
 mod trace;
 mod walks;

@@ -4,8 +4,7 @@
 //! same in every database. Descriptive text is truncated. A key that is too long is an error instead, because
 //! a truncated key would be a different key.
 
-use std::collections::HashMap;
-use std::fmt::Write;
+use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use consign_core::delivery::Message;
@@ -18,7 +17,9 @@ use sha2::{Digest, Sha256};
 
 use crate::operators::record::Audit;
 use crate::table::diagnostic::cut;
+use identity::MessageIdentity;
 
+pub(crate) mod identity;
 mod requeue;
 
 /// Payloads in a conflict record are truncated to this length.
@@ -62,8 +63,7 @@ pub(crate) struct ConflictDraft {
 #[derive(Clone, Debug)]
 pub(crate) struct DeadDraft {
     pub(crate) consumer: String,
-    /// The digest of the message's id and body.
-    pub(crate) digest: String,
+    pub(crate) identity: MessageIdentity,
     pub(crate) key: Option<String>,
     pub(crate) reason: String,
     pub(crate) attempts: i64,
@@ -75,8 +75,7 @@ pub(crate) struct DeadDraft {
 #[derive(Clone, Debug)]
 pub(crate) struct ParkedDraft {
     pub(crate) consumer: String,
-    /// The digest of the message's id and body.
-    pub(crate) digest: String,
+    pub(crate) identity: MessageIdentity,
     pub(crate) key: Option<String>,
     pub(crate) reason: ParkReason,
     pub(crate) detail: String,
@@ -143,7 +142,7 @@ impl DeadDraft {
     pub(crate) fn new(dead: &DeadDelivery<'_>) -> Result<Self, StoreError> {
         Ok(Self {
             consumer: whole_consumer(dead.consumer)?,
-            digest: message_digest(dead.message),
+            identity: MessageIdentity::new(dead.message, dead.business_key),
             key: dead.business_key.map(truncated_name),
             reason: cut(dead.reason, REASON_BYTES_MAX).to_owned(),
             attempts: i64::from(dead.message.delivery_count),
@@ -152,7 +151,7 @@ impl DeadDraft {
         })
     }
 
-    /// Splits the body into records of at most `bytes_max` each. The first keeps the original digest.
+    /// Splits the body into records of at most `bytes_max` each.
     pub(crate) fn parts(&self, bytes_max: usize) -> impl Iterator<Item = Self> {
         let body = &self.message.body;
         let count = body.len().div_ceil(bytes_max);
@@ -160,9 +159,6 @@ impl DeadDraft {
             let from = number * bytes_max;
             let mut part = self.clone();
             part.message.body = body.slice(from..body.len().min(from + bytes_max));
-            if number > 0 {
-                part.digest = digest([self.digest.as_bytes(), number.to_string().as_bytes()]);
-            }
             let reason = format!("part {} of {count}: {}", number + 1, self.reason);
             cut(&reason, REASON_BYTES_MAX).clone_into(&mut part.reason);
             part
@@ -176,7 +172,7 @@ impl ParkedDraft {
         let aggregate = parked.step.map(|(aggregate, _)| whole_aggregate(aggregate)).transpose()?;
         Ok(Self {
             consumer: whole_consumer(parked.consumer)?,
-            digest: message_digest(parked.message),
+            identity: MessageIdentity::new(parked.message, parked.business_key),
             key: parked.business_key.map(|key| copy_key("business_key", key, KEY_MAX)).transpose()?,
             reason: parked.reason,
             detail: cut(parked.detail, REASON_BYTES_MAX).to_owned(),
@@ -232,10 +228,9 @@ pub(crate) fn whole_state(state: &str) -> Result<String, StoreError> {
     copy_key("state", state, STATE_MAX)
 }
 
-/// Returns the digest that deduplicates the parked and dead-letter records of a message.
-pub(crate) fn message_digest(message: &Message) -> String {
-    let id = message.id.as_deref().unwrap_or_default();
-    digest([id.as_bytes(), &[0], &message.body])
+/// Returns the digest of a further part of a dead letter. The first part has the number 0.
+pub(crate) fn part_digest(first_digest: &str, number: usize) -> String {
+    digest([first_digest.as_bytes(), number.to_string().as_bytes()])
 }
 
 /// Returns the digest that deduplicates conflict records.
@@ -285,20 +280,22 @@ fn stored_text(value: &Value, stored: &str) -> String {
     normalized.map_or_else(|| stored.to_owned(), |value| value.text())
 }
 
-/// Serializes headers as a JSON object. Values with the same name are joined by commas, as in HTTP.
+/// Serializes headers as a JSON object.
 fn headers_text(headers: &Headers) -> String {
-    let mut places: HashMap<&str, usize> = HashMap::new();
-    let mut joined: Vec<(String, String)> = Vec::with_capacity(headers.len());
+    Json::Object(joined_headers(headers).into_iter().map(|(name, text)| (name, Json::Text(text))).collect())
+        .canonical()
+}
+
+/// Joins the values of headers with the same name by commas, as in HTTP.
+fn joined_headers(headers: &Headers) -> BTreeMap<String, String> {
+    let mut joined: BTreeMap<String, String> = BTreeMap::new();
     for (name, text) in headers {
-        let place = *places.entry(name).or_insert(joined.len());
-        match joined.get_mut(place) {
-            Some((_, list)) => {
-                let _ = write!(list, ", {text}");
-            }
-            None => joined.push((name.clone(), text.clone())),
-        }
+        joined
+            .entry(name.clone())
+            .and_modify(|list| list.extend([", ", text]))
+            .or_insert_with(|| text.clone());
     }
-    Json::Object(joined.into_iter().map(|(name, text)| (name, Json::Text(text))).collect()).canonical()
+    joined
 }
 
 fn digest<const N: usize>(parts: [&[u8]; N]) -> String {

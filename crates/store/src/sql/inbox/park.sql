@@ -1,8 +1,8 @@
 -- Purpose: stores a message for a later retry, so that it does not block its queue.
 -- Locks: the row.
 -- Index: the unique key on consumer and digest.
--- Why: the key includes the digest of message id and body, so the upsert matches only true duplicates. A message is
---   stored once, with its latest reason, and any lease on it ends.
+-- Why: a message is stored once, with its latest reason, and any lease on it ends. The caller then checks that the row is
+--   this message's own, so the business key may change only if the message is identical.
 INSERT INTO "consign_parked_delivery" (
     "consumer_name",
     "content_digest",
@@ -25,7 +25,12 @@ VALUES (
     :aggregate, :version, @after(@now, :delay), @now
 )
 @upsert("consumer_name", "content_digest")
-    "business_key" = @new("business_key"),
+    "business_key" = CASE
+        WHEN @old("consign_parked_delivery", "headers") = @new("headers")
+            AND @old("consign_parked_delivery", "source") = @new("source")
+        THEN @new("business_key")
+        ELSE @old("consign_parked_delivery", "business_key")
+    END,
     "reason" = @new("reason"),
     "detail" = @new("detail"),
     "attempts" = @new("attempts"),

@@ -1,7 +1,12 @@
--- Purpose: returns whether the listed messages are parked for a consumer, and why.
+-- Purpose: returns a consumer's parked messages with the listed digests, without their payloads.
 -- Locks: none.
 -- Index: the unique key on consumer and digest.
 SELECT "content_digest" AS content_digest,
+    "id" AS id,
+    "business_key" AS business_key,
+    "message_type" AS message_type,
+    "source" AS source,
+    "headers" AS headers,
     "detail" AS detail,
     @integer("attempts") AS attempts,
     @printed("due_at") AS due_at

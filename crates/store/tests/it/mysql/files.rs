@@ -35,7 +35,7 @@ const INDEXED: [(&str, &str); 9] = [
          request_answer request_select result_adopt result_delete result_double \
          result_resolve result_select sent_purge settle_dead settle_delete settle_inspect settle_release \
          settle_retry settle_sent sweep_dead sweep_return transaction_confirm transaction_forget \
-         transaction_put_off unpark",
+         transaction_put_off unpark parked_delete",
     ),
     (
         "idx_pending",
@@ -52,7 +52,7 @@ const INDEXED: [(&str, &str); 9] = [
     ("idx_open", "transaction_ended transaction_standing transaction_unconfirmed transaction_unfound"),
     ("idx_due", "parked_adopt parked_named parked_release parked_sample"),
     ("idx_sequence", "replay_page"),
-    ("idx_content", "parked_delete parked_find"),
+    ("idx_content", "parked_find"),
     ("idx_event", "attempt_find attempts_unknown"),
     ("idx_outcome", "attempt_count attempts_fenced"),
 ];

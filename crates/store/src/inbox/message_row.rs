@@ -1,0 +1,67 @@
+//! Finds and writes the row of a message among a consumer's parked messages or dead letters.
+
+use futures_util::future::BoxFuture;
+
+use crate::driver::failure::with_migration_advice;
+use crate::driver::session::{Query, Row, Session, query};
+use crate::driver::unit::UnitError;
+use crate::inbox::parking::headers_of;
+use crate::operators::record::draft::identity::{Envelope, MessageIdentity, StoredMessages};
+use crate::sql::File;
+
+/// The place of one message in one of the two tables.
+pub(super) struct MessageRow<'a> {
+    /// The query that reads the table's rows by their digests.
+    pub(super) select: File,
+    pub(super) consumer: &'a str,
+    pub(super) identity: &'a MessageIdentity,
+}
+
+impl MessageRow<'_> {
+    /// Returns the message's row, if it has one.
+    pub(super) async fn find(&self, session: &mut Session<'_>) -> Result<Option<Row>, UnitError> {
+        let select = query(&session.own(self.select)).set("consumer", self.consumer);
+        let select = select.list("keys", &self.identity.digests);
+        let mut rows = StoredMessages::new();
+        for row in select.fetch_all(session).await.map_err(with_migration_advice)? {
+            rows.insert(row.get("content_digest")?, (read_envelope(&row)?, row));
+        }
+        let digest = self.identity.find(&rows).map(|(digest, _)| digest.to_owned());
+        Ok(digest.and_then(|digest| rows.remove(&digest)).map(|(_, row)| row))
+    }
+
+    /// Inserts or updates the message's row in the current transaction, and returns its digest. The statement from
+    /// `upsert` gets that as `:digest`.
+    ///
+    /// This writes first, and undoes the write if it has hit another message's row. A check before the write would miss
+    /// a row that another transaction is inserting.
+    pub(super) fn write<'a>(
+        &'a self,
+        session: &'a mut Session<'_>,
+        upsert: &'a (dyn Fn() -> Query + Sync),
+    ) -> BoxFuture<'a, Result<String, UnitError>> {
+        Box::pin(async move {
+            let [ambiguous @ .., unique] = &self.identity.digests;
+            session.run("SAVEPOINT consign_message").await?;
+            for digest in ambiguous {
+                upsert().set("digest", digest).execute(session).await.map_err(with_migration_advice)?;
+                if let Some(row) = self.find(session).await?
+                    && row.get::<String>("content_digest")? == *digest
+                {
+                    return Ok(digest.clone());
+                }
+                session.run("ROLLBACK TO SAVEPOINT consign_message").await?;
+            }
+            upsert().set("digest", unique).execute(session).await.map_err(with_migration_advice)?;
+            Ok(unique.clone())
+        })
+    }
+}
+
+pub(super) fn read_envelope(row: &Row) -> Result<Envelope, sqlx::Error> {
+    let message_type: Option<String> = row.get("message_type")?;
+    let source: String = row.get("source")?;
+    let business_key: Option<String> = row.get("business_key")?;
+    let (headers, _) = headers_of(row)?;
+    Ok(Envelope::new(message_type.as_deref(), &source, &headers, business_key.as_deref()))
+}
