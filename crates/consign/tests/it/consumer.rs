@@ -215,3 +215,46 @@ async fn a_database_without_the_table_of_parked_deliveries_still_retries() {
     world.until(AWARDS, 2).await;
     consumer.drain().await;
 }
+
+/// Starts a consumer that has paused itself because twelve deliveries fail. They are parked, and always due.
+async fn paused_with_due_deliveries() -> (World, Started) {
+    let world = World::new().await;
+    for order in 0..12 {
+        world.publish(&Paid { user: 8, ..paid(order, 5) }).await;
+    }
+    let consumer = world.consume(|settings| settings.attempts_max = 1000).await;
+    world.until(PARKED, 12).await;
+    let keep_due = "
+        CREATE TABLE lease (token TEXT);
+        CREATE TRIGGER keep_due AFTER UPDATE ON consign_parked_delivery BEGIN
+            UPDATE consign_parked_delivery SET due_at = parked_at;
+            INSERT INTO lease SELECT NEW.lease_token WHERE NEW.lease_token IS NOT NULL;
+        END;
+        UPDATE consign_parked_delivery SET due_at = parked_at";
+    world.run(keep_due).await;
+    (world, consumer)
+}
+
+/// Only a message from the queue can prove that the parked ones are at fault.
+#[tokio::test]
+async fn parked_deliveries_that_are_always_due_do_not_starve_the_queue() {
+    let (world, consumer) = paused_with_due_deliveries().await;
+    world.until("SELECT COUNT(*) > 0 FROM lease", 1).await;
+
+    world.publish(&paid(12, 5)).await;
+
+    world.until(AWARDS, 1).await;
+    consumer.drain().await;
+}
+
+/// A paused consumer cannot dead-letter, so it leaves the other deliveries to a process that can.
+#[tokio::test]
+async fn a_paused_consumer_leases_one_parked_delivery_at_a_time() {
+    let (world, consumer) = paused_with_due_deliveries().await;
+
+    let three_single_leases =
+        "SELECT COUNT(DISTINCT token) FROM (SELECT token FROM lease ORDER BY rowid DESC LIMIT 3)";
+    world.until(three_single_leases, 3).await;
+
+    consumer.drain().await;
+}

@@ -6,7 +6,7 @@ use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
-use consign_core::event::{Event, EventId};
+use consign_core::event::{Event, EventId, REPEAT};
 use consign_core::failure::FailureReason;
 use consign_core::internal::source::{
     Action, Answer, CopyFacts, CopyOrigin, Cursor, Page, Read, Review, Row, RowKey, RowState, Sequence,
@@ -312,4 +312,34 @@ fn the_copy_of_a_deleted_row_is_detached_only_once_it_is_a_dead_letter() {
 
         assert_eq!(!review.detached.is_empty(), is_detached, "{answer:?}");
     }
+}
+
+/// An attempt for the copy may have reached the broker, before the application reset an earlier row of the aggregate.
+#[test]
+fn the_row_of_a_withdrawn_copy_is_flagged_as_a_possible_duplicate() {
+    let is_flagged = |source: &Source| {
+        source.relay.in_flight[0].publish.event.headers.iter().any(|(name, _)| name == REPEAT)
+    };
+    let mut source = Source::new(RelaySettings::ordered(DeadHead::Block), Sequence::Serial, "1a");
+    source.listed = vec!["1a"];
+    source.work();
+    assert!(!is_flagged(&source));
+    source.confirm_all();
+
+    let now = source.relay.now;
+    let request = ClaimRequest::new(1, 1, seconds(30), [1; 16], now);
+    let claimed =
+        Claimed { claims: vec![request.claim(event_of("2a"), 2, Duration::ZERO)], ..Claimed::default() };
+    let predecessor = Some(EventId::stored("1a"));
+    let facts = CopyFacts { origin: CopyOrigin::Leader, row: RowState::Due, edit: None, predecessor };
+    let review = source.leader.review_retries(now, claimed, Ok([(EventId::stored("2a"), facts)].into()));
+    assert_eq!(review.withdrawn, [EventId::stored("2a")]);
+
+    source.listed = vec!["1a", "2a"];
+    source.pending.extend(["1a", "2a"]);
+    source.work();
+    source.relay.complete("1a", confirmed());
+    source.work();
+    assert_eq!(source.relay.in_flight_ids(), ["2a"]);
+    assert!(is_flagged(&source));
 }

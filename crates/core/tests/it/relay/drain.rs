@@ -1,10 +1,10 @@
 //! Graceful shutdown of the relay engine.
 
 use consign_core::ports::Claimed;
-use consign_core::relay::{Input, RelaySettings};
+use consign_core::relay::{DeadHead, Input, RelaySettings};
 use consign_core::settle::Transition;
 
-use crate::harness::{Harness, Row, channel_closed, confirmed, down, row, rows, seconds};
+use crate::harness::{Harness, Row, channel_closed, confirmed, down, rejected, row, rows, seconds};
 
 /// A relay with no pending claim or sweep.
 fn resting(settings: RelaySettings) -> Harness {
@@ -199,4 +199,40 @@ fn a_second_drain_does_not_lengthen_the_first() {
 
     assert_eq!(harness.settling().len(), 1);
     harness.feed(Input::Claimed(Claimed::default()));
+}
+
+#[test]
+fn a_row_that_becomes_free_during_a_drain_is_left_to_the_next_relay() {
+    let mut harness = resting(RelaySettings::ordered(DeadHead::Skip));
+    let first = harness.suspected(row("first", "a").of("order"));
+    harness.claimed([first, row("second", "a").of("order")]);
+    harness.feed(Input::Drain);
+
+    harness.complete("first", rejected("too large"));
+
+    let settled = harness.settle_all();
+    assert!(
+        settled.iter().any(|(id, to)| id == "first" && matches!(to, Transition::Dead { .. })),
+        "{settled:?}"
+    );
+    assert_eq!(released(&settled), ["second"]);
+    assert!(harness.in_flight.is_empty());
+}
+
+#[test]
+fn a_late_row_without_a_route_does_not_keep_a_relay_from_stopping() {
+    let mut harness = resting(deadline(3));
+    harness.claimed_of_more([row("e", "a")]);
+    harness.complete("e", confirmed());
+    harness.feed(Input::Drain);
+    harness.pass(seconds(2));
+    assert_eq!((harness.claims.len(), harness.settles.len()), (1, 1));
+
+    harness.claimed([row("unrouted", "nowhere")]);
+    harness.pass(seconds(1));
+    harness.settle_failed(down());
+
+    assert_eq!(harness.settling()[0].0, "unrouted");
+    harness.settle_failed(down());
+    assert_eq!(harness.stops, 1);
 }

@@ -1,11 +1,11 @@
-//! Per-provider limits and `Retry-After`.
+//! Per-provider limits, `Retry-After` and backlogs.
 
 use consign_core::outcome::{Outcome, UnknownReason};
-use consign_core::relay::Input;
+use consign_core::relay::{Input, RelaySettings};
 use consign_core::route::{DestinationName, Limits};
 use consign_core::settle::Transition;
 
-use crate::harness::{Harness, confirmed, routes, rows, seconds};
+use crate::harness::{Harness, Row, confirmed, refused, routes, row, rows, seconds};
 
 fn limited(waiting: usize) -> Harness {
     let mut harness = Harness::with_defaults();
@@ -41,4 +41,60 @@ fn retry_after_outlasts_the_answers_to_earlier_requests() {
     assert!(matches!(harness.settle_all()[0].1, Transition::Release { delay, .. } if delay == seconds(3600)));
     harness.pass(seconds(60));
     assert!(harness.claims.is_empty());
+}
+
+/// A relay with small claims, whose provider has just recovered from an outage. Older rows are now its backlog.
+fn recovered() -> Harness {
+    let settings = RelaySettings { batch_rows: 10, held_rows: 20, ..RelaySettings::default() };
+    let mut harness = Harness::new(settings.clone(), &["a"]);
+    let limits = Limits { window: 2, deadline: seconds(10) };
+    harness.feed(Input::Reconfigure(
+        Box::new(settings),
+        routes(&["a"]).with_limits(DestinationName::new("a"), limits),
+    ));
+    harness.open_breaker(&refused());
+    harness.others_succeed("a");
+    harness
+}
+
+fn backlog(count: usize) -> impl Iterator<Item = Row> {
+    rows("old", count, "a").into_iter().map(|row| row.age(seconds(120)))
+}
+
+fn youngest() -> Row {
+    row("youngest", "a").age(seconds(60))
+}
+
+fn settled_ids(harness: &mut Harness) -> Vec<String> {
+    harness.settle_all().into_iter().map(|(id, _)| id).collect()
+}
+
+#[test]
+fn the_youngest_row_of_a_backlog_waits_in_the_relay_while_calls_hang() {
+    let mut harness = recovered();
+    harness.claimed([row("hangs", "a").age(seconds(120))]);
+    // The last success is then no longer recent.
+    harness.pass(seconds(6));
+
+    harness.claimed([youngest()].into_iter().chain(backlog(7)));
+
+    assert_eq!(settled_ids(&mut harness), ["old0", "old1", "old2"], "only the surplus is released");
+    harness.complete("hangs", confirmed());
+    assert_eq!(harness.in_flight_ids(), ["youngest"]);
+}
+
+/// Released rows return in the same order, so this row could be claimed just after the circuit has opened every time.
+#[test]
+fn the_youngest_row_of_a_backlog_stays_queued_for_the_next_call() {
+    let mut harness = recovered();
+    for failing in rows("failing", 5, "a") {
+        harness.publish_one(failing.age(seconds(120)), refused());
+    }
+
+    harness.claimed(backlog(2).chain([youngest()]));
+
+    assert!(harness.in_flight.is_empty(), "the circuit of the backlog is open");
+    assert_eq!(settled_ids(&mut harness), ["old0", "old1"]);
+    harness.others_succeed("a");
+    assert_eq!(harness.in_flight_ids(), ["youngest"]);
 }

@@ -11,7 +11,9 @@ use consign_core::retry::{RetryPolicy, UnroutablePolicy};
 use consign_core::settle::Transition;
 use consign_core::systemic::{SystemicFailure, SystemicFailureNote};
 
-use crate::harness::{Harness, Row, confirmed, millis, rejected, routes, row, rows, seconds, unroutable};
+use crate::harness::{
+    Harness, Row, confirmed, down, millis, rejected, routes, row, rows, seconds, unroutable,
+};
 
 const ROUTE: &str = "a a {event_type}";
 const HOUR: Duration = Duration::from_hours(1);
@@ -257,24 +259,25 @@ fn failure(paused: Option<Duration>, probe: bool) -> SystemicFailure {
     SystemicFailure { scope: ROUTE.into(), since: seconds(5), paused, reason, succeeded: None, probe }
 }
 
+fn claim_undecodable(harness: &mut Harness, count: usize) {
+    let request = harness.claim_request();
+    let broken = |number| request.malformed(EventId::stored(format!("odd{number}")), "headers: not JSON");
+    let malformed = (0..count).map(broken).collect();
+    harness.feed(Input::Claimed(Claimed { malformed, ..Claimed::default() }));
+}
+
 /// This happens when `headers` is mapped to a column of the wrong type.
 #[test]
 fn a_table_that_cannot_be_read_loses_a_few_rows_at_most() {
     let mut harness = Harness::with_defaults();
-    let claim = |harness: &mut Harness| {
-        let request = harness.claim_request();
-        let broken = |number| request.malformed(EventId::stored(format!("odd{number}")), "headers: not JSON");
-        let malformed = (0..200).map(broken).collect();
-        harness.feed(Input::Claimed(Claimed { malformed, ..Claimed::default() }));
-    };
 
-    claim(&mut harness);
+    claim_undecodable(&mut harness, 200);
     let settled = harness.settle_all();
     assert_eq!((settled.len(), dead(&settled).len()), (200, 4));
     assert!(matches!(&harness.reports[0], Report::Unreadable(..)), "{:?}", harness.reports);
 
     harness.others_succeed("a");
-    claim(&mut harness);
+    claim_undecodable(&mut harness, 200);
     assert_eq!(dead(&harness.settle_all()).len(), 200, "other rows are readable");
 }
 
@@ -389,4 +392,78 @@ fn an_open_circuit_keeps_its_start_time() {
 
     let ago = |note: &SystemicFailureNote| matches!(note, SystemicFailureNote::Failed { ago, .. } if *ago >= seconds(5));
     assert!(matches!(&notes[..], [note] if ago(note)), "{notes:?}");
+}
+
+/// A leader can hold a row twice. The success lies between the starts of the two attempts, and so before any failure.
+#[test]
+fn a_late_failure_of_an_old_attempt_does_not_mark_the_event_dead() {
+    let mut harness = strict();
+    harness.claimed([row("e", "a")]);
+    let old_attempt = harness.take_in_flight("e");
+    harness.others_succeed("a");
+    harness.pass(seconds(1));
+    harness.publish_one(row("e", "a"), unroutable());
+
+    harness.feed(Input::Outcome(old_attempt.id, unroutable()));
+    harness.settle_one();
+
+    let retried = harness.publish_one(row("e", "a").attempt(2), unroutable());
+    assert!(matches!(retried, Transition::Retry { .. }), "{retried:?}");
+}
+
+#[test]
+fn a_dead_settlement_is_repeated_unchanged_after_another_attempt_has_failed() {
+    let mut harness = strict();
+    let suspect = harness.suspected(row("e", "a"));
+    harness.claimed([suspect.clone()]);
+    harness.publish(suspect, unroutable());
+    harness.wait_for_settle();
+    assert_eq!(dead(&harness.settling()), ["e"]);
+
+    harness.settle_failed(down());
+    harness.complete("e", unroutable());
+    harness.wait_for_settle();
+
+    assert_eq!(dead(&harness.settling()), ["e"]);
+}
+
+/// Relays date shared times back by the duration of their query, so the waiting relay may see a close success as earlier.
+#[test]
+fn a_success_is_shared_when_the_previous_one_was_too_close_to_the_failure() {
+    for (distance, is_shared) in [(millis(1), true), (seconds(1), false)] {
+        let mut harness = synchronized();
+        harness.others_succeed("a");
+        let succeeded = seconds(6);
+
+        harness.exchange(vec![SystemicFailure {
+            since: succeeded + distance,
+            succeeded: Some(succeeded),
+            ..failure(None, false)
+        }]);
+        let notes = harness.exchange(vec![]);
+
+        assert_eq!(matches!(notes[..], [SystemicFailureNote::Succeeded { .. }]), is_shared, "{distance:?}");
+    }
+}
+
+#[test]
+fn undecodable_rows_are_marked_dead_again_after_every_requeue() {
+    let mut harness = Harness::with_defaults();
+
+    for _ in 0..10 {
+        claim_undecodable(&mut harness, 2);
+        assert_eq!(dead(&harness.settle_all()), ["odd0", "odd1"]);
+    }
+}
+
+/// The producers may have broken in between.
+#[test]
+fn events_sent_before_the_first_undecodable_row_do_not_prove_that_the_table_works() {
+    let mut harness = Harness::with_defaults();
+    harness.others_succeed("a");
+
+    claim_undecodable(&mut harness, 5);
+
+    let settled = harness.settle_all();
+    assert_eq!((settled.len(), dead(&settled).len()), (5, 4));
 }
