@@ -30,3 +30,17 @@ jobs:
         with: { go-version: "1.25", cache: false }
       - run: .github/setup.sh ci
       - run: bash .ci/run
+
+  # The two commands of the README, which need no server.
+  macos:
+    runs-on: macos-15
+    timeout-minutes: 90
+    env:
+      RUSTUP_TOOLCHAIN: "1.95"
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
+      - run: cargo run --locked -- demo
+      - run: cargo test --locked

@@ -20,12 +20,22 @@ pub use tokio_rustls::client::TlsStream;
 const NEXT_ADDRESS_AFTER: Duration = Duration::from_millis(250);
 
 /// Connects to the first address that responds. Attempts overlap, so a silent address blocks no others.
-pub async fn connect(mut candidates: impl Iterator<Item = SocketAddr>) -> io::Result<TcpStream> {
+pub async fn connect(candidates: impl Iterator<Item = SocketAddr>) -> io::Result<TcpStream> {
+    connect_with(candidates, connect_to).await
+}
+
+async fn connect_with<F>(
+    mut candidates: impl Iterator<Item = SocketAddr>,
+    attempt: impl Fn(SocketAddr) -> F,
+) -> io::Result<TcpStream>
+where
+    F: Future<Output = io::Result<TcpStream>> + Send + 'static,
+{
     let mut last = io::Error::new(io::ErrorKind::NotFound, "the host has no address");
     let mut attempts = JoinSet::new();
     loop {
         if let Some(candidate) = candidates.next() {
-            attempts.spawn(connect_to(candidate));
+            attempts.spawn(attempt(candidate));
         }
         match timeout(NEXT_ADDRESS_AFTER, attempts.join_next()).await {
             Ok(Some(Ok(Ok(stream)))) => return Ok(stream),
@@ -49,6 +59,8 @@ async fn connect_to(address: SocketAddr) -> io::Result<TcpStream> {
 
 #[cfg(test)]
 mod tests {
+    use std::net::{IpAddr, Ipv4Addr};
+
     use tokio::net::TcpListener;
 
     use super::*;
@@ -56,28 +68,22 @@ mod tests {
     /// Much shorter than the system's connect timeout of two minutes.
     const SOON: Duration = Duration::from_secs(30);
 
-    /// Returns an address that drops connection attempts like a firewall, because its listen backlog is full.
-    async fn silent() -> (SocketAddr, Vec<TcpStream>, TcpListener) {
-        let socket = TcpSocket::new_v4().unwrap();
-        socket.bind("127.0.0.2:0".parse().unwrap()).unwrap();
-        let listener = socket.listen(1).unwrap();
-        let address = listener.local_addr().unwrap();
-        let mut waiting = Vec::new();
-        while let Ok(stream) = timeout(NEXT_ADDRESS_AFTER, TcpStream::connect(address)).await {
-            waiting.push(stream.unwrap());
-        }
-        (address, waiting, listener)
+    /// Stands for an address behind a firewall that drops packets. No local socket does that on every system.
+    const SILENT: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 0);
+
+    async fn connect_unless_silent(address: SocketAddr) -> io::Result<TcpStream> {
+        if address == SILENT { std::future::pending().await } else { connect_to(address).await }
     }
 
     /// Models a host with a broken IPv6 address, or a cluster whose first node is powered off.
     #[tokio::test]
     async fn an_unresponsive_address_does_not_block_the_next() {
-        let (silent, _waiting, _listener) = silent().await;
-        let alive = TcpListener::bind("127.0.0.3:0").await.unwrap();
+        let alive = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = alive.local_addr().unwrap();
 
-        for candidates in [vec![silent, address], vec![silent, silent, address], vec![address, silent]] {
-            let connected = timeout(SOON, connect(candidates.into_iter())).await.unwrap().unwrap();
+        for candidates in [vec![SILENT, address], vec![SILENT, SILENT, address], vec![address, SILENT]] {
+            let connecting = connect_with(candidates.into_iter(), connect_unless_silent);
+            let connected = timeout(SOON, connecting).await.unwrap().unwrap();
 
             assert_eq!(connected.peer_addr().unwrap(), address);
         }
@@ -85,7 +91,10 @@ mod tests {
 
     #[tokio::test]
     async fn the_last_error_is_returned_when_all_addresses_fail() {
-        let closed = TcpListener::bind("127.0.0.3:0").await.unwrap().local_addr().unwrap();
+        // The client's end of a connection holds a port on which no other test can listen.
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let client = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
+        let closed = client.local_addr().unwrap();
 
         let refused = timeout(SOON, connect([closed, closed].into_iter())).await.unwrap().unwrap_err();
         let nowhere = connect(std::iter::empty()).await.unwrap_err();

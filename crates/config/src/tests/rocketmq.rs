@@ -357,7 +357,7 @@ fn invalid_names_addresses_and_keys_are_rejected() {
         ),
         (
             "endpoints",
-            "tls_ca_file = \"/etc/hostname\"\nendpoints",
+            "tls_ca_file = \"/etc/hosts\"\nendpoints",
             "6: destination.points.url: TLS files are set, but the URL does not use TLS: write rocketmqs://",
         ),
         (

@@ -53,15 +53,14 @@ fn tls_settings_are_added_to_every_database_url() {
     assert!(with("tls = \"verified\"").ends_with("&ssl-mode=verify_identity"));
     assert!(with("tls = \"off\"").ends_with("&ssl-mode=disabled"));
     assert!(
-        with("tls_ca_file = \"/etc/hostname\"")
-            .ends_with("&ssl-mode=verify_identity&ssl-ca=%2Fetc%2Fhostname")
+        with("tls_ca_file = \"/etc/hosts\"").ends_with("&ssl-mode=verify_identity&ssl-ca=%2Fetc%2Fhosts")
     );
-    let client = "tls_client_cert_file = \"/etc/hostname\"\ntls_client_key_file = \"/etc/hostname\"";
-    assert!(with(client).ends_with("&ssl-cert=%2Fetc%2Fhostname&ssl-key=%2Fetc%2Fhostname"));
+    let client = "tls_client_cert_file = \"/etc/hosts\"\ntls_client_key_file = \"/etc/hosts\"";
+    assert!(with(client).ends_with("&ssl-cert=%2Fetc%2Fhosts&ssl-key=%2Fetc%2Fhosts"));
     for (keys, expected) in [
         ("tls = \"of\"", "did you mean \"off\"?"),
-        ("tls = \"off\"\ntls_ca_file = \"/etc/hostname\"", "but TLS files are set"),
-        ("tls_client_key_file = \"/etc/hostname\"", "add tls_client_cert_file"),
+        ("tls = \"off\"\ntls_ca_file = \"/etc/hosts\"", "but TLS files are set"),
+        ("tls_client_key_file = \"/etc/hosts\"", "add tls_client_cert_file"),
     ] {
         let found = error_messages(&store(&format!("{url}\n{keys}")));
         assert!(matches!(&found[..], [only] if only.contains(expected)), "{found:?}");
