@@ -26,5 +26,8 @@ jobs:
         with: { node-version: "20" }
       - uses: actions/setup-go@v6
         with: { go-version: "1.25", cache: false }
+      # It fetches MySQL 8.0.
+      - uses: mamba-org/setup-micromamba@v2
+        with: { init-shell: none }
       - run: .github/setup.sh full
       - run: cargo xtask test --full --strict
