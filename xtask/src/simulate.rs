@@ -22,7 +22,7 @@ pub fn run() -> Result<()> {
 
 pub fn explore(words: &[&str]) -> Result<ExitCode> {
     let seeds = explored(words, RandomState::new().hash_one(()) >> 32)?;
-    let advice = "fix the cause, and add each failing seed to proof/sim/tests/runs/seeds.rs";
+    let advice = "fix the cause, and script its situation as a test in crates/core/tests";
     simulate(&seeds, Some("seeds::every_seed_passes")).context(advice)?;
     Ok(ExitCode::SUCCESS)
 }
