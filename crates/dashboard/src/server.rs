@@ -162,10 +162,22 @@ mod tests {
         String::from_utf8(answer).unwrap()
     }
 
+    /// Raises this process's soft limit, which is often 1024.
+    fn allow_open_files(count: u64) {
+        use rustix::process::{Resource, getrlimit, setrlimit};
+
+        let mut limit = getrlimit(Resource::Nofile);
+        if limit.current.is_some_and(|current| current < count) {
+            limit.current = Some(count.min(limit.maximum.unwrap_or(count)));
+            setrlimit(Resource::Nofile, limit).unwrap();
+        }
+    }
+
     #[tokio::test]
     async fn a_thousand_slow_clients_and_long_requests_keep_no_probe_waiting() {
         /// Serving the slow clients in sequence would take more than twice as long.
         const DEADLINE: Duration = Duration::from_secs(30);
+        allow_open_files(4096);
         let (address, _) = start_server().await;
         let mut slow = Vec::new();
         for _ in 0..1000 {
