@@ -20,6 +20,11 @@ pub mod source {
     pub use crate::source::*;
 }
 
+/// Continuous verification.
+pub mod verification {
+    pub use crate::verification::*;
+}
+
 /// Marks a message that an operator has released from the conflicts, to be applied as a second operation.
 pub const REPROCESSED_HEADER: &str = "consign-reprocessed";
 

@@ -17,7 +17,8 @@
 //!   processes.
 //! - Consumer: [`inbox`] applies the [`operation`] in a [`delivery`] once, subject to its [`guard`].
 //!   [`consumer`] adds batching, retries and dead letters, [`filter`] a duplicate cache, and [`declared`] SQL
-//!   consumers. [`offsets`] decides what a consumer of a log may commit.
+//!   consumers. [`offsets`] decides what a consumer of a log may commit, and `verification` whether a consumer has
+//!   missed a sent event.
 //! - Related patterns: [`effect`] (HTTP calls), [`once`] (idempotent APIs), [`transaction`] (RocketMQ
 //!   transactions).
 //! - Adapters implement the traits in [`ports`].
@@ -62,6 +63,7 @@ pub mod systemic;
 pub mod time;
 pub mod transaction;
 pub mod value;
+mod verification;
 
 // Earlier names, kept so that existing programs compile.
 #[doc(hidden)]

@@ -8,7 +8,8 @@
 //! - Main simulation: [`world`] (relays), [`store`] (the outbox), [`broker`], [`inbox`] (consumers).
 //! - Source tables: `source` takes the place of the main simulation for a share of the seeds.
 //! - Smaller scenarios: [`transactions`] (check-backs), [`effects`] (one in-doubt HTTP call), [`provider`] (a
-//!   failing HTTP provider), [`handover`] (relays with different routes), [`offsets`] (a consumer group).
+//!   failing HTTP provider), [`handover`] (relays with different routes), [`offsets`] (a consumer group),
+//!   `verification` (lost messages).
 //! - Recording: [`log`], [`trace`], [`situation`] (coverage of rare situations), [`panics`].
 //! - Results: [`run`], [`report`], [`shrink`] (minimises a failure), [`render`] (prints a trace).
 //! - Mutation testing: [`guard`], and `mutants` behind the feature of the same name.
@@ -36,4 +37,5 @@ mod source;
 pub mod store;
 pub mod trace;
 pub mod transactions;
+mod verification;
 pub mod world;

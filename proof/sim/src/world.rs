@@ -254,6 +254,7 @@ impl World {
     pub fn run(&mut self) {
         crate::handover::run(self.options.seed, &mut self.log);
         crate::offsets::run(self.options.seed, &mut self.log);
+        crate::verification::run(self.options.seed, &mut self.log);
         transactions::run(self.options.seed, &mut self.log);
         crate::effects::run(self.options.seed, &mut self.log);
         crate::provider::run(self.options.seed, self.faults, &mut self.injections, &mut self.log);

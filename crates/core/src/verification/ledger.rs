@@ -1,0 +1,242 @@
+//! The spans of one outbox, and the rules that keep their number small.
+
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use super::progress::Evidence;
+use super::{Observation, Position, Range, RangeCount};
+
+/// How far back events are read again after a restore. It is half of the shortest retention of markers.
+const HISTORY: Duration = Duration::from_hours(12);
+/// The numbers of rounds before each count of a complete span. The counts find events that were committed late.
+const RECOUNT_AFTER_ROUNDS: [u32; 4] = [1, 3, 12, 48];
+/// A span with unsent events is counted until it has none, at about this many rows per round.
+const COUNTED_ROWS_PER_ROUND: u64 = 10_000;
+/// The size up to which spans merge while they are still counted. A late event makes the whole span be read again.
+const COUNTED_SPAN_ROWS_MAX: u64 = 50_000;
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Ledger {
+    /// Each span starts after the end of the one before it, and the first at the beginning of the table.
+    pub(super) spans: Vec<Span>,
+    /// The start of the last round that read all new events.
+    pub(super) caught_up_at: Duration,
+    /// Whether the next round skips the events that were sent before it.
+    pub(super) is_starting: bool,
+    /// The rows that were read again without any change, less the allowance of the rounds since then.
+    pub(super) wasted_rows: u64,
+}
+
+/// Consecutive sent events in one state.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Span {
+    pub(super) end: Position,
+    pub(super) state: State,
+    /// The number of sent events, including those for other consumers.
+    pub(super) sent: u64,
+    /// The number of events that lack a record and should have one.
+    pub(super) absent: u64,
+    /// The number of events that lack a record and may not need one.
+    pub(super) unmatched: u64,
+    /// The events without a record were sent between these two times.
+    pub(super) sent_after: Duration,
+    pub(super) sent_before: Duration,
+    /// The start of the round that last read or counted the span.
+    pub(super) checked_at: Duration,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) enum State {
+    /// The events are never read: they precede the verification, are too old, or an operator has accepted their loss.
+    Skipped,
+    /// The events must be read again, because the consumer's database has lost records.
+    Unread,
+    /// No event lacks a record that it should have. The span was counted `recounts` times since it was read.
+    Complete { recounts: usize, has_unsent: bool },
+    /// Some events have no record yet.
+    Waiting { evidence: Evidence },
+    /// The consumer has passed events of which it has no record.
+    Lost { is_certain: bool },
+}
+
+impl State {
+    pub(super) const COMPLETE: Self = Self::Complete { recounts: 0, has_unsent: false };
+    pub(super) const WAITING: Self = Self::Waiting { evidence: Evidence::None };
+
+    /// Returns the state of a span that replaces two neighbours, or `None` if no state is true of both.
+    fn merged(self, other: Self) -> Option<Self> {
+        match (self, other) {
+            (
+                Self::Complete { recounts, has_unsent },
+                Self::Complete { recounts: others, has_unsent: also },
+            ) => Some(Self::Complete { recounts: recounts.min(others), has_unsent: has_unsent || also }),
+            (Self::Waiting { evidence }, Self::Waiting { evidence: other }) => {
+                Some(Self::Waiting { evidence: evidence.min(other) })
+            }
+            (Self::Lost { is_certain }, Self::Lost { is_certain: other }) => {
+                Some(Self::Lost { is_certain: is_certain && other })
+            }
+            (Self::Complete { .. }, open @ (Self::Waiting { .. } | Self::Lost { .. }))
+            | (open @ (Self::Waiting { .. } | Self::Lost { .. }), Self::Complete { .. }) => Some(open),
+            (
+                Self::Skipped
+                | Self::Unread
+                | Self::Complete { .. }
+                | Self::Waiting { .. }
+                | Self::Lost { .. },
+                _,
+            ) => (self == other).then_some(self),
+        }
+    }
+}
+
+impl Span {
+    /// Returns a span without events, for the round that started at `now`.
+    pub(super) const fn empty(end: Position, state: State, sent_after: Duration, now: Duration) -> Self {
+        Self { end, state, sent: 0, absent: 0, unmatched: 0, sent_after, sent_before: now, checked_at: now }
+    }
+
+    pub(super) const fn without_record(&self) -> u64 {
+        self.absent + self.unmatched
+    }
+
+    pub(super) const fn is_waiting(&self) -> bool {
+        matches!(self.state, State::Waiting { .. })
+    }
+
+    pub(super) const fn is_lost(&self) -> bool {
+        matches!(self.state, State::Lost { .. })
+    }
+
+    /// Returns whether the span keeps the verified time from advancing.
+    pub(super) const fn is_open(&self) -> bool {
+        matches!(self.state, State::Unread | State::Waiting { .. } | State::Lost { .. })
+    }
+
+    /// Estimates when one of the span's events was created. A producer's clock or time zone may be ahead.
+    pub(super) fn creation_of(&self, event: &Observation) -> Duration {
+        event.created_at.map_or(self.sent_after, |created_at| created_at.min(self.sent_before))
+    }
+
+    pub(super) const fn skip(&mut self) {
+        self.state = State::Skipped;
+    }
+
+    pub(super) const fn clear_evidence(&mut self) {
+        if self.is_waiting() {
+            self.state = State::WAITING;
+        }
+    }
+
+    pub(super) fn needs_count(&self, now: Duration, interval: Duration) -> bool {
+        let State::Complete { recounts, has_unsent } = self.state else { return false };
+        let for_unsent =
+            has_unsent.then(|| u32::try_from(1 + self.sent / COUNTED_ROWS_PER_ROUND).unwrap_or(u32::MAX));
+        let rounds = RECOUNT_AFTER_ROUNDS.get(recounts).copied().into_iter().chain(for_unsent).min();
+        // A round may start a little early.
+        rounds.is_some_and(|rounds| now + interval / 2 >= self.checked_at + interval.saturating_mul(rounds))
+    }
+
+    /// Returns whether merging with the next span makes no later read or count more expensive.
+    fn belongs_with(&self, next: &Self) -> bool {
+        let hour = |span: &Self| span.sent_before.as_secs() / 3600;
+        self.state == next.state
+            && match self.state {
+                State::Skipped => true,
+                State::Complete { recounts, has_unsent: false } if recounts >= RECOUNT_AFTER_ROUNDS.len() => {
+                    hour(self) == hour(next)
+                }
+                // The first count shows which page has unsent or late events.
+                State::Complete { recounts: 1.., has_unsent: false } => {
+                    self.checked_at == next.checked_at && self.sent + next.sent <= COUNTED_SPAN_ROWS_MAX
+                }
+                State::Complete { .. } | State::Unread | State::Waiting { .. } | State::Lost { .. } => false,
+            }
+    }
+
+    /// Extends the span to the end of the next one.
+    fn absorb(&mut self, next: &Self, state: State) {
+        // Beside an open span, the times of a complete one do not matter.
+        if self.is_open() == next.is_open() {
+            self.sent_after = self.sent_after.min(next.sent_after);
+            self.sent_before = self.sent_before.max(next.sent_before);
+        } else if next.is_open() {
+            self.sent_after = next.sent_after;
+            self.sent_before = next.sent_before;
+        }
+        self.end = next.end.clone();
+        self.state = state;
+        self.sent += next.sent;
+        self.absent += next.absent;
+        self.unmatched += next.unmatched;
+        self.checked_at = self.checked_at.max(next.checked_at);
+    }
+
+    /// Records a count that found no further event.
+    pub(super) fn record_count(&mut self, count: RangeCount, now: Duration) {
+        if let State::Complete { recounts, .. } = self.state {
+            // While unsent events make the counts frequent, they must not use up the schedule.
+            let recounts = if count.has_unsent { recounts.max(1) } else { recounts + 1 };
+            self.state = State::Complete { recounts, has_unsent: count.has_unsent };
+            self.sent = count.sent;
+            self.checked_at = now;
+        }
+    }
+}
+
+impl Ledger {
+    pub(super) const fn new(now: Duration) -> Self {
+        Self { spans: Vec::new(), caught_up_at: now, is_starting: true, wasted_rows: 0 }
+    }
+
+    /// Returns the position after which the new events begin.
+    pub(super) fn cursor(&self) -> Option<&Position> {
+        self.spans.last().map(|span| &span.end)
+    }
+
+    pub(super) fn range(&self, index: usize) -> Range {
+        let after = self.spans[..index].last().map(|span| span.end.clone());
+        Range { after, through: self.spans[index].end.clone() }
+    }
+
+    pub(super) fn verified_until(&self) -> Duration {
+        let open = self.spans.iter().filter(|span| span.is_open());
+        open.map(|span| span.sent_after).fold(self.caught_up_at, Duration::min)
+    }
+
+    pub(super) fn restart(&mut self) {
+        self.spans.iter_mut().filter(|span| !span.is_lost()).for_each(Span::skip);
+        self.is_starting = true;
+    }
+
+    /// Skips old spans, and merges neighbours.
+    pub(super) fn compact(&mut self, now: Duration, spans_max: usize) {
+        for span in &mut self.spans {
+            if matches!(span.state, State::Complete { has_unsent: false, .. })
+                && span.checked_at + HISTORY < now
+            {
+                span.skip();
+            }
+        }
+        self.spans.dedup_by(|next, span| {
+            let merges = span.belongs_with(next);
+            if merges {
+                span.absorb(next, next.state);
+            }
+            merges
+        });
+        while self.spans.len() > spans_max {
+            let pairs = self.spans.windows(2).enumerate().filter_map(|(index, pair)| {
+                let state = pair[0].state.merged(pair[1].state)?;
+                // Joining newer waiting events would postpone the verdict on the older ones.
+                let postpones =
+                    pair.iter().all(Span::is_waiting) && pair[0].sent_before != pair[1].sent_before;
+                Some(((pair[0].sent + pair[1].sent) * if postpones { 8 } else { 1 }, index, state))
+            });
+            let Some((_, index, state)) = pairs.min_by_key(|(cost, ..)| *cost) else { return };
+            let next = self.spans.remove(index + 1);
+            self.spans[index].absorb(&next, state);
+        }
+    }
+}

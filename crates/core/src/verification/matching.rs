@@ -1,0 +1,56 @@
+//! Decides whether another program should have a record of an event.
+//!
+//! Such a consumer may ignore an event type, may have started later than the event, or may compute its keys in code, so
+//! that a second event with the same key leaves no record. An absent record therefore counts only if an earlier event of
+//! the same type was found by its key.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use super::{Observation, Record};
+
+/// Events of further types stay unmatched.
+const TYPES_MAX: usize = 1000;
+/// Creation times are computed from ages, so two reads of one event give slightly different results.
+const TOLERANCE: Duration = Duration::from_secs(1);
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct MatchedTypes(BTreeMap<String, Matched>);
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+enum Matched {
+    /// Holds the creation time of the oldest event that was found.
+    ByKey(Duration),
+    ByEventId,
+}
+
+impl MatchedTypes {
+    pub(super) fn learn(&mut self, event: &Observation, created_at: Duration) {
+        let found = match event.record {
+            Record::Applied => Matched::ByKey(created_at),
+            Record::AppliedUnderOtherKey => Matched::ByEventId,
+            Record::Accounted | Record::Absent | Record::Unmatchable => return,
+        };
+        if let Some(known) = self.0.get_mut(&event.event_type) {
+            *known = match (*known, found) {
+                (Matched::ByKey(oldest), Matched::ByKey(_)) => Matched::ByKey(oldest.min(created_at)),
+                (Matched::ByEventId, _) | (_, Matched::ByEventId) => Matched::ByEventId,
+            };
+        } else if self.0.len() < TYPES_MAX {
+            self.0.insert(event.event_type.clone(), found);
+        }
+    }
+
+    /// Returns the event's record, with `Unmatchable` in place of an `Absent` that does not count.
+    pub(super) fn judge(&self, event: &Observation, created_at: Duration, is_foreign: bool) -> Record {
+        if event.record != Record::Absent || !is_foreign {
+            return event.record;
+        }
+        match self.0.get(&event.event_type) {
+            Some(Matched::ByKey(oldest)) if created_at + TOLERANCE >= *oldest => Record::Absent,
+            Some(Matched::ByKey(_) | Matched::ByEventId) | None => Record::Unmatchable,
+        }
+    }
+}

@@ -1,0 +1,242 @@
+//! Decides whether a consumer has passed an event, so that the message can no longer be waiting in its queue.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+/// The number of snapshots that are kept for a group that is behind.
+const SNAPSHOTS_MAX: usize = 16;
+
+/// The state of a consumer's queue at the start of a round.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Progress {
+    /// The broker was not asked or did not answer, or the consumer is paused.
+    Unknown,
+    /// There is no queue: an event is sent only once the handler has accepted it.
+    Accepted,
+    /// The broker keeps offsets for the consumer's group.
+    Offsets {
+        /// The offsets, by partition.
+        partitions: BTreeMap<String, PartitionOffsets>,
+        /// Whether the group has finished every message before its offset.
+        in_order: bool,
+    },
+    /// The broker reports only the depth of the queue.
+    Queue {
+        /// Whether no message waits for delivery. Consumers may still hold some.
+        is_empty: bool,
+        /// False only if the broker reports that no consumer is connected.
+        may_have_consumers: bool,
+        /// Whether the queue delivers its messages in the order of their arrival.
+        in_order: bool,
+    },
+}
+
+/// A group's place in one partition.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct PartitionOffsets {
+    /// The next offset that the group reads.
+    pub next: u64,
+    /// The offset that the next new message gets.
+    pub end: u64,
+}
+
+impl Progress {
+    /// Returns whether offsets prove that the group has finished every message that existed at the `earlier` reading.
+    pub fn has_passed(&self, earlier: &Self) -> bool {
+        let (Self::Offsets { partitions, in_order: true }, Self::Offsets { partitions: earlier, .. }) =
+            (self, earlier)
+        else {
+            return false;
+        };
+        Snapshot::of(earlier, Duration::ZERO).is_reached(partitions, |now| now.next)
+    }
+}
+
+/// How strongly one round shows that the consumer has passed an event.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(super) enum Evidence {
+    None,
+    /// One round suggests it.
+    Suspected,
+    /// Two rounds suggest it.
+    Probable,
+    /// An offset or the handler's answer proves it.
+    Certain,
+}
+
+/// What the rounds so far have shown about the consumer's progress.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct ProgressHistory {
+    /// The oldest is first.
+    snapshots: Vec<Snapshot>,
+    /// The broker has delivered every message that it held at this time.
+    drained_until: Option<Duration>,
+    /// The creation time of the newest event that was applied.
+    newest_applied: Option<Duration>,
+    has_priorities: bool,
+}
+
+/// The end offsets of all partitions at one time.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+struct Snapshot {
+    taken_at: Duration,
+    ends: BTreeMap<String, u64>,
+}
+
+impl Snapshot {
+    fn of(partitions: &BTreeMap<String, PartitionOffsets>, taken_at: Duration) -> Self {
+        Self {
+            taken_at,
+            ends: partitions.iter().map(|(name, offsets)| (name.clone(), offsets.end)).collect(),
+        }
+    }
+
+    fn is_reached(
+        &self,
+        partitions: &BTreeMap<String, PartitionOffsets>,
+        by: fn(&PartitionOffsets) -> u64,
+    ) -> bool {
+        self.ends.iter().all(|(name, end)| partitions.get(name).is_some_and(|now| by(now) >= *end))
+    }
+}
+
+/// The facts of the current round.
+pub(super) struct Reading<'a> {
+    pub(super) progress: &'a Progress,
+    pub(super) now: Duration,
+    pub(super) grace: Duration,
+    /// The creation time of the newest event that this round was the first to find applied.
+    pub(super) newly_applied: Option<Duration>,
+}
+
+impl ProgressHistory {
+    pub(super) const fn has_applied_any(&self) -> bool {
+        self.newest_applied.is_some()
+    }
+
+    pub(super) const fn record_priority(&mut self) {
+        self.has_priorities = true;
+    }
+
+    pub(super) fn record(&mut self, reading: &Reading<'_>) {
+        self.newest_applied = self.newest_applied.max(reading.newly_applied);
+        match reading.progress {
+            Progress::Unknown | Progress::Accepted | Progress::Queue { is_empty: false, .. } => {}
+            Progress::Queue { is_empty: true, .. } => self.drained_until = Some(reading.now),
+            Progress::Offsets { partitions, .. } => {
+                // A topic that was created again may never reach its former offsets.
+                self.snapshots.retain(|snapshot| snapshot.is_reached(partitions, |now| now.end));
+                self.snapshots.truncate(SNAPSHOTS_MAX - 1);
+                self.snapshots.push(Snapshot::of(partitions, reading.now));
+                let passed = self.snapshots.iter().rposition(|it| it.is_reached(partitions, |now| now.next));
+                self.drained_until = passed.map(|index| self.snapshots[index].taken_at);
+                self.snapshots.drain(..passed.unwrap_or(0));
+            }
+        }
+    }
+
+    /// Adds the current round to the `earlier` evidence about events that were sent before `sent_before`.
+    pub(super) fn evidence(
+        &self,
+        reading: &Reading<'_>,
+        sent_before: Duration,
+        earlier: Evidence,
+    ) -> Evidence {
+        if sent_before >= reading.now {
+            return Evidence::None;
+        }
+        let was_drained = self.drained_until > Some(sent_before);
+        let was_overtaken = self.newest_applied > Some(sent_before);
+        let is_being_overtaken = reading.newly_applied > Some(sent_before);
+        let is_past_grace = reading.now >= sent_before + reading.grace;
+        let suggests_loss = match *reading.progress {
+            // The messages that a stopped consumer held are back in the queue.
+            Progress::Unknown | Progress::Queue { is_empty: false, may_have_consumers: false, .. } => {
+                return Evidence::None;
+            }
+            Progress::Accepted => return Evidence::Certain,
+            Progress::Offsets { in_order: true, .. } => {
+                return if was_drained { Evidence::Certain } else { Evidence::None };
+            }
+            // The offset also passes the messages that a consumer held when it stopped.
+            Progress::Offsets { in_order: false, .. } => was_drained && is_being_overtaken,
+            Progress::Queue { is_empty: true, may_have_consumers, .. } => {
+                !may_have_consumers || was_overtaken || is_past_grace
+            }
+            Progress::Queue { is_empty: false, in_order, .. } => {
+                is_being_overtaken && if in_order { !self.has_priorities } else { was_drained }
+            }
+        };
+        match earlier {
+            Evidence::None if suggests_loss => Evidence::Suspected,
+            Evidence::Suspected if suggests_loss => Evidence::Probable,
+            Evidence::None | Evidence::Suspected | Evidence::Probable | Evidence::Certain => earlier,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const fn queue(is_empty: bool, may_have_consumers: bool, in_order: bool) -> Progress {
+        Progress::Queue { is_empty, may_have_consumers, in_order }
+    }
+
+    fn offsets(next: u64, end: u64, in_order: bool) -> Progress {
+        Progress::Offsets { partitions: [("0".into(), PartitionOffsets { next, end })].into(), in_order }
+    }
+
+    /// Returns the evidence about an event that was sent at minute 0, after one round in each following minute.
+    fn evidence_after(rounds: &[Progress], applies_later_events: bool, has_priorities: bool) -> Evidence {
+        let mut history = ProgressHistory { has_priorities, ..ProgressHistory::default() };
+        (1..).zip(rounds).fold(Evidence::None, |earlier, (minute, progress)| {
+            let now = Duration::from_mins(minute);
+            let newly_applied = applies_later_events.then_some(now);
+            let reading = Reading { progress, now, grace: Duration::from_mins(15), newly_applied };
+            history.record(&reading);
+            history.evidence(&reading, Duration::ZERO, earlier)
+        })
+    }
+
+    #[test]
+    fn only_the_consumers_progress_is_evidence_of_a_loss() {
+        use Evidence::{Certain, None, Probable};
+        let cases = [
+            ("stopped consumer", vec![queue(false, false, true); 100], false, None),
+            ("backlog", vec![queue(false, true, true); 100], false, None),
+            ("overtaken in a backlog", vec![queue(false, true, true); 2], true, Probable),
+            ("overtaken without order", vec![queue(false, true, false); 100], true, None),
+            (
+                "drained without order",
+                vec![queue(true, true, false), queue(false, true, false)],
+                true,
+                Probable,
+            ),
+            ("held by a consumer", vec![queue(true, true, true); 14], false, None),
+            ("held beyond the grace period", vec![queue(true, true, true); 16], false, Probable),
+            ("returned by a consumer", vec![queue(true, true, true), queue(false, false, true)], true, None),
+            ("stuck partition", vec![offsets(4, 5, true); 100], true, None),
+            ("standing lag", vec![offsets(0, 5, true), offsets(5, 9, true)], false, Certain),
+            ("rewound group", vec![offsets(5, 5, true), offsets(0, 5, true)], false, None),
+            ("offset before the ack", vec![offsets(5, 5, false); 100], false, None),
+            ("offset and later events", vec![offsets(5, 5, false); 2], true, Probable),
+        ];
+        for (case, rounds, applies_later_events, expected) in cases {
+            assert_eq!(evidence_after(&rounds, applies_later_events, false), expected, "{case}");
+        }
+    }
+
+    #[test]
+    fn a_message_with_a_priority_may_overtake_a_backlog() {
+        assert_eq!(evidence_after(&vec![queue(false, true, true); 100], true, true), Evidence::None);
+    }
+
+    #[test]
+    fn a_group_with_a_lag_can_have_passed_an_earlier_end() {
+        assert!(offsets(5, 9, true).has_passed(&offsets(0, 5, true)));
+        assert!(!offsets(4, 9, true).has_passed(&offsets(0, 5, true)));
+    }
+}
