@@ -89,6 +89,29 @@ pub trait Inspector: Send + Sync {
     fn has_passed<'a>(&'a self, _group: &'a str, _position: Position) -> Request<'a, bool> {
         Box::pin(async { Ok(false) })
     }
+
+    /// Returns a group's offsets in all partitions of its topic, or `None` if the broker has none or cannot be asked.
+    fn read_offsets<'a>(&'a self, _group: &'a str) -> Request<'a, Option<Vec<GroupOffsets>>> {
+        Box::pin(async { Ok(None) })
+    }
+
+    /// Returns whether a consumer gets the messages of a queue or partition in order, and has finished all those before
+    /// its offset. Priorities and redeliveries do not count.
+    fn delivers_in_order(&self) -> bool {
+        false
+    }
+}
+
+/// A consumer group's place in one partition.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct GroupOffsets {
+    /// A name that is unique within the topic.
+    pub partition: String,
+    /// The next offset that the group reads.
+    pub next: u64,
+    /// The offset that the next new message gets.
+    pub end: u64,
 }
 
 /// Polls a broker for the depth of queues, and keeps its connections between calls.

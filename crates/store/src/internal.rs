@@ -19,9 +19,11 @@ pub use crate::operators::source::sequence::{exact_sequence, sequence_finding};
 pub use crate::operators::source::spellings::{
     PENDING_VALUES, SENT_VALUES, TRUTHS, is_boolean, is_version, truth,
 };
+pub use crate::operators::verification::VerificationEntry;
 pub use crate::outbox::exclusive::{is_leader, yield_leadership};
 pub use crate::outbox::idle::{WatchedTable, quiet_since, record_activity, watch_idle_tables};
 pub use crate::outbox::resend::{read_as_published, read_sequences};
+pub use crate::outbox::sent_index::{SentIndex, SentRow};
 pub use crate::outbox::source::latest::{LatestEvents, LatestRow, latest_events};
 pub use crate::outbox::source::listing::source_statements;
 pub use crate::outbox::source::trace::has_ignored_row;

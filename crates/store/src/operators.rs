@@ -14,4 +14,5 @@ pub mod retention;
 pub(crate) mod source;
 pub mod status;
 pub mod trace;
+pub(crate) mod verification;
 pub mod walk;

@@ -55,6 +55,7 @@ pub(crate) mod resend;
 mod retention;
 pub mod row;
 mod sample;
+pub(crate) mod sent_index;
 mod settle;
 pub mod settling;
 pub(crate) mod source;

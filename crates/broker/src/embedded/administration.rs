@@ -70,6 +70,10 @@ impl BrokerAdmin for Administration {
 }
 
 impl Inspector for Administration {
+    fn delivers_in_order(&self) -> bool {
+        true
+    }
+
     fn describe_queues<'a>(&'a self, name: &'a DestinationName) -> Request<'a, Vec<Value>> {
         let entry = move |counts: QueueCounts| {
             json!({

@@ -8,7 +8,7 @@ use consign_core::route::DestinationName;
 use serde_json::{Value, json};
 
 use super::{Admin, DebeziumFormat, KafkaError, LATE, Lag, PartitionLag, Search, Topology};
-use crate::admin::{BrokerAdmin, Depth, DepthCounter, Inspector, Lookup, Request};
+use crate::admin::{BrokerAdmin, Depth, DepthCounter, GroupOffsets, Inspector, Lookup, Request};
 
 /// The time that an interactive command gives the cluster for each question.
 const TIMEOUT: Duration = Duration::from_secs(2);
@@ -109,6 +109,22 @@ impl BrokerAdmin for Administration {
 }
 
 impl Inspector for Administration {
+    fn delivers_in_order(&self) -> bool {
+        true
+    }
+
+    fn read_offsets<'a>(&'a self, group: &'a str) -> Request<'a, Option<Vec<GroupOffsets>>> {
+        Box::pin(async {
+            let offsets = |lag: &PartitionLag| GroupOffsets {
+                partition: lag.partition.to_string(),
+                // An offset beyond the end belongs to a former topic of this name.
+                next: if lag.next() > lag.end { lag.first } else { lag.next() }.unsigned_abs(),
+                end: lag.end.unsigned_abs(),
+            };
+            Ok(Some(self.read_lag(&self.admin, group).await?.partitions.iter().map(offsets).collect()))
+        })
+    }
+
     fn create_counter(&self) -> Option<Box<dyn DepthCounter>> {
         Some(Box::new(self.clone()))
     }

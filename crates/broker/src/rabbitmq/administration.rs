@@ -138,6 +138,10 @@ fn check_poison_protection(queue: &Queue) -> Option<Finding> {
 }
 
 impl Inspector for Administration {
+    fn delivers_in_order(&self) -> bool {
+        true
+    }
+
     fn create_counter(&self) -> Option<Box<dyn DepthCounter>> {
         Some(Box::new(QueueCounter::new(self.connect.clone(), "consign metrics")))
     }

@@ -7,7 +7,7 @@ use consign_core::route::DestinationName;
 use consign_rocketmq::admin::Admin;
 
 use super::{Topology, without_name_server};
-use crate::admin::{BrokerAdmin, Inspector, Lookup, Request};
+use crate::admin::{BrokerAdmin, GroupOffsets, Inspector, Lookup, Request};
 
 /// A cluster, and the topics and groups that it must have.
 #[derive(Clone, Debug)]
@@ -74,6 +74,25 @@ impl BrokerAdmin for Administration {
 }
 
 impl Inspector for Administration {
+    fn read_offsets<'a>(&'a self, group: &'a str) -> Request<'a, Option<Vec<GroupOffsets>>> {
+        Box::pin(async move {
+            let (Some(admin), Some(topic)) = (&self.admin, self.topic_of(group)) else { return Ok(None) };
+            let mut offsets = Vec::new();
+            for queues in admin.route(topic).await?.map(|route| route.queues).unwrap_or_default() {
+                let broker = &queues.broker;
+                let master =
+                    queues.master.as_ref().with_context(|| format!("broker {broker} has no master"))?;
+                for queue in 0..queues.read_queues {
+                    let next = admin.group_offset(master, group, topic, queue).await?.unwrap_or(0);
+                    let next = next.max(admin.first_offset(master, topic, queue).await?);
+                    let end = admin.end_offset(master, topic, queue).await?;
+                    offsets.push(GroupOffsets { partition: format!("{broker}/{queue}"), next, end });
+                }
+            }
+            Ok(Some(offsets))
+        })
+    }
+
     fn find_event<'a>(&'a self, group: &'a str, event_id: &'a str) -> Request<'a, Lookup> {
         Box::pin(async move {
             let (Some(admin), Some(topic)) = (&self.admin, self.topic_of(group)) else {

@@ -28,6 +28,7 @@ pub(crate) mod listing;
 mod page;
 mod row;
 pub(crate) mod sample;
+mod sent_index;
 mod state;
 mod survey;
 mod table;

@@ -134,7 +134,7 @@ impl<D: Backend> Outbox<D> {
     }
 }
 
-fn decode_outbox_row(row: &Row, prepared: &Prepared) -> Result<OutboxRow, sqlx::Error> {
+pub(super) fn decode_outbox_row(row: &Row, prepared: &Prepared) -> Result<OutboxRow, sqlx::Error> {
     let stored = decode_row(row, prepared)?;
     let created = stored.age_micros.map(|micros| Duration::from_micros(count(micros)));
     let sent = if prepared.shape.has("sent_at") { age(row, "sent_seconds")? } else { None };

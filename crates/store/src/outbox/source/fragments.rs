@@ -136,6 +136,21 @@ impl Fragments<'_> {
         ]
     }
 
+    /// Returns the fragments that read the sent rows in the order of the column `name`.
+    pub(super) fn position_fragments(&self, name: &Identifier) -> [(&'static str, String); 4] {
+        let is_serial = self.columns[name].numbered;
+        let order = |direction: &str| {
+            let columns = std::iter::once("@position").chain((!is_serial).then_some("@id_value"));
+            join(columns.map(|column| format!("{column} {direction}")), ", ")
+        };
+        [
+            ("position", qualified(name)),
+            ("position_time", if is_serial { "@timestamp(NULL)".into() } else { self.time(name) }),
+            ("position_ascending", order("ASC")),
+            ("position_descending", order("DESC")),
+        ]
+    }
+
     /// A value as text that [`bind_text`](super::key::bind_text) converts back.
     fn as_text(&self, name: &Identifier) -> String {
         let convert = if self.columns[name].kind == ColumnKind::Bytes { "hex" } else { "text" };

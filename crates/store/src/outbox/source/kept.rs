@@ -52,7 +52,7 @@ type Answer<'a, T> = BoxFuture<'a, Result<T, StoreError>>;
 #[derive(Debug)]
 pub(crate) struct KeptRows {
     /// The source table, and its retry table.
-    source: Intake,
+    pub(in crate::outbox) source: Intake,
     view: Outbox,
 }
 

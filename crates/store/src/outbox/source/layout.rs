@@ -11,6 +11,7 @@ use super::expression::{self, UNEVALUATED};
 use super::fragments::{CURSOR_PARTS, Fragments, sort_columns};
 use super::key::{ID_PARTS, KeyFormat, bind_text};
 use super::row::{Field, Found, Origin, text_fields};
+use super::sent_index::position_column;
 use super::table::SourceTable;
 use crate::driver::dialect::Dialect;
 use crate::driver::session::{Query, Session, query};
@@ -48,6 +49,8 @@ pub(super) struct Layout {
     /// False if the table's key has further columns, as that of a partitioned table has.
     pub(super) has_unique_id: bool,
     pub(super) reading: Reading,
+    /// The column by which continuous verification reads the sent rows.
+    pub(super) position: Option<Identifier>,
     /// Whether `source_read.sql` returns the columns `sequence_text` and `copy_failed`.
     pub(super) reads_sequence: bool,
     pub(super) reads_copy_failed: bool,
@@ -110,7 +113,9 @@ impl Layout {
         let inputs = expression::input_columns(&table, &actual, &on_update);
         let fragments =
             Fragments { table: &table, columns: &columns, on_update: &on_update, payload_needs_cast };
-        for (fragment, text) in fragments.write(&fields, &inputs) {
+        let position = position_column(&table, &columns, &indexes);
+        let of_position = position.iter().flat_map(|name| fragments.position_fragments(name));
+        for (fragment, text) in fragments.write(&fields, &inputs).into_iter().chain(of_position) {
             names.define(fragment, text);
         }
         // A validated name contains no quote.
@@ -134,6 +139,7 @@ impl Layout {
             key,
             has_unique_id,
             reading,
+            position,
             fields,
             inputs,
             names,

@@ -95,6 +95,9 @@ fn usual_flags(layout: &Layout, file: File, options: &[&str]) -> Option<Vec<(Fla
         sql::SOURCE_WAITING => {
             (keeps_rows && layout.reading.is_ordered).then(|| vec![(Flag::STATUS_NEW, true)])
         }
+        sql::SOURCE_SENT_NEWEST | sql::SOURCE_SENT_RANGE | sql::SOURCE_SENT_RANGE_COUNT => {
+            (keeps_rows && layout.position.is_some()).then(|| vec![(Flag::AFTER, true)])
+        }
         sql::SOURCE_HORIZON => (layout.sequence() == Sequence::Serial).then(Vec::new),
         _ => Some(Vec::new()),
     }

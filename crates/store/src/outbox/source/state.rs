@@ -43,7 +43,7 @@ const EXISTING_ROWS_MAX: u32 = 1_000_000;
 #[derive(Clone, Debug)]
 pub struct Intake {
     /// The retry table.
-    pub(super) outbox: Outbox,
+    pub(in crate::outbox) outbox: Outbox,
     pub(super) table: Arc<SourceTable>,
     /// The source table's definition and statements.
     pub(super) layout: Arc<Cached<Layout>>,

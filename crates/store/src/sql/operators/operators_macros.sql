@@ -15,6 +15,16 @@
 -- @define seek(direction, time, id)
 ("available_at", "event_id") {direction} ({time}, {id})
 
+-- The rows after one position in `idx_pending`, up to and including another.
+
+-- @define has_position
+@is_time("available_at") AND @usable_id("event_id")
+-- @define is_between_positions
+@has_position AND @seek_through(@timestamp(:last_due_at), :last_id)
+-- ? after: AND @seek(>, @timestamp(:due_at), :id)
+-- @define seek_through(time, id)
+"available_at" <= {time} AND ("available_at", "event_id") <= ({time}, {id})
+
 -- Whether an event names the destination, or names none and is routed there by its type; see operators/destination.rs.
 
 -- @define has_destination

@@ -8,6 +8,7 @@
 --   @set_sent, @set_failed and @set_retrying are assignments.
 --   @sort_columns, @cursor_values, @is_after_expanded, @is_page_row and the two that begin with `page` belong to a pass.
 --   @index_columns, @deciding_columns and @index_condition describe the index of the pending rows.
+--   Those that begin with `position` describe the column by which continuous verification reads the sent rows.
 
 -- The table's alias. A table with SQL expressions has its own name as the alias, by which their subqueries refer to the row.
 
@@ -162,6 +163,12 @@ CASE WHEN EXISTS (SELECT 1 FROM consign_copy AS any_link WHERE any_link.outbox =
 NOT COALESCE(@id_value IN (:held), FALSE)
 -- @define is_after
 (@sort_columns) > (@cursor_values)
+
+-- The rows after one position, up to and including another. An index on @position alone can serve this form.
+
+-- @define is_in_position_range
+@usable_id(@id_value) AND @position <= :last_position AND (@position < :last_position OR @id_value <= :last_id)
+-- ? after: AND @position >= :position AND (@position > :position OR @id_value > :id)
 
 -- A row's aggregate as bytes, which no collation confuses with another. NULL without an aggregate id.
 

@@ -4,6 +4,8 @@
 
 -- @define seek(direction, time, id)
 ("available_at" {direction} {time} OR ("available_at" = {time} AND "event_id" {direction} {id}))
+-- @define seek_through(time, id)
+("available_at" < {time} OR ("available_at" = {time} AND "event_id" <= {id}))
 -- @define id_between(first, last)
 "event_id" BETWEEN {first} AND {last} -- ? !id_uuid
 -- ? id_uuid: TRUE

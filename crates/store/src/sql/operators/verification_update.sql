@@ -1,0 +1,10 @@
+-- Purpose: replaces the stored verification of a consumer.
+-- Locks: the row.
+-- Index: primary key.
+-- Guards: `holder` is the version that the writer has read, so that a round cannot undo an operator's concurrent change.
+UPDATE "consign_process"
+SET "held_until" = @after(@utc_now, :duration),
+    "facts" = :facts,
+    "holder" = :holder
+WHERE "subject" = :subject
+    AND "holder" = :version;

@@ -1,0 +1,8 @@
+-- Purpose: counts the sent rows of a source table between two positions, and says whether further rows there are pending.
+-- Needs: source_table
+-- Locks: none.
+-- Index: the one on @position.
+SELECT COUNT(*) AS sent,
+    EXISTS (SELECT 1 FROM "append_only_table" AS @source WHERE @is_pending AND @is_in_position_range) AS has_unsent
+FROM "append_only_table" AS @source
+WHERE @is_sent AND @is_in_position_range;
