@@ -378,6 +378,34 @@ tests:
               summary: "shop: relays of outbox outbox exceed their leases, so events are published twice"
               runbook: docs/operations/runbooks.md#leasesexceeded
 
+  - name: missing events and a stalled verification alert, and unmatched events or a pause do not
+    interval: 1m
+    input_series:
+      - { series: 'consign_unapplied_events{job="shop",instance="a",consumer="points",kind="missing"}', values: "5x60" }
+      - { series: 'consign_unapplied_events{job="shop",instance="b",consumer="points",kind="missing"}', values: "5x60" }
+      - { series: 'consign_verified_timestamp_seconds{job="shop",consumer="points"}', values: "0x60" }
+      - { series: 'consign_unapplied_events{job="shop",consumer="sms",kind="unmatched"}', values: "9x60" }
+      - { series: 'consign_verified_timestamp_seconds{job="shop",consumer="sms"}', values: "0+60x60" }
+      - { series: 'consign_verified_timestamp_seconds{job="shop",consumer="mail"}', values: "0x60" }
+      - { series: 'consign_consumer_paused_seconds{job="shop",consumer="mail"}', values: "1+60x60" }
+      - { series: 'consign_verified_timestamp_seconds{job="shop",consumer="billing"}', values: "0x60" }
+    alert_rule_test:
+      - alertname: EventsNotApplied
+        eval_time: 1m
+        exp_alerts:
+          - exp_labels: { severity: page, job: shop, consumer: points, kind: missing }
+            exp_annotations:
+              summary: "shop: sent events are missing at consumer points (5)"
+              runbook: docs/operations/runbooks.md#eventsnotapplied
+      - { alertname: VerificationStalled, eval_time: 35m, exp_alerts: [] }
+      - alertname: VerificationStalled
+        eval_time: 45m
+        exp_alerts:
+          - exp_labels: { severity: ticket, job: shop, consumer: billing }
+            exp_annotations:
+              summary: "shop: consumer billing is no longer verified, so lost events would go unnoticed"
+              runbook: docs/operations/runbooks.md#verificationstalled
+
   - name: discrepancies raise one alert for all processes, until a run finds none
     interval: 1m
     input_series:

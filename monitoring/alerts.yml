@@ -209,6 +209,26 @@ groups:
           summary: "{{ $labels.job }}: the outcome of calls to provider {{ $labels.destination }} is unknown ({{ $value }})"
           runbook: docs/operations/runbooks.md#httpcallsindoubt
 
+      # Needs no `for`, because the verification has already waited for the consumer.
+      - alert: EventsNotApplied
+        expr: max by (job, consumer, kind) (consign_unapplied_events{kind=~"missing|overdue"}) > 0
+        labels: { severity: page }
+        annotations:
+          summary: "{{ $labels.job }}: sent events are {{ $labels.kind }} at consumer {{ $labels.consumer }} ({{ $value }})"
+          runbook: docs/operations/runbooks.md#eventsnotapplied
+
+      # A loss and a pause also stop the verified time, and have their own alerts.
+      - alert: VerificationStalled
+        expr: |
+          time() - max by (job, consumer) (consign_verified_timestamp_seconds) > 1800
+            unless on (job, consumer) consign_unapplied_events{kind=~"missing|overdue"} > 0
+            unless on (job, consumer) consign_consumer_paused_seconds > 0
+        for: 10m
+        labels: { severity: ticket }
+        annotations:
+          summary: "{{ $labels.job }}: consumer {{ $labels.consumer }} is no longer verified, so lost events would go unnoticed"
+          runbook: docs/operations/runbooks.md#verificationstalled
+
       - alert: Discrepancies
         expr: max by (job, check, kind) (consign_reconcile_discrepancies) > 0
         labels: { severity: ticket }

@@ -1,6 +1,7 @@
 //! Plumbing between consign's own crates. It is not part of the API, and may change in any release.
 
 use std::collections::BTreeSet;
+use std::hash::{DefaultHasher, Hash, Hasher};
 use std::time::Duration;
 
 use consign_broker::internal::{ResendFailure, WireMessage};
@@ -53,6 +54,22 @@ impl Sharing {
 /// Returns the age at which running processes purge markers, if they do.
 pub fn background_marker_retention(config: &Config) -> Option<Duration> {
     config.inbox.retention.filter(|_| config.settings().purges_markers && config.needs_markers())
+}
+
+/// Returns the interval of continuous verification, unless it is turned off.
+pub fn verification_interval(config: &Config) -> Option<Duration> {
+    Some(Duration::from_secs(config.settings().verify_seconds)).filter(|interval| !interval.is_zero())
+}
+
+/// Returns a number that changes with the routes, the bindings and the consumers' keys of these configs. It may also
+/// change with the release.
+pub fn routing_digest<'c>(configs: impl IntoIterator<Item = &'c Config>) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    for config in configs {
+        config.written.hash_routing(&mut hasher);
+        Sharing::of(config).names_outboxes.hash(&mut hasher);
+    }
+    hasher.finish()
 }
 
 /// Loads a config for a command that uses only its databases. The secrets of other servers may be missing.

@@ -111,6 +111,7 @@ pub(crate) fn read_reconcile(
             format!("{name:?} is already the name of a consumer's built-in check: choose another name");
         checker.reject(&format!("reconcile.check[{index}].name"), text);
     }
+    checker.seconds("reconcile.verify_seconds", raw.verify_seconds, 0..=600);
     let every = raw
         .every_minutes
         .map(|minutes| checker.within("reconcile.every_minutes", minutes, 1..=DAYS_MAX * 1440));

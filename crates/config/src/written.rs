@@ -4,6 +4,7 @@ mod settings;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
+use std::hash::{Hash, Hasher};
 
 use serde_json::Value;
 
@@ -60,6 +61,10 @@ const FIXED: [&str; 9] = [
 /// held.
 const FIXED_IN_EXCLUSIVE_MODE: [&str; 2] = ["relay.batch_rows", "relay.held_rows"];
 
+const ROUTING_KEYS_OF_DESTINATIONS: [&str; 6] =
+    ["bindings", "exchange", "other_exchange", "tags", "topic", "topics"];
+const ROUTING_KEYS_OF_CONSUMERS: [&str; 6] = ["applied", "events", "group", "key", "queue", "source"];
+
 impl Written {
     /// Flattens `raw` into key paths and values.
     pub fn of(raw: &Raw) -> Self {
@@ -95,6 +100,17 @@ impl Written {
         let others: BTreeMap<_, _> = other.outboxes.iter().map(|it| (&it.name, &it.values)).collect();
         let same = self.outboxes.iter().filter(|it| others.get(&it.name) == Some(&&it.values));
         same.map(|outbox| outbox.name.clone()).collect()
+    }
+
+    /// Hashes the keys that decide which consumer gets an event, and under which key it records the event.
+    pub(crate) fn hash_routing(&self, hasher: &mut impl Hasher) {
+        let decides = |(key, _): &(&String, &String)| {
+            let has_any = |names: &[&str]| key.split(['.', '[']).any(|part| names.contains(&part));
+            key.starts_with("route[")
+                || key.starts_with("destination.") && has_any(&ROUTING_KEYS_OF_DESTINATIONS)
+                || key.starts_with("consumer[") && has_any(&ROUTING_KEYS_OF_CONSUMERS)
+        };
+        self.values.iter().filter(decides).for_each(|entry| entry.hash(hasher));
     }
 
     /// Describes the outboxes that were added or removed, and lists the keys that have changed in the others.

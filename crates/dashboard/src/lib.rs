@@ -6,7 +6,8 @@
 //!   their health as a gauge.
 //! - HTTP: `server` accepts requests, `access` authenticates them, `pages` renders HTML, and `otlp` exports
 //!   telemetry.
-//! - Background work: `schedule` runs reconciliation, and `bulk` requeues dead letters in steps.
+//! - Background work: `schedule` runs reconciliation, `verification` checks new events, and
+//!   `bulk` requeues dead letters in steps.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -20,6 +21,7 @@ use consign::shutdown::Shutdown;
 use consign_config::internal::{DASHBOARD_CONNECTIONS, has_shards};
 use consign_config::parts::{self, Reach, Store};
 use consign_config::{Config, OutboxConfig};
+use consign_operations::internal::VerificationReport;
 use consign_operations::stuck::Groups;
 use consign_store::Database;
 use tokio::sync::OnceCell;
@@ -42,6 +44,7 @@ pub mod sampler;
 mod schedule;
 mod server;
 mod stalled;
+mod verification;
 
 use availability::Availability;
 use board::Board;
@@ -91,6 +94,8 @@ pub struct Dashboard {
     board: Board,
     history: History,
     schedule: Schedule,
+    /// The latest result of continuous verification for each consumer.
+    verification: Mutex<Vec<VerificationReport>>,
     collector: OnceLock<otlp::Exporter>,
 }
 
@@ -146,6 +151,7 @@ impl Dashboard {
             board: Board::new(&process_name(), part.command),
             history: History::default(),
             schedule: Schedule::default(),
+            verification: Mutex::default(),
             collector: OnceLock::new(),
         };
         if part.watches_outboxes {
@@ -218,6 +224,7 @@ impl Dashboard {
     /// Starts the tasks that coordinate with other processes: sharing metrics and history, and reconciling.
     pub fn join_others(self: &Arc<Self>, tasks: &mut JoinSet<()>) {
         tasks.spawn(history::record_periodically(Arc::clone(self)));
+        tasks.spawn(verification::run_continuously(Arc::clone(self)));
         if self.config.dashboard.is_some() {
             tasks.spawn(board::exchange_reports(Arc::clone(self)));
         }

@@ -46,6 +46,7 @@ mod payload;
 mod reconcile;
 mod search;
 mod task;
+mod verification;
 mod visit;
 
 use visit::{Answer, Failure, Visit};

@@ -101,6 +101,15 @@ impl Handler {
 impl Places {
     /// Opens all databases concurrently, waiting at most `timeout`.
     pub async fn open(config: &Arc<Config>, timeout: Duration) -> Self {
+        Self::open_with(config, None, timeout).await
+    }
+
+    /// Like [`Self::open`], but uses the connections of `store` for this service's own databases.
+    pub(crate) async fn open_with(
+        config: &Arc<Config>,
+        store: Option<&parts::Store>,
+        timeout: Duration,
+    ) -> Self {
         let neighbours = load_other_services(config);
         let others = neighbours.iter().filter_map(|(name, config)| Some((Some(name), config.as_ref().ok()?)));
         let services: Vec<_> = std::iter::once((None, config)).chain(others).collect();
@@ -108,6 +117,7 @@ impl Places {
         let mut senders = Vec::new();
         let mut receivers = Vec::new();
         for (&(neighbour, config), reader) in services.iter().zip(&readers) {
+            let store = store.filter(|_| neighbour.is_none());
             for outbox in config.outboxes.iter().filter(|_| neighbour.is_none() || config.produces()) {
                 senders.push(async move {
                     Sender {
@@ -115,12 +125,18 @@ impl Places {
                         neighbour: neighbour.cloned(),
                         config: Arc::clone(config),
                         outbox: outbox.clone(),
-                        store: query_within(timeout, reader.open(outbox)).await,
+                        store: match store {
+                            Some(store) => store.outbox(outbox).map_err(|error| failure(&error)),
+                            None => query_within(timeout, reader.open(outbox)).await,
+                        },
                     }
                 });
             }
             receivers.push(async move {
-                let inbox = query_within(timeout, parts::inbox_to_look(config)).await;
+                let inbox = match store {
+                    Some(store) => store.inbox(config).map_err(|error| failure(&error)),
+                    None => query_within(timeout, parts::inbox_to_look(config)).await,
+                };
                 let elsewhere = open_other_inboxes(config, timeout).await;
                 let inbox_of_service = |consumer: &str| {
                     marker_database(config, consumer).map_or(&inbox, |name| &elsewhere[name]).clone()

@@ -12,6 +12,7 @@
 //!   config.
 //! - A consumer's check combines `effects` (markers), `foreign` (records of the user's service) and `push`.
 //! - `recipient` says which events a consumer or handler expects, and `records` looks them up by index.
+//! - `continuous` checks only the new events, in running processes.
 //! - `key` pairs rows, `equality` compares values, `outcome` holds results, and [`repair`] makes safe
 //!   repairs.
 //! - `walk` scans one side, `sorted` sorts its keys, and `folder` stores finished work.
@@ -30,6 +31,7 @@ use consign_store::reconcile::NAMED_MAX;
 use crate::places::{self, Places, QueryError, Sender};
 
 mod consumer;
+pub(crate) mod continuous;
 mod declared;
 mod effects;
 mod equality;
@@ -169,8 +171,10 @@ impl<'r> Reconciler<'r> {
             }
             let keys = folder.inner(&number.to_string())?;
             let mut unverified = Unverified::default();
-            let outcome =
-                self.compare(name, &keys, &mut unverified).await.map_err(|error| format!("{error:#}"));
+            let outcome = self
+                .compare(name, history, &keys, &mut unverified)
+                .await
+                .map_err(|error| format!("{error:#}"));
             consign_failpoint::pass("reconcile.after_second_look");
             let named = outcome.as_ref().map_or(&[][..], |outcome| &outcome.named);
             let found = unverified
@@ -212,11 +216,12 @@ impl<'r> Reconciler<'r> {
     async fn compare(
         &self,
         name: &str,
+        home: &Database,
         folder: &Folder,
         unverified: &mut Unverified,
     ) -> anyhow::Result<Outcome> {
         match self.check(name)? {
-            Check::Consumer => Box::pin(consumer::check(self, name, folder, unverified)).await,
+            Check::Consumer => Box::pin(consumer::check(self, name, home, folder, unverified)).await,
             Check::Declared(check) => declared::check(self, check, folder).await,
             Check::Provider(destination) => provider::check(self, destination).await,
             Check::Unread(failure) => Err(failure.clone().into()),

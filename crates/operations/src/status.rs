@@ -18,7 +18,7 @@ use consign_store::status::{HeldDeliveries, InboxStatus};
 use serde::Serialize;
 use serde_json::Value;
 
-use crate::internal::is_unavailable;
+use crate::internal::{VerificationReport, is_unavailable};
 use crate::output::Exit;
 use crate::pause::{self, Pause};
 
@@ -65,6 +65,7 @@ pub struct ServiceStatus {
     /// The queues of the other consumers, if their broker has no entries in `queues` or `groups`.
     pub backlogs: Vec<BacklogRow>,
     pub checks: Vec<CheckRow>,
+    pub verification: Vec<VerificationReport>,
 }
 
 /// A problem that a running process reports.
@@ -162,7 +163,11 @@ async fn read_service(
     let pauses = pauses.into_iter().map(|pause| pause_row(config, pause, notes)).collect();
     let pushes = consumers::separate_pushes(config, store, outboxes, notes).await?;
     let (external, backlogs) = consumers::read_backlogs(config, &queues, notes).await;
+    let (verification, failure) = VerificationReport::read_all(config, &store.home).await;
+    // The problems are in the same table, so this needs no further right.
+    notes.has_failure |= failure.is_some_and(|error| !is_missing(&error));
     Ok(ServiceStatus {
+        verification,
         problems: problems.iter().map(problem_row).collect(),
         pauses,
         inbox: inbox_row(inbox, &pushes),

@@ -8,7 +8,7 @@ use consign::shutdown::{Shutdown, shutdown};
 use consign_config::parts::{self, Store};
 use consign_config::{Config, ConfigArguments};
 use consign_operations::age;
-use consign_operations::internal::{Hold, Risk, review_repairs};
+use consign_operations::internal::{Hold, Risk, accept_losses, check_reported, review_repairs};
 use consign_operations::output::{self, Exit, Form, Progress};
 use consign_operations::reconcile::repair::{self, REPAIRS_MAX};
 use consign_operations::reconcile::{self, Checked, Options, Reconciler};
@@ -24,7 +24,8 @@ use report::Repaired;
 #[command(
     after_help = "Examples:\n  consign reconcile\n  consign reconcile --check points-award --grace 0s --json\n  \
          consign reconcile --continue\n  consign reconcile --repair\n  consign reconcile --repair --yes \
-         --note TICKET-812\n  consign reconcile --history\n\nEach consumer has a check that compares its \
+         --note TICKET-812\n  consign reconcile --reported --repair\n  consign reconcile --accept points-award \
+         --note TICKET-813\n  consign reconcile --history\n\nEach consumer has a check that compares its \
          sent events (left side) with its deduplication records (right side). [[reconcile.check]] adds \
          checks of business rows and balances. A key is `missing` if only the left side has it, `extra` if \
          only the right side has it, and `different` if the values differ.\n\nExit codes: 0 no \
@@ -59,6 +60,12 @@ pub struct Arguments {
     /// With --repair: also send the events that are held back because of this risk. May be repeated.
     #[arg(long = "allow", value_name = "RISK", value_delimiter = ',', requires = "repair")]
     allowed: Vec<Risk>,
+    /// Check only the events that `consign status` reports as missing or overdue, instead of scanning the tables.
+    #[arg(long, conflicts_with_all = ["continues", "grace", "history"])]
+    reported: bool,
+    /// Accept the loss of the events that `consign status` reports for this consumer, instead of starting a run.
+    #[arg(long, value_name = "CONSUMER", conflicts_with_all = ["checks", "repair", "reported", "continues", "grace", "history"])]
+    accept: Option<String>,
     /// List recent runs instead of starting one.
     #[arg(long, conflicts_with_all = ["repair", "continues", "grace", "rows_per_second"])]
     history: bool,
@@ -90,14 +97,22 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
         report::print_history(&store.home, &options.checks, form).await?;
         return Ok(Exit::Fine);
     }
+    if let Some(consumer) = &arguments.accept {
+        let accepted = accept_losses(&store.home, consumer, &arguments.actor.audit()).await?;
+        report::print_accepted(consumer, accepted, form)?;
+        return Ok(Exit::Fine);
+    }
     let progress = Mutex::new(Progress::start());
     let on_progress = |line| progress.lock().unwrap_or_else(PoisonError::into_inner).update(|| line);
     let reconciler = Reconciler::open(&config, options, &on_progress).await;
     let (trigger, mut stop) = shutdown();
     signals::watch_between_steps(trigger)?;
     let all = tokio::select! {
-        all = Box::pin(reconciler.run(&store.home)) => all?,
-        () = stop.requested() => anyhow::bail!("stopped: run the same command with --continue to resume"),
+        all = Box::pin(reconciler.run(&store.home)), if !arguments.reported => all?,
+        all = Box::pin(check_reported(&reconciler, &store.home)), if arguments.reported => all,
+        () = stop.requested() => {
+            anyhow::bail!("stopped: run the same command {}", if arguments.reported { "again" } else { "with --continue to resume" })
+        }
     };
     let (repairs, repair_exit) = if arguments.repair {
         arguments.repair(&reconciler, &store, &all, &mut stop).await
@@ -123,9 +138,10 @@ impl Arguments {
                     .into(),
             );
         }
-        if let Some(unknown) = self.checks.iter().find(|name| !checks.contains(name)) {
+        if let Some(unknown) = self.checks.iter().chain(&self.accept).find(|name| !checks.contains(name)) {
             return Err(format!(
-                "there is no check {unknown:?}: use --check with one of {}",
+                "there is no check {unknown:?}: use {} with one of {}",
+                if self.accept.is_some() { "--accept" } else { "--check" },
                 checks.join(", ")
             ));
         }
@@ -157,7 +173,8 @@ impl Arguments {
             ));
             return (Vec::new(), Some(Exit::Failed));
         }
-        let refusal = repair::refusal(all, &plan).filter(|_| !self.force);
+        // The reported events are not a share of any total.
+        let refusal = repair::refusal(all, &plan).filter(|_| !self.force && !self.reported);
         if all.iter().flat_map(|checked| &checked.outcome).any(|outcome| outcome.named.len() >= REPAIRS_MAX) {
             output::print_note(format_args!(
                 "one run makes at most {REPAIRS_MAX} repairs for a check: run the command again, or use `consign replay`"

@@ -58,7 +58,7 @@ pub const WAIT_LIMIT: Duration = Duration::from_secs(40);
 
 /// The SQLite database and the embedded queue, in a deployment's folder.
 const SQLITE_FILE: &str = "points.db";
-const QUEUE_FILE: &str = "queue.db";
+pub const QUEUE_FILE: &str = "queue.db";
 
 /// The kinds of database that a deployment can have.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -28,6 +28,7 @@ mod status;
 mod stuck;
 mod trace;
 mod undone_writes;
+mod verification;
 
 /// Runs each test on MySQL with RabbitMQ, and on SQLite with the embedded queue.
 ///

@@ -22,7 +22,10 @@ sections! {
     }
 
     pub struct RawReconcile {
-        /// Running processes repeat each check this long after its last run, one process at a time.
+        /// Running processes [verify the new events](../operations/reconcile.md#continuous-verification) of each
+        /// consumer at this interval, up to 600. 0 turns that off.
+        pub verify_seconds: u64 = 60,
+        /// Running processes repeat each full check this long after its last run, one process at a time.
         pub every_minutes: Option<u64>,
         /// Rows younger than this are not checked.
         pub grace_seconds: u64 = 900,

@@ -21,6 +21,8 @@ pub struct Settings {
     pub push_outbox: Option<String>,
     /// `inbox.background_purge`.
     pub purges_markers: bool,
+    /// `reconcile.verify_seconds`.
+    pub verify_seconds: u64,
     /// Whether an `[[outbox]]` entry has `each`.
     pub has_each: bool,
     /// Whether the config sets `relay.held_bytes`.
@@ -61,6 +63,7 @@ impl Settings {
                 .map_or(0, |store| store.server_connections.try_into().unwrap_or(u32::MAX)),
             push_outbox: raw.inbox.push_outbox.clone(),
             purges_markers: raw.inbox.background_purge,
+            verify_seconds: raw.reconcile.verify_seconds,
             sets_poll_max: raw.relay.poll_max_milliseconds.is_some(),
             listen_channel: raw.relay.listen_channel.clone(),
             has_leader: raw.relay.mode == "exclusive" || has_source_table,

@@ -32,6 +32,8 @@ catalog! {
     DEAD_QUEUE_MESSAGES = "consign_dead_queue_messages" "Messages in the dead-letter queue to which the broker moves the consumer's messages.";
     QUEUE_CONSUMERS = "consign_queue_consumers" "Consumers connected to the queue, across all processes.";
     QUEUE_PARTITIONS = "consign_queue_partitions" "Partitions in which the consumer's group is late, or has lost records.";
+    UNAPPLIED = "consign_unapplied_events" "Sent events that the consumer has passed and has no record of, by kind.";
+    VERIFIED = "consign_verified_timestamp_seconds" "Unix time up to which the events that were sent to the consumer are verified.";
     DISCREPANCIES = "consign_reconcile_discrepancies" "Discrepancies found by the last complete run of a reconciliation check.";
     RECONCILED = "consign_reconcile_finished_timestamp_seconds" "Unix time at which the last complete run of a reconciliation check ended; 0 before the first.";
     RECONCILE_INTERVAL = "consign_reconcile_interval_seconds" "Configured interval between runs of a reconciliation check.";

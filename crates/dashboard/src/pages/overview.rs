@@ -13,7 +13,7 @@ use serde_json::json;
 
 use super::parts::{Level, equivalent_command, format_duration, format_number};
 use super::visit::Visit;
-use super::{alerts, charts, flow, frame};
+use super::{alerts, charts, flow, frame, verification};
 use crate::board::Figures;
 use crate::lock;
 use crate::reply::Reply;
@@ -25,7 +25,8 @@ const WORTH_SHOWING_SECONDS: f64 = 5.0;
 pub fn show(visit: &Visit<'_>) -> Reply {
     let dashboard = &visit.site.dashboard;
     let figures = dashboard.board.figures();
-    let problems = alerts::render_alerts(visit, &figures);
+    let (mut problems, verified) = verification::render(visit);
+    problems.extend(alerts::render_alerts(visit, &figures));
     // Without any numbers, or during an outage, the absence of alerts proves nothing.
     let is_known = figures.sum(EVENTS, &[]).or(figures.sum(INBOX_OPEN, &[])).is_some()
         && lock(&dashboard.outages).is_empty();
@@ -34,6 +35,7 @@ pub fn show(visit: &Visit<'_>) -> Reply {
             (Level::Good.notice(visit.live_value("quiet", visit.say("Nothing needs attention.", "一切正常，没有需要处理的事项。"))))
         }
         @for problem in problems { (problem) }
+        @for line in verified { (line) }
         (charts::render_section(visit))
         h2 { (visit.say("Now", "当前")) }
         div.steps { (render_outboxes(visit, &figures)) (render_destinations(visit, &figures)) (render_consumers(visit, &figures)) }

@@ -1,16 +1,30 @@
 //! The built-in check of a consumer. It combines the comparisons that apply to the consumer and to its push handler.
 
+use std::collections::HashSet;
+use std::time::Duration;
+
+use consign_core::internal::verification::Progress;
+use consign_store::Database;
+use tokio::time::{Instant, sleep};
+
+use super::continuous::losses::Reported;
+use super::continuous::queue::QueueReader;
 use super::effects::{self, Scope, may_be_queued};
 use super::folder::Folder;
-use super::outcome::{Discrepancy, Outcome, Place, Unverified};
-use super::records::{NotVerified, Recipient};
+use super::outcome::{Discrepancy, Origin, Outcome, Place, Unverified};
+use super::records::{EVENTS_MAX, NotVerified, Recipient};
 use super::{Reconciler, foreign, push};
 use crate::places::Receiver;
+
+/// How long a consumer group gets to pass its topic's current end. Kafka's clients commit every five seconds by default.
+const CATCH_UP_TIME: Duration = Duration::from_secs(10);
+const OFFSET_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Checks the consumer `name`, and adds what it cannot verify to `unverified`.
 pub async fn check(
     run: &Reconciler<'_>,
     name: &str,
+    home: &Database,
     folder: &Folder,
     unverified: &mut Unverified,
 ) -> anyhow::Result<Outcome> {
@@ -21,21 +35,24 @@ pub async fn check(
         if let Some(deleted) = senders.iter().find_map(|(_, sender)| NotVerified::of_outbox(sender)) {
             unverified.add_reason(deleted.reason);
         }
-        match recipient.receiver() {
-            Some(_) if senders.is_empty() => unverified.add_reason(
+        if recipient.receiver().is_some() && senders.is_empty() {
+            unverified.add_reason(
                 "the outbox that feeds the queue is unknown: add the producer's config under [database.NAME]"
                     .into(),
-            ),
-            Some(receiver) => {
-                outcome = Some(check_queue(run, recipient, receiver, folder, unverified).await?);
-            }
-            None => {
-                let pushes = push::check(run, recipient, folder, unverified).await?;
-                match &mut outcome {
-                    Some(outcome) => outcome.add_findings(pushes),
-                    None => outcome = Some(pushes),
-                }
-            }
+            );
+            continue;
+        }
+        let reported = Reported::read(home, recipient).await?;
+        let mut unaccepted = recipient.clone();
+        unaccepted.since = recipient.since.max(reported.accepted_until());
+        let mut own = match recipient.receiver() {
+            Some(receiver) => check_queue(run, &unaccepted, receiver, folder, unverified).await?,
+            None => push::check(run, &unaccepted, folder, unverified).await?,
+        };
+        own.add_reported(Box::pin(reported.discrepancies(run, recipient)).await?);
+        match &mut outcome {
+            Some(outcome) => outcome.add_findings(own),
+            None => outcome = Some(own),
         }
     }
     Ok(outcome.unwrap_or_default())
@@ -51,7 +68,7 @@ async fn check_queue(
     let mut outcome = if recipient.is_foreign() {
         let compared = foreign::check(run, recipient, folder, unverified).await?;
         if recipient.has_markers() {
-            let scope = Scope { missing: false, extra: compared.derives_all_keys };
+            let scope = Scope { missing: false, extra: compared.derives_all_keys, since: recipient.since };
             let mut outcome = effects::check(run, receiver, scope, folder).await?;
             outcome.add_findings(compared.outcome);
             outcome
@@ -59,7 +76,8 @@ async fn check_queue(
             compared.outcome
         }
     } else {
-        effects::check(run, receiver, Scope { missing: true, extra: true }, folder).await?
+        effects::check(run, receiver, Scope { missing: true, extra: true, since: recipient.since }, folder)
+            .await?
     };
     // Messages of which the consumer has no record may still be in its queue. The broker is asked about the
     // first, and its answer is applied to all.
@@ -67,10 +85,55 @@ async fn check_queue(
     if let Some(first) = first
         && let Some(why) = may_be_queued(receiver, first).await
     {
-        for found in outcome.named.iter_mut().filter(|found| found.is_lost()) {
+        let passed = if catches_up(receiver).await {
+            still_absent(run, recipient, &outcome).await?
+        } else {
+            HashSet::new()
+        };
+        for found in
+            outcome.named.iter_mut().filter(|found| found.is_lost() && !passed.contains(&found.origin))
+        {
             found.place = Some(Place::Queued);
             found.detail.clone_from(&why);
         }
     }
     Ok(outcome)
+}
+
+/// Returns whether the consumer's group soon passes all that its topic holds now. A busy topic always has a lag.
+async fn catches_up(receiver: &Receiver) -> bool {
+    let mut queue = QueueReader::default();
+    let Ok(first @ Progress::Offsets { in_order: true, .. }) = queue.read_queue(receiver).await else {
+        return false;
+    };
+    let deadline = Instant::now() + CATCH_UP_TIME;
+    while Instant::now() < deadline {
+        sleep(OFFSET_POLL_INTERVAL).await;
+        if queue.read_queue(receiver).await.is_ok_and(|now| now.has_passed(&first)) {
+            return true;
+        }
+    }
+    false
+}
+
+/// Looks up the lost events again, and returns those that still have no record.
+async fn still_absent(
+    run: &Reconciler<'_>,
+    recipient: &Recipient,
+    outcome: &Outcome,
+) -> anyhow::Result<HashSet<Origin>> {
+    let records = recipient.open().await?;
+    let mut absent = HashSet::new();
+    for (number, _) in run.senders_of(recipient) {
+        let is_lost_here = |found: &&Discrepancy| {
+            found.is_lost() && matches!(found.origin, Origin::Event(of, _) if of == number)
+        };
+        let ids: Vec<&str> =
+            outcome.named.iter().filter(is_lost_here).filter_map(Discrepancy::event_id).collect();
+        for ids in ids.chunks(EVENTS_MAX) {
+            let found = foreign::discrepancies_of(run, &records, number, ids).await?;
+            absent.extend(found.into_iter().map(|found| found.origin));
+        }
+    }
+    Ok(absent)
 }

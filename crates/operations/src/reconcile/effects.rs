@@ -41,6 +41,8 @@ const BATCH: u32 = 256;
 pub struct Scope {
     pub missing: bool,
     pub extra: bool,
+    /// Events that were created earlier, in Unix microseconds, need no marker.
+    pub since: Option<i64>,
 }
 
 /// Checks the consumer `receiver` against all outboxes. `folder` keeps the work, so that a run can resume.
@@ -62,10 +64,9 @@ pub async fn check(
     let kept = if has_other_producers { Some(Duration::ZERO) } else { events_kept(&senders) };
     let markers = [markers(receiver, Window { grace, kept }).await?];
     let window = Window { grace, kept: receiver.config.inbox.retention };
-    let since = run.config.reconcile.since.get(name).copied();
     let events: Vec<Segment> = senders
         .iter()
-        .map(|&sender| events(sender, receiver, window, since))
+        .map(|&sender| events(sender, receiver, window, scope.since))
         .collect::<anyhow::Result<_>>()?;
     // Scan markers first. Each marker's event was committed earlier, so the second scan cannot miss it.
     let right = run.walk(&format!("{name}, markers"), &markers, folder.inner("right")?).await?;

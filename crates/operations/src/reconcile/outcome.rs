@@ -1,5 +1,6 @@
 //! The result of a check.
 
+use std::collections::{HashMap, HashSet};
 use std::sync::PoisonError;
 
 use consign_store::diagnostic::counted;
@@ -106,6 +107,25 @@ impl Outcome {
         self.counts.unjudged += other.counts.unjudged;
         for found in other.named {
             self.list(found);
+        }
+    }
+
+    /// Adds the events that continuous verification has reported. The scans skip recent events, and do not know whether
+    /// the consumer has passed the others.
+    pub(super) fn add_reported(&mut self, reported: Vec<Discrepancy>) {
+        // If the list is cut, an event that is not in it may already be counted.
+        let lists_all_losses = self.named.len() < REPAIRS_MAX;
+        let listed: HashMap<Origin, usize> =
+            self.named.iter().enumerate().map(|(index, found)| (found.origin.clone(), index)).collect();
+        let mut keys: HashSet<String> = self.named.iter().map(|found| found.key.clone()).collect();
+        for found in reported {
+            if let Some(&index) = listed.get(&found.origin) {
+                self.named[index].place = found.place;
+                self.named[index].detail = found.detail;
+            } else if lists_all_losses && keys.insert(super::key::shown(&found.key).to_owned()) {
+                self.counts.unjudged = self.counts.unjudged.saturating_sub(1);
+                self.add(found);
+            }
         }
     }
 

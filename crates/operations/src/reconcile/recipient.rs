@@ -24,7 +24,7 @@ pub(crate) struct Recipient {
     pub check: String,
     role: Role,
     /// Events that were created earlier, in Unix microseconds, need no record.
-    since: Option<i64>,
+    pub since: Option<i64>,
 }
 
 #[derive(Clone)]

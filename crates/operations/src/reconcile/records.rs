@@ -6,12 +6,12 @@ use std::fmt;
 
 use consign_config::parts;
 use consign_core::event::{Event, EventId};
+pub(crate) use consign_core::internal::verification::Record;
 use consign_core::ports::StoreError;
 use consign_store::Database;
 use consign_store::internal::KeyLookup;
 use consign_store::retention::OnSent;
 use consign_store::walk::{Rows, TableWalk};
-use serde::{Deserialize, Serialize};
 
 use super::TIMEOUT;
 pub(crate) use super::recipient::{Expectation, Recipient};
@@ -20,20 +20,6 @@ use crate::trace::judge::{ConsumerState, state_of};
 
 /// Maximum number of events in one lookup.
 pub(crate) const EVENTS_MAX: usize = 500;
-
-/// What a recipient has recorded about an event.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub(crate) enum Record {
-    /// A record has the key that the config derives, and is not known to be another event's.
-    Applied,
-    /// Only a marker's event id matches, because the key is computed in code or was changed.
-    AppliedUnderOtherKey,
-    /// Another event has applied the key, or the message is stale, parked or a dead letter in the database.
-    Accounted,
-    Absent,
-    /// No key can be derived from the event, and nothing else was found.
-    Unmatchable,
-}
 
 /// Why a recipient's events cannot be verified.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -282,15 +268,6 @@ struct Search<'e> {
     event: &'e Event,
     message_id: String,
     record: Record,
-}
-
-impl Record {
-    pub const fn is_found(self) -> bool {
-        match self {
-            Self::Applied | Self::AppliedUnderOtherKey | Self::Accounted => true,
-            Self::Absent | Self::Unmatchable => false,
-        }
-    }
 }
 
 fn pending<'s, 'e>(searches: &'s mut [Search<'e>]) -> Vec<&'s mut Search<'e>> {

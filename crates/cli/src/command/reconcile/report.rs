@@ -10,6 +10,7 @@ use consign_operations::output::{self, Form, Table};
 use consign_operations::reconcile::repair::Repair;
 use consign_operations::reconcile::{Checked, Place, Reconciler};
 use consign_store::Database;
+use consign_store::diagnostic::counted;
 use consign_store::reconcile::{Counts, NAMED_MAX};
 use serde_json::{Value, json};
 
@@ -166,4 +167,14 @@ fn table_from_json(keys: &[&str], lines: &[Value]) -> Table {
         }));
     }
     table
+}
+
+pub fn print_accepted(consumer: &str, events: u64, form: Form) -> std::io::Result<()> {
+    if form == Form::Json {
+        output::print_json(&json!({ "consumer": consumer, "accepted": events }))
+    } else if events == 0 {
+        output::print(format_args!("{consumer}: no event is reported as missing or overdue\n"))
+    } else {
+        output::print(format_args!("{consumer}: accepted the loss of {}\n", counted(events, "event")))
+    }
 }

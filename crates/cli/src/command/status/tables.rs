@@ -1,6 +1,6 @@
 //! Prints a status as tables. Their headings are the keys of the JSON document.
 
-use consign_operations::internal::{OutboxesStatus, ServiceStatus, Status};
+use consign_operations::internal::{OutboxesStatus, ServiceStatus, Status, VerificationReport};
 use consign_operations::output::{self, Style, Table};
 use serde_json::{Value, json};
 
@@ -14,8 +14,21 @@ pub fn print(status: Status) -> anyhow::Result<()> {
     print_brokers(&service)?;
     let checks = ["check", "result", "age_seconds", "missing", "extra", "different", "error"];
     print_rows(&checks, &json!(service.checks))?;
+    print_verification(&service.verification)?;
     for note in status.notes.texts() {
         output::print(format!("note: {}\n", output::printable(note)))?;
+    }
+    Ok(())
+}
+
+/// Prints one line for each consumer. The result of a push handler follows that of its consumer's queue.
+fn print_verification(reports: &[VerificationReport]) -> anyhow::Result<()> {
+    for reports in
+        reports.chunk_by(|queue, next| next.consumer.strip_suffix(":pushed") == Some(&queue.consumer))
+    {
+        let results: Vec<String> = reports.iter().map(ToString::to_string).collect();
+        let line = format!("{}: {}", reports[0].consumer, results.join("; its handler: "));
+        output::print(format!("{}\n", output::printable(&line)))?;
     }
     Ok(())
 }

@@ -1,0 +1,92 @@
+//! Runs the rounds of continuous verification, and keeps its results for the metrics and the overview.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use consign::metrics::catalog::{UNAPPLIED, VERIFIED};
+use consign_config::internal::{has_shards, verification_interval};
+use consign_operations::internal::{VerificationReport, Verifier};
+use tokio::time::{Instant, sleep, sleep_until};
+
+use crate::{Dashboard, Deployment, lock, real};
+
+/// How soon the verification follows a reload, and so releases the connections of a removed outbox.
+const RELOAD_POLL: Duration = Duration::from_secs(1);
+/// Interval for reading the results, which another process may have stored.
+const RESULTS_POLL: Duration = Duration::from_secs(15);
+
+pub async fn run_continuously(dashboard: Arc<Dashboard>) {
+    let config = &dashboard.config;
+    if config.consumers.is_empty()
+        && config.direct_consumers().next().is_none()
+        && config.neighbours.is_empty()
+    {
+        return;
+    }
+    // With shards, the relays share their connections once they have started.
+    while has_shards(config) && !dashboard.health.has_started() {
+        sleep(RELOAD_POLL).await;
+    }
+    loop {
+        let deployment = dashboard.deployment();
+        let reloaded = async {
+            while Arc::ptr_eq(&deployment, &dashboard.deployment()) {
+                sleep(RELOAD_POLL).await;
+            }
+        };
+        tokio::select! {
+            () = reloaded => {}
+            () = Box::pin(follow(&dashboard, &deployment)) => sleep(RESULTS_POLL).await,
+        }
+    }
+}
+
+/// Returns only if the databases cannot be opened.
+async fn follow(dashboard: &Dashboard, deployment: &Deployment) {
+    let config = &deployment.config;
+    let Ok(store) = deployment.store().await else { return };
+    let interval = verification_interval(config);
+    let mut verifier =
+        interval.map(|interval| (Verifier::new(config, store, &dashboard.id, interval), interval));
+    let mut next_round = Instant::now();
+    let mut is_failing = false;
+    loop {
+        let mut wake_at = Instant::now() + RESULTS_POLL;
+        if let Some((verifier, interval)) = &mut verifier {
+            if Instant::now() >= next_round {
+                next_round = Instant::now() + *interval;
+                let error = verifier.run_round().await.err().map(|error| format!("{error:#}"));
+                if error.is_some() && !is_failing {
+                    tracing::info!(error, "this process cannot store verification results; delivery goes on");
+                }
+                is_failing = error.is_some();
+            }
+            wake_at = wake_at.min(next_round);
+        }
+        if dashboard.is_exported() {
+            let (reports, failure) = VerificationReport::read_all(config, &store.home).await;
+            // After a failure the gauges keep their values, so that the verified time shows the stall.
+            if failure.is_none() {
+                export(dashboard, &reports);
+            }
+            *lock(&dashboard.verification) = reports;
+        }
+        sleep_until(wake_at).await;
+    }
+}
+
+fn export(dashboard: &Dashboard, reports: &[VerificationReport]) {
+    for report in reports {
+        let consumer = ("consumer", report.consumer.as_str());
+        let verified = report.verified_until;
+        dashboard.registry.gauge(VERIFIED, &[consumer]).set(verified.map(|time| real(time.as_secs())));
+        for (kind, events) in
+            [("missing", report.missing), ("overdue", report.overdue), ("unmatched", report.unmatched)]
+        {
+            dashboard
+                .registry
+                .gauge(UNAPPLIED, &[consumer, ("kind", kind)])
+                .set(verified.map(|_| real(events)));
+        }
+    }
+}

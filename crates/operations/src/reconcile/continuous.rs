@@ -1,0 +1,342 @@
+//! Continuous verification: runs the rounds of `consign_core`'s engine against the databases and brokers of a config.
+//!
+//! - `outbox` reads the sent events once for all consumers, and `queue` reads a consumer's progress.
+//! - `stored` keeps each consumer's state in the database of `[store]`, so any process can run the next round.
+//! - `report` turns that state into a line for operators, and `losses` lists and accepts the reported events.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use consign_config::Config;
+use consign_config::internal::routing_digest;
+use consign_config::parts::Store;
+use consign_core::internal::verification::{Progress, Round, Settings, Verification};
+use consign_store::Database;
+use consign_store::internal::VerificationEntry;
+use futures_util::future::join_all;
+use futures_util::{StreamExt, stream};
+use tokio::time::Instant;
+
+use super::TIMEOUT;
+use super::records::{Recipient, Records};
+use crate::places::{self, Places};
+
+pub mod losses;
+mod outbox;
+pub(super) mod queue;
+pub mod report;
+mod stored;
+
+use outbox::{Clock, ConsumerView, OutboxReader, SharedReads, Unreadable};
+use queue::{QueueError, QueueReader};
+use stored::Stored;
+
+/// While something is not verified, everything is opened again after this many rounds, to notice a new index.
+const ROUNDS_UNTIL_REOPENING: u32 = 5;
+/// The number of outboxes whose newest event is looked up at a time, so that one that hangs does not delay the others.
+const CONCURRENT_OUTBOXES: usize = 4;
+/// The spans of one consumer, which its outboxes share.
+const SPANS_MAX: usize = 4096;
+
+/// Verifies the consumers of one config.
+pub struct Verifier {
+    config: Arc<Config>,
+    store: Store,
+    /// The id under which this process holds leases.
+    holder: String,
+    interval: Duration,
+    /// `None` while other processes run the rounds.
+    opened: Option<Opened>,
+}
+
+struct Opened {
+    routing: u64,
+    outboxes: Vec<OutboxReader>,
+    consumers: Vec<Consumer>,
+    /// Why the config of a neighbour, and so its outboxes, cannot be read.
+    unread_config: Option<String>,
+    rounds_with_problems: u32,
+}
+
+struct Consumer {
+    recipient: Recipient,
+    records: Option<Records>,
+    queue: QueueReader,
+}
+
+/// The right to run one consumer's next round.
+struct Turn {
+    name: String,
+    entry: VerificationEntry,
+    stored: Stored,
+    clock: Clock,
+}
+
+/// A round in progress.
+struct Running<'a> {
+    turn: &'a mut Turn,
+    recipient: Recipient,
+    records: Records,
+    round: Round,
+}
+
+impl Verifier {
+    /// Uses the connections of `store` for the config's own databases.
+    pub fn new(config: &Arc<Config>, store: &Store, holder: &str, interval: Duration) -> Self {
+        Self {
+            config: Arc::clone(config),
+            store: store.clone(),
+            holder: holder.into(),
+            interval,
+            opened: None,
+        }
+    }
+
+    /// Runs a round for each consumer that is due and that no other process verifies. Fails only if the state cannot be
+    /// read or stored. All other problems become part of that state.
+    pub async fn run_round(&mut self) -> anyhow::Result<()> {
+        let deadline = Instant::now() + self.interval * 3 / 4;
+        let mut turns = Vec::new();
+        for name in report::verifiable_names(&self.config) {
+            turns.extend(self.take_turn(name).await?);
+        }
+        if turns.is_empty() {
+            self.opened = None;
+            return Ok(());
+        }
+        let routing = routing_of(&self.config);
+        let is_current =
+            |it: &Opened| it.routing == routing && it.rounds_with_problems < ROUNDS_UNTIL_REOPENING;
+        let mut opened = match self.opened.take().filter(is_current) {
+            Some(opened) => opened,
+            None => Opened::new(
+                &Box::pin(Places::open_with(&self.config, Some(&self.store), TIMEOUT)).await,
+                routing,
+            ),
+        };
+        let before: Vec<_> =
+            turns.iter().map(|turn| turn.stored.report(&turn.name, turn.entry.now)).collect();
+        Box::pin(self.run_turns(&mut opened, &mut turns, deadline)).await;
+        opened.rounds_with_problems += u32::from(turns.iter().any(|turn| turn.stored.needs_attention()));
+        self.opened = Some(opened);
+        for (Turn { name, entry, stored, .. }, before) in turns.into_iter().zip(before) {
+            let report = stored.report(&name, entry.now);
+            if stored.write(entry, &self.store.home, None).await? {
+                report.log_change(&before);
+            }
+            // Another process may have the rights that this one lacks.
+            if stored.has_failed {
+                hold_lease(&self.store.home, &name, &self.holder, Duration::ZERO).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// The lease keeps a consumer with one process, so that processes with different configs do not alternate.
+    async fn take_turn(&self, name: String) -> anyhow::Result<Option<Turn>> {
+        if !hold_lease(&self.store.home, &name, &self.holder, self.interval * 3 / 2).await? {
+            return Ok(None);
+        }
+        let (entry, stored) = Stored::read(&self.store.home, &name).await?;
+        let clock = Clock::starting_at(entry.now);
+        // Evidence is counted in rounds, so restarts and reloads must not add rounds.
+        let is_early = entry.now.abs_diff(stored.checked_at) < self.interval * 3 / 4;
+        Ok((!is_early).then_some(Turn { name, entry, stored, clock }))
+    }
+
+    async fn run_turns(&self, opened: &mut Opened, turns: &mut [Turn], deadline: Instant) {
+        let Opened { routing, outboxes, consumers, unread_config, .. } = opened;
+        let settings = Settings {
+            interval: self.interval,
+            grace: self.config.reconcile.grace,
+            is_foreign: false,
+            spans_max: (SPANS_MAX / outboxes.len().max(1)).clamp(16, 256),
+        };
+        let mut consumers: Vec<&mut Consumer> = consumers.iter_mut().collect();
+        let mut beginning = Vec::new();
+        for turn in turns {
+            turn.stored.begin_round(*routing, turn.entry.now, self.interval);
+            turn.stored.problem.clone_from(unread_config);
+            if let Some(index) = consumers.iter().position(|it| it.recipient.name == turn.name) {
+                beginning.push(consumers.swap_remove(index).begin(turn, settings));
+            }
+        }
+        let mut running: Vec<Running<'_>> = join_all(beginning).await.into_iter().flatten().collect();
+
+        let mut starting = Vec::new();
+        for outbox in
+            outboxes.iter_mut().filter(|it| running.iter().any(|run| run.recipient.reads_from(&it.sender)))
+        {
+            starting.push(Box::pin(outbox.begin_round(self.config.reconcile.rows_per_second)));
+        }
+        let started: Vec<_> = stream::iter(starting).buffer_unordered(CONCURRENT_OUTBOXES).collect().await;
+        let mut readable = Vec::new();
+        for reads in started {
+            match reads {
+                Ok(reads) => readable.push(reads),
+                Err(unreadable) => running.iter_mut().for_each(|it| it.record_unreadable(&unreadable)),
+            }
+        }
+        for (number, reads) in readable.iter().enumerate() {
+            // An outbox that is behind leaves half of the remaining time to those after it.
+            let remaining = deadline.saturating_duration_since(Instant::now());
+            let share = if number + 1 == readable.len() { remaining } else { remaining / 2 };
+            let until = Instant::now() + share.max(Duration::from_secs(1));
+            join_all(running.iter_mut().map(|it| it.check(reads, until))).await;
+            reads.clear_cache().await;
+        }
+        for reads in &readable {
+            join_all(running.iter_mut().map(|it| it.check_for_restore(reads))).await;
+            reads.clear_cache().await;
+        }
+        drop(readable);
+        for running in running {
+            running.finish(outboxes);
+        }
+    }
+}
+
+async fn hold_lease(home: &Database, name: &str, holder: &str, duration: Duration) -> anyhow::Result<bool> {
+    Ok(home.hold(&format!("verifier {name}"), holder, "", duration).await?)
+}
+
+fn routing_of(config: &Config) -> u64 {
+    let neighbours = places::load_other_services(config);
+    routing_digest(std::iter::once(config).chain(neighbours.values().flatten().map(Arc::as_ref)))
+}
+
+impl Opened {
+    fn new(places: &Places, routing: u64) -> Self {
+        let consumer = |recipient| Consumer { recipient, records: None, queue: QueueReader::default() };
+        Self {
+            routing,
+            outboxes: places.senders.iter().map(OutboxReader::new).collect(),
+            consumers: Recipient::all(places).into_iter().map(consumer).collect(),
+            unread_config: places
+                .neighbours
+                .values()
+                .find_map(|config| Some(config.as_ref().err()?.to_string())),
+            rounds_with_problems: 0,
+        }
+    }
+}
+
+impl Consumer {
+    /// Begins the consumer's round, or else records why it cannot run.
+    async fn begin<'a>(&mut self, turn: &'a mut Turn, settings: Settings) -> Option<Running<'a>> {
+        let stored = &mut turn.stored;
+        stored.is_foreign = self.recipient.is_foreign();
+        let (records, is_empty) = match self.open_records().await {
+            Ok(opened) => opened,
+            Err(reason) => {
+                stored.record_failure(reason);
+                stored.verification.interrupt();
+                return None;
+            }
+        };
+        let summary = stored.verification.summary();
+        if stored.is_foreign && is_empty && !summary.has_matched {
+            // No event can match, so the round only moves the cursor.
+            stored.verification.restart();
+            stored.record_problem(records.explain_no_match(true).reason);
+        }
+        let awaits_queue = std::mem::take(&mut stored.awaits_queue);
+        let needs_progress = summary.waiting > 0 || awaits_queue;
+        let progress =
+            if needs_progress { self.queue.read(&self.recipient).await } else { Ok(Progress::Unknown) };
+        let progress = match progress {
+            Ok(progress) => progress,
+            // The consumer has not been set up yet, so it cannot have missed anything.
+            Err(error @ QueueError::Missing(_)) if !summary.has_matched => {
+                stored.verification = Verification::default();
+                stored.awaits_queue = true;
+                stored.record_problem(error.to_string());
+                return None;
+            }
+            Err(error) => {
+                stored.has_failed = matches!(error, QueueError::Failed(..));
+                stored.advice = Some(error.to_string());
+                Progress::Unknown
+            }
+        };
+        let settings = Settings { is_foreign: stored.is_foreign, ..settings };
+        let round =
+            Round::begin(std::mem::take(&mut stored.verification), settings, turn.entry.now, progress);
+        Some(Running { turn, recipient: self.recipient.clone(), records, round })
+    }
+
+    /// Also returns whether there is no record at all. That query shows in every round that the table can be read.
+    async fn open_records(&mut self) -> Result<(Records, bool), String> {
+        let records = match self.records.take() {
+            Some(records) => records,
+            None => self.recipient.open().await.map_err(|error| error.reason)?,
+        };
+        let is_empty = records
+            .is_empty()
+            .await
+            .map_err(|error| format!("cannot read the consumer's records: {error:#}"))?;
+        self.records = Some(records.clone());
+        Ok((records, is_empty))
+    }
+}
+
+impl Running<'_> {
+    fn record_unreadable(&mut self, Unreadable { sender, why }: &Unreadable<'_>) {
+        if self.recipient.reads_from(sender) {
+            self.turn.stored.record_problem(why.reason.clone());
+            self.turn.stored.has_failed |= why.is_failure;
+        }
+    }
+
+    async fn check(&mut self, reads: &SharedReads<'_>, until: Instant) {
+        let view = ConsumerView {
+            reads,
+            recipient: &self.recipient,
+            records: &self.records,
+            clock: self.turn.clock,
+            until,
+        };
+        if self.recipient.reads_from(reads.sender)
+            && let Err(error) = Box::pin(self.round.check(&reads.ledger, &view)).await
+        {
+            self.turn.stored.record_failure(format!("{error:#}"));
+        }
+    }
+
+    async fn check_for_restore(&mut self, reads: &SharedReads<'_>) {
+        let until = Instant::now();
+        let view = ConsumerView {
+            reads,
+            recipient: &self.recipient,
+            records: &self.records,
+            clock: self.turn.clock,
+            until,
+        };
+        if let Err(error) = self.round.check_for_restore(&reads.ledger, &view).await {
+            self.turn.stored.record_failure(format!("{error:#}"));
+        }
+    }
+
+    fn finish(self, outboxes: &[OutboxReader]) {
+        let stored = &mut self.turn.stored;
+        stored.verification = self.round.finish(self.turn.clock.at(Instant::now()));
+        let is_known =
+            |ledger: &str| outboxes.iter().any(|it| self.recipient.reads_from(&it.sender) && it.owns(ledger));
+        stored.verification.retain_outboxes(is_known);
+        let summary = stored.verification.summary();
+        let has_unmatched = summary.unmatched > 0 || !summary.has_matched && summary.waiting > 0;
+        if stored.is_foreign && !summary.has_matched {
+            let no_event = || "no event was sent to it since the verification began".into();
+            stored.record_problem(if has_unmatched {
+                self.records.explain_no_match(false).reason
+            } else {
+                no_event()
+            });
+        }
+        if let Some(statement) =
+            self.records.missing_event_id_index().filter(|_| stored.is_foreign && has_unmatched)
+        {
+            stored.advice = Some(format!("if the service computes its keys in code, run {statement}"));
+        }
+    }
+}

@@ -1,0 +1,107 @@
+//! Asks the broker how far a consumer has got.
+
+use std::fmt;
+
+use consign_broker::admin::{DepthCounter, GroupOffsets, Lookup};
+use consign_broker::embedded::Look;
+use consign_core::internal::verification::{PartitionOffsets, Progress};
+
+use crate::pause::{self, Pausable};
+use crate::places::{QueryError, Receiver, query_within};
+use crate::reconcile::TIMEOUT;
+use crate::reconcile::records::Recipient;
+
+/// Keeps its connection between rounds.
+#[derive(Default)]
+pub struct QueueReader {
+    counter: Option<Box<dyn DepthCounter>>,
+}
+
+/// Each variant holds the name of the queue.
+#[derive(Debug)]
+pub enum QueueError {
+    Missing(String),
+    NotReported(String),
+    Failed(String, QueryError),
+}
+
+impl QueueReader {
+    pub async fn read(&mut self, recipient: &Recipient) -> Result<Progress, QueueError> {
+        let Some(receiver) = recipient.receiver() else { return Ok(Progress::Accepted) };
+        if is_paused(receiver).await {
+            return Ok(Progress::Unknown);
+        }
+        self.read_queue(receiver).await
+    }
+
+    pub async fn read_queue(&mut self, receiver: &Receiver) -> Result<Progress, QueueError> {
+        let queue = &receiver.consumer.queue;
+        let failed = |error| QueueError::Failed(queue.clone(), error);
+        let missing = || QueueError::Missing(queue.clone());
+        let not_reported = || QueueError::NotReported(queue.clone());
+        let source = receiver.config.destinations.get(&receiver.consumer.source).ok_or_else(not_reported)?;
+        let inspector = query_within(TIMEOUT, async { source.create_inspector() }).await.map_err(failed)?;
+        let inspector = inspector.ok_or_else(not_reported)?;
+        let in_order = inspector.delivers_in_order();
+        if let Some(offsets) = query_within(TIMEOUT, inspector.read_offsets(queue)).await.map_err(failed)? {
+            if offsets.is_empty() {
+                return Err(missing());
+            }
+            let entry =
+                |GroupOffsets { partition, next, end, .. }| (partition, PartitionOffsets { next, end });
+            return Ok(Progress::Offsets { partitions: offsets.into_iter().map(entry).collect(), in_order });
+        }
+        let Some(mut counter) = self.counter.take().or_else(|| inspector.create_counter()) else {
+            // A search of the embedded queue also counts the messages that consumers hold.
+            let Lookup::Searched(Look { messages, .. }) =
+                query_within(TIMEOUT, inspector.find_event(queue, "")).await.map_err(failed)?
+            else {
+                return Err(not_reported());
+            };
+            return Ok(Progress::Queue {
+                is_empty: messages == 0,
+                may_have_consumers: messages > 0,
+                in_order,
+            });
+        };
+        let depth = query_within(TIMEOUT, counter.read_depth(queue)).await.map_err(failed)?;
+        self.counter = Some(counter);
+        let depth = depth.ok_or_else(missing)?;
+        Ok(Progress::Queue {
+            is_empty: depth.messages == 0,
+            may_have_consumers: depth.consumers != Some(0),
+            in_order,
+        })
+    }
+}
+
+/// A paused consumer may keep the messages that it has fetched. If the pauses cannot be read, none is assumed.
+async fn is_paused(receiver: &Receiver) -> bool {
+    let Some(inbox) = receiver.inbox.as_ref().ok().filter(|_| !receiver.consumer.is_external()) else {
+        return false;
+    };
+    let pauses = inbox.database().pauses().await.unwrap_or_default();
+    let names = pause::together(&receiver.config, Pausable::Consumer, receiver.consumer.consumer.name());
+    pauses.iter().any(|pause| pause.kind == Pausable::Consumer && names.contains(&pause.name.as_str()))
+}
+
+impl fmt::Display for QueueError {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Missing(queue) => {
+                write!(formatter, "the broker shows no queue {queue}: see `consign topology check`")
+            }
+            Self::NotReported(queue) => write!(
+                formatter,
+                "lost messages look like waiting ones, because the broker does not report on {queue}: on RocketMQ, set \
+                 name_servers"
+            ),
+            Self::Failed(queue, error) => {
+                write!(
+                    formatter,
+                    "messages may be waiting in queue {queue}, which cannot be queried: {error}"
+                )
+            }
+        }
+    }
+}

@@ -1,0 +1,78 @@
+//! What is stored about one consumer between rounds.
+
+use std::time::Duration;
+
+use consign_core::internal::verification::Verification;
+use consign_core::ports::StoreError;
+use consign_store::Database;
+use consign_store::internal::VerificationEntry;
+use consign_store::record::Audit;
+use serde::{Deserialize, Serialize};
+
+/// Stored as JSON. Times are since the Unix epoch.
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Stored {
+    pub verification: Verification,
+    /// The `routing_digest` of the last round.
+    pub routing: u64,
+    /// The start of the last round, or zero before the first.
+    pub checked_at: Duration,
+    pub interval: Duration,
+    pub is_foreign: bool,
+    /// Whether the verification begins only once the consumer's queue exists.
+    pub awaits_queue: bool,
+    /// Why the last round left events unchecked, with the remedy.
+    pub problem: Option<String>,
+    /// Whether a query of the last round failed.
+    pub has_failed: bool,
+    /// What would let waiting or unmatched events be judged.
+    pub advice: Option<String>,
+    /// An operator has accepted the loss of events that were sent before this time.
+    pub accepted_until: Option<Duration>,
+}
+
+impl Stored {
+    /// An entry that cannot be parsed counts as absent, so the verification begins again.
+    pub async fn read(home: &Database, name: &str) -> Result<(VerificationEntry, Self), StoreError> {
+        let mut entry = VerificationEntry::read(home, name).await?;
+        let stored = entry.text.take().and_then(|text| serde_json::from_str(&text).ok());
+        Ok((entry, stored.unwrap_or_default()))
+    }
+
+    /// Returns false if another process has changed the entry since it was read.
+    pub async fn write(
+        &self,
+        entry: VerificationEntry,
+        home: &Database,
+        acceptance: Option<&Audit>,
+    ) -> anyhow::Result<bool> {
+        Ok(entry.replace(home, &serde_json::to_string(self)?, acceptance).await?)
+    }
+
+    pub fn begin_round(&mut self, routing: u64, now: Duration, interval: Duration) {
+        if self.routing != routing {
+            self.verification.restart();
+        }
+        self.routing = routing;
+        self.checked_at = now;
+        self.interval = interval;
+        self.problem = None;
+        self.has_failed = false;
+        self.advice = None;
+    }
+
+    /// Keeps the first problem of a round.
+    pub fn record_problem(&mut self, reason: String) {
+        self.problem.get_or_insert(reason);
+    }
+
+    pub fn record_failure(&mut self, reason: String) {
+        self.problem = Some(reason);
+        self.has_failed = true;
+    }
+
+    pub const fn needs_attention(&self) -> bool {
+        self.problem.is_some() || self.advice.is_some()
+    }
+}
