@@ -1,5 +1,5 @@
-//! `consign bench operations`: measures dashboard pages, metrics and reconcile on a large table. Each command
-//! runs in its own process.
+//! `consign bench operations`: measures dashboard pages, metrics, reconcile and continuous verification on a large
+//! table. Each command runs in its own process.
 
 use std::process::Stdio;
 use std::time::Duration;
@@ -10,7 +10,7 @@ use serde_json::Value;
 use tempfile::TempDir;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
-use tokio::process::Child;
+use tokio::process::{Child, Command};
 use tokio::time::{Instant, sleep};
 
 use crate::database::{CHUNK, Database, Fill};
@@ -19,6 +19,8 @@ use crate::relay_process::{Task, peak_mib, program};
 use crate::runner::{Report, interruptible};
 use crate::scale::scratch::{SENT, Scratch};
 use crate::{median, median_ratio, rounded};
+
+mod verification;
 
 /// Name of the exchange, the queue, the consumer and the marker table.
 const NAME: &str = "consign_bench_operations";
@@ -55,6 +57,10 @@ pub struct Arguments {
     /// Number of NEW rows. Must be enough to keep the relay busy for a minute.
     #[arg(long, default_value_t = 1_000_000, value_parser = clap::value_parser!(u32).range(100_000..=100_000_000))]
     backlog: u32,
+    /// Measure only continuous verification. Its CPU times are those of the whole machine, so the servers must run
+    /// on it, and nothing else.
+    #[arg(long)]
+    only_verification: bool,
 }
 
 struct Bench<'c> {
@@ -86,8 +92,17 @@ pub async fn run(config: &Config, arguments: &Arguments) -> anyhow::Result<Repor
 impl Bench<'_> {
     async fn measure(&mut self, arguments: &Arguments) -> anyhow::Result<()> {
         self.fill(arguments).await?;
+        let sent = Box::pin(self.verification(arguments.sent)).await?;
+        if arguments.only_verification {
+            return Ok(());
+        }
+        let rows = arguments.backlog;
+        self.database
+            .fill(Fill { table: SENT, prefix: "waits", status: "NEW", rows, due_seconds: -3600 })
+            .await?;
+        self.database.analyze(SENT).await?;
         self.pages().await?;
-        self.reconcile(arguments.sent).await?;
+        self.reconcile(sent).await?;
         self.drain().await
     }
 
@@ -98,9 +113,8 @@ impl Bench<'_> {
             "cannot create the tables: `consign migrate` failed"
         );
         self.queue.create().await?;
-        for (prefix, status, rows) in
-            [("dead", "DEAD", 10_000), ("sent", "SENT", arguments.sent), ("waits", "NEW", arguments.backlog)]
-        {
+        self.database.sql(format!("CREATE TABLE {NAME}_awards (id BIGINT PRIMARY KEY, amount INT)")).await?;
+        for (prefix, status, rows) in [("dead", "DEAD", 10_000), ("sent", "SENT", arguments.sent)] {
             self.database.fill(Fill { table: SENT, prefix, status, rows, due_seconds: -3600 }).await?;
         }
         eprintln!("bench: writing deduplication records");
@@ -117,9 +131,10 @@ impl Bench<'_> {
     }
 
     async fn remove(&self) -> anyhow::Result<()> {
-        self.database.sql(format!("DROP TABLE IF EXISTS {NAME}")).await?;
+        self.database.sql(format!("DROP TABLE IF EXISTS {NAME}, {NAME}_awards")).await?;
         if self.database.has_table("consign_reconcile").await? {
             self.database.sql(format!("DELETE FROM consign_reconcile WHERE check_name = '{NAME}'")).await?;
+            self.database.sql(format!("DELETE FROM consign_process WHERE subject LIKE '% {NAME}'")).await?;
         }
         self.queue.delete().await
     }
@@ -192,6 +207,11 @@ impl Bench<'_> {
     }
 
     fn start(&self, command: &str, arguments: &[&str]) -> anyhow::Result<(Child, TempDir)> {
+        let (mut command, folder) = self.command(command)?;
+        Ok((command.args(arguments).stdout(Stdio::piped()).spawn()?, folder))
+    }
+
+    fn command(&self, command: &str) -> anyhow::Result<(Command, TempDir)> {
         let sections = format!(
             r#"[inbox]
             table = "{NAME}"
@@ -201,6 +221,7 @@ impl Bench<'_> {
             payloads = "nobody"
             [reconcile]
             work_folder = "."
+            verify_seconds = 0
             [[consumer]]
             name = "{NAME}"
             source = "{NAME}"
@@ -209,13 +230,12 @@ impl Bench<'_> {
             compare = ["amount"]
             bind.id = {{ pointer = "/orderId", type = "integer" }}
             bind.amount = {{ pointer = "/amount", type = "integer" }}
-            statement = [{{ sql = "UPDATE never_consumed SET points = :amount" }}]
+            statement = [{{ sql = "INSERT INTO {NAME}_awards VALUES (:id, :amount)" }}]
             "#,
             self.address
         );
         let task = Task { table: SENT, relay: "" };
-        let (mut command, folder) = program(command, self.config, &self.queue, task, &sections)?;
-        Ok((command.args(arguments).stdout(Stdio::piped()).spawn()?, folder))
+        program(command, self.config, &self.queue, task, &sections)
     }
 
     /// Waits until the process serves `/metrics`, which needs one database query.

@@ -99,6 +99,7 @@ actions! {
     TopicMade: Plain,
     MarkersPurged: Plain,
     PurgeRefused: Good,
+    LossReported: Good,
     Replayed: Plain,
     CacheFlushed: Bad,
     HalfSent: Plain,

@@ -84,6 +84,7 @@ const NOT_KAFKA: &[Backend] = &[Backend::Embedded, Backend::RabbitMq, Backend::R
 /// RocketMQ has its own versions of these scenarios: it has send statuses and topics instead of confirms and
 /// bindings, and a failing message blocks only its message group.
 const QUEUES: &[Backend] = &[Backend::Embedded, Backend::RabbitMq];
+const EMBEDDED: &[Backend] = &[Backend::Embedded];
 const ROCKETMQ: &[Backend] = &[Backend::RocketMq];
 const KAFKA: &[Backend] = &[Backend::Kafka];
 const TOPICS: &[Backend] = &[Backend::RocketMq, Backend::Kafka];
@@ -122,6 +123,7 @@ scenarios! {
     RebalanceInTransaction, rebalance_in_transaction, "rebalance-in-transaction", Effects, Doubled, KAFKA, [0, 0];
     StaleOverwrite, stale_overwrite, "stale-overwrite", Copies, Wrong, BROKERS, [0, 0];
     PurgeBeforeHorizon, purge_before_horizon, "purge-before-horizon", Effects, Doubled, BROKERS, [0, 0];
+    StrayReader, stray_reader, "stray-reader", Effects, Lost, EMBEDDED, [0, 0];
     ChargeInsideTransaction, charge_inside_transaction, "charge-inside-transaction", Charges, Wrong, HTTP, [1, 1];
     ChargeAfterCommit, charge_after_commit, "charge-after-commit", Charges, Lost, HTTP, [1, 1];
     RetryWithNewKey, retry_with_new_key, "retry-with-new-key", Charges, Doubled, HTTP, [0, 0];

@@ -75,7 +75,7 @@ pub struct Paths {
 
 /// All processes of a round. Dropping the fleet kills them.
 pub struct Fleet {
-    paths: Paths,
+    pub paths: Paths,
     slots: Vec<Slot>,
     starts: u64,
     kills: u64,

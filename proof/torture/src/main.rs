@@ -23,6 +23,7 @@ mod setup;
 mod sqs;
 mod stage;
 mod tenants;
+mod verification;
 
 use std::collections::BTreeMap;
 use std::fs::{File, TryLockError};

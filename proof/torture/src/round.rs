@@ -16,6 +16,7 @@ use crate::fleet::Mode;
 use crate::kafka::Cluster;
 use crate::servers::Broker;
 use crate::stage::{Scenery, Stage};
+use crate::verification;
 
 /// Time limit for the producers to commit all events.
 const FINISH_LIMIT: Duration = Duration::from_mins(5);
@@ -164,6 +165,7 @@ async fn conclude(stage: &mut Stage) -> Result<Findings> {
     // An event that committed late may have been missed by the earlier checks.
     stage.finished = 1;
     stage.recovered().await?;
+    verification::until_verified(&stage.fleet.paths, stage.mode).await?;
     stage.wait_for_spans().await;
     stage.fleet.stop()?;
     let reading = async {

@@ -327,6 +327,7 @@ fn config(name: &str, store: &str, broker: &str, plan: &Plan) -> String {
         Mode::Tenants => ("competing".into(), "batch_rows = 50", tenants.as_str()),
         mode => (format!("{mode:?}").to_lowercase(), "batch_rows = 200", ""),
     };
+    let verification = crate::verification::SECTION;
     let slowness = plan.broker.slowness();
     let lease = 2 * slowness;
     let partition_lease = 3 * slowness;
@@ -348,6 +349,8 @@ sweep_seconds = 1
 sweep_delay_seconds = 0
 poll_max_milliseconds = 100
 drain_seconds = 5
+
+{verification}
 
 [retry]
 base_seconds = 1

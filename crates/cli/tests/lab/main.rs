@@ -11,7 +11,7 @@ use std::sync::{Mutex, PoisonError};
 use serde_json::Value;
 
 /// The scenarios that run on the embedded backend.
-const WINDOWS: [&str; 19] = [
+const WINDOWS: [&str; 20] = [
     "commit-then-send",
     "send-then-commit",
     "claim-without-lease",
@@ -31,6 +31,7 @@ const WINDOWS: [&str; 19] = [
     "poison-at-the-head",
     "stale-overwrite",
     "purge-before-horizon",
+    "stray-reader",
 ];
 
 /// The scenarios about HTTP providers and APIs.

@@ -39,6 +39,8 @@ pub(super) struct Deployment<'s> {
     outboxes: u32,
     /// The URL of `[store]` for the processes that start from now on.
     pub(super) store_url: ConnectionUrl,
+    /// Further sections for the configs of those processes.
+    sections: &'static str,
     /// Holds the queue file.
     folder: TempDir,
 }
@@ -56,7 +58,7 @@ impl<'s> Deployment<'s> {
     /// Creates the databases, schemas, tables and the queue.
     pub(super) async fn create(server: &'s Server, layout: Layout, outboxes: u32) -> anyhow::Result<Self> {
         let folder = tempfile::tempdir()?;
-        let deployment = Self { server, layout, outboxes, store_url: server.url(1), folder };
+        let deployment = Self { server, layout, outboxes, store_url: server.url(1), sections: "", folder };
         match layout {
             Layout::DatabasePerOutbox => server.create_databases(outboxes).await?,
             Layout::SchemaPerOutbox => {
@@ -74,6 +76,15 @@ impl<'s> Deployment<'s> {
             ensure!(status.success(), "consign {name} failed: {}", String::from_utf8_lossy(&stderr).trim());
         }
         Ok(deployment)
+    }
+
+    /// Declares a consumer, so that relays also run continuous verification. No process runs that consumer.
+    pub(super) async fn declare_consumer(&mut self) -> anyhow::Result<()> {
+        self.sections = "[[consumer]]\nname = \"idle\"\nsource = \"queue\"\nqueue = \"events\"\nkey = \"{event_id}\"\n\
+                         statement = [{ sql = \"DELETE FROM never_consumed\" }]\n";
+        let Output { status, stderr, .. } = self.run("migrate", &[]).await?;
+        ensure!(status.success(), "consign migrate failed: {}", String::from_utf8_lossy(&stderr).trim());
+        Ok(())
     }
 
     pub(super) async fn queue(&self) -> anyhow::Result<QueueFile> {
@@ -136,9 +147,10 @@ impl<'s> Deployment<'s> {
             "[[outbox]]\neach = \"1..{}\"\nname = \"tenant-{{each}}\"\n{place}\n\
              [destination.queue]\ntype = \"embedded\"\npath = {}\n\
              queue = [{{ name = \"events\", bindings = [\"events\"] }}]\n\
-             [[route]]\nevent_type = \"*\"\ndestination = \"queue\"\nkey = \"events\"\n{further_sections}",
+             [[route]]\nevent_type = \"*\"\ndestination = \"queue\"\nkey = \"events\"\n{further_sections}{}",
             self.outboxes,
             toml::Value::String(self.queue_path().display().to_string()),
+            self.sections,
         );
         let mut config = self.server.config.clone();
         config.store.database = Database::MySql { url: self.store_url.clone(), time_zone: None };

@@ -26,6 +26,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(5);
 pub(super) async fn measure(server: &Server, arguments: &Arguments) -> anyhow::Result<Measurement> {
     let schemas = arguments.outboxes.unwrap_or(SCHEMAS);
     let mut deployment = Deployment::create(server, Layout::SchemaPerOutbox, schemas).await?;
+    deployment.declare_consumer().await?;
     let proxy = CountingProxy::start(server.unencrypted_address()?).await?;
     proxy.redirect(&mut deployment.store_url);
     let started = Instant::now();

@@ -89,6 +89,7 @@ pub const fn action(action: Action) -> &'static str {
         Action::TopicMade => "operator creates the topic",
         Action::MarkersPurged => "old deduplication records are purged",
         Action::PurgeRefused => "purge of recent records is rejected",
+        Action::LossReported => "status reports the lost events",
         Action::Replayed => "event is replayed with the same id",
         Action::CacheFlushed => "Redis loses all keys",
         Action::HalfSent => "sends the half message",
@@ -354,6 +355,13 @@ pub const fn story(id: Scenario) -> Story {
                      last night's events, and they are applied again.",
             naive: "A nightly job empties the deduplication table.",
             consign: "Refuses to purge records that are within the retry and replay horizon.",
+        },
+        Scenario::StrayReader => Story {
+            title: "another reader on the queue",
+            failure: "A forgotten program takes two messages from the consumer's queue. The broker had \
+                     confirmed them, so their rows are SENT.",
+            naive: "Every row is SENT and the queue is empty, so the loss goes unnoticed.",
+            consign: "Compares sent events with deduplication records, and reports two. A repair sends them again.",
         },
         Scenario::ChargeInsideTransaction => Story {
             title: "charge inside the transaction",

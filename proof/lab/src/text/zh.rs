@@ -87,6 +87,7 @@ pub const fn action(action: Action) -> &'static str {
         Action::TopicMade => "运维人员创建了主题",
         Action::MarkersPurged => "清理旧标记",
         Action::PurgeRefused => "清理过新的标记被拒绝",
+        Action::LossReported => "status 报告丢失的事件",
         Action::Replayed => "以相同 id 重新发布事件",
         Action::CacheFlushed => "Redis 丢失全部数据",
         Action::HalfSent => "半消息已在 broker",
@@ -289,6 +290,12 @@ pub const fn story(id: Scenario) -> Story {
             failure: "为了让表保持小巧而删除标记。随后有人重放昨晚的事件，已没有任何东西认识它们。",
             naive: "夜间任务清空标记表。",
             consign: "清理命令知道重试与重放的期限，拒绝更短的保留时间；标记仍然在。",
+        },
+        Scenario::StrayReader => Story {
+            title: "队列上有另一个读取者",
+            failure: "一个被遗忘的程序从消费者的队列中取走了两条消息。中间件早已确认，所以对应的行是 SENT。",
+            naive: "所有行都是 SENT，队列也是空的，丢失不会被发现。",
+            consign: "持续核对已发送的事件与去重记录，报告缺少两个事件；修复命令将它们重新发送。",
         },
         Scenario::ChargeInsideTransaction => Story {
             title: "在事务内扣款",
