@@ -50,7 +50,7 @@ impl Rank {
 }
 
 /// An aggregate's type and id.
-type AggregateKey = (Option<String>, String);
+pub type AggregateKey = (Option<String>, String);
 
 struct LostEvent {
     /// The index in the plan.
@@ -179,6 +179,6 @@ impl<'r> LaterEvents<'r> {
     }
 }
 
-fn aggregate_of(event: &Event) -> Option<AggregateKey> {
+pub fn aggregate_of(event: &Event) -> Option<AggregateKey> {
     Some((event.aggregate.kind.clone(), event.aggregate.id.clone().filter(|id| !id.is_empty())?))
 }

@@ -13,11 +13,14 @@ use consign_config::parts::Store;
 use consign_core::event::{Event, EventId};
 use consign_core::internal::name_outbox_of_event;
 use consign_core::ports::StoreError;
-use consign_core::route::DestinationName;
+use consign_core::relay::Order;
+use consign_core::route::{DestinationName, Route};
 use consign_store::internal::{is_missing, read_as_published};
 use consign_store::pause::Pausable;
 use consign_store::record::Audit;
+use tokio::time::{Instant, sleep};
 
+use super::order::{AggregateKey, aggregate_of};
 use super::review::Hold;
 use super::{Group, Lost, Repair, audit_of, groups, journal};
 use crate::places::{Sender, outbox_header};
@@ -93,8 +96,12 @@ impl Resender<'_> {
                 self.results.insert(index, Err(Hold::Repeat.into()));
             }
         }
+        // In ordered mode, the relay keeps the order.
+        let keeps_order = self.run.config.relay.settings.order == Order::Competing
+            && !plan.iter().any(|repair| repair.review.as_ref().is_some_and(|review| review.may_reorder));
         for group in groups {
-            if let Err(error) = self.resend_group(group, &audit_of(&group.to.check, audit)).await {
+            if let Err(error) = self.resend_group(group, keeps_order, &audit_of(&group.to.check, audit)).await
+            {
                 for lost in &group.events {
                     self.results.entry(lost.index).or_insert_with(|| Err(anyhow!("{error:#}")));
                 }
@@ -103,33 +110,70 @@ impl Resender<'_> {
         Ok(())
     }
 
-    async fn resend_group(&mut self, group: &Group<'_>, audit: &Audit) -> anyhow::Result<()> {
+    /// With `keeps_order`, an event is replayed only once the relay has sent the one before it in its aggregate.
+    async fn resend_group(
+        &mut self,
+        group: &Group<'_>,
+        keeps_order: bool,
+        audit: &Audit,
+    ) -> anyhow::Result<()> {
         let records = group.to.open().await?;
+        let mut last_replayed: HashMap<AggregateKey, EventId> = HashMap::new();
         for batch in group.events.chunks(EVENTS_MAX) {
-            self.renew_lease().await?;
-            let events = self.read_sendable(group, &records, batch).await?;
-            let ids: Vec<&str> = events.iter().map(|event| event.id.as_str()).collect();
-            journal::record(self.store, group, &ids, audit).await?;
-            let mut sent = self.send(group, events, audit).await;
-            let has_failure = sent.values().any(Result::is_err);
-            let mut unsent = Vec::new();
-            for lost in batch {
-                let Some((id, result)) = sent.remove_entry(&EventId::stored(lost.id)) else { continue };
-                if result.as_ref().is_err_and(|failure| !failure.may_have_arrived) {
-                    unsent.push(lost.id);
-                }
-                self.results
-                    .insert(lost.index, result.map(|()| id).map_err(|failure| anyhow!(failure.reason)));
+            let mut events = self.read_sendable(group, &records, batch).await?;
+            while !events.is_empty() {
+                let mut aggregates = HashSet::new();
+                let mut predecessors = Vec::new();
+                let is_next = |event: &mut Event| {
+                    let must_wait = keeps_order && self.direct_route(group, event).is_none();
+                    let Some(aggregate) = aggregate_of(event).filter(|_| must_wait) else { return true };
+                    let is_first = aggregates.insert(aggregate.clone());
+                    if is_first {
+                        predecessors.extend(last_replayed.insert(aggregate, event.id.clone()));
+                    }
+                    is_first
+                };
+                let next: Vec<Event> = events.extract_if(.., is_next).collect();
+                until_sent(group.from, &predecessors).await?;
+                self.send_and_record(group, batch, next, audit).await?;
             }
-            journal::cancel(self.store, group, &unsent, audit).await?;
-            // The next batches would overtake the failed events.
-            ensure!(
-                !has_failure,
-                "the repair stopped after an earlier event failed: fix that, and run it again"
-            );
-            (self.run.progress)(format!("{}: repairs made: {}", group.to.name, self.results.len()));
         }
         Ok(())
+    }
+
+    /// Sends some events of `batch`.
+    async fn send_and_record(
+        &mut self,
+        group: &Group<'_>,
+        batch: &[Lost<'_>],
+        events: Vec<Event>,
+        audit: &Audit,
+    ) -> anyhow::Result<()> {
+        self.renew_lease().await?;
+        let ids: Vec<&str> = events.iter().map(|event| event.id.as_str()).collect();
+        journal::record(self.store, group, &ids, audit).await?;
+        let mut sent = self.send(group, events, audit).await;
+        let has_failure = sent.values().any(Result::is_err);
+        let mut unsent = Vec::new();
+        for lost in batch {
+            let Some((id, result)) = sent.remove_entry(&EventId::stored(lost.id)) else { continue };
+            if result.as_ref().is_err_and(|failure| !failure.may_have_arrived) {
+                unsent.push(lost.id);
+            }
+            self.results.insert(lost.index, result.map(|()| id).map_err(|failure| anyhow!(failure.reason)));
+        }
+        journal::cancel(self.store, group, &unsent, audit).await?;
+        // The next events would overtake the failed ones.
+        ensure!(!has_failure, "the repair stopped after an earlier event failed: fix that, and run it again");
+        (self.run.progress)(format!("{}: repairs made: {}", group.to.name, self.results.len()));
+        Ok(())
+    }
+
+    /// Returns the event's route if this process publishes it straight to the consumer's queue.
+    fn direct_route(&self, group: &Group<'_>, event: &Event) -> Option<Route> {
+        let config = self.run.config;
+        let route = config.routes.resolve_from(&group.from.outbox.name, event).ok();
+        route.filter(|route| config.destinations.get(&route.destination).is_some_and(can_address_queue))
     }
 
     /// Returns the events of a batch that can be sent and still have no record, in order. The others get their result.
@@ -182,10 +226,7 @@ impl Resender<'_> {
         let mut direct: BTreeMap<_, Vec<(Event, String)>> = BTreeMap::new();
         let mut through_outbox = Vec::new();
         for mut event in events {
-            let route = config.routes.resolve_from(outbox, &event).ok();
-            let route = route
-                .filter(|route| config.destinations.get(&route.destination).is_some_and(can_address_queue));
-            if let Some((route, receiver)) = route.zip(group.to.receiver()) {
+            if let Some((route, receiver)) = self.direct_route(group, &event).zip(group.to.receiver()) {
                 if let Some(name) = outbox_header(config, outbox) {
                     name_outbox_of_event(&mut event, name);
                 }
@@ -248,4 +289,23 @@ impl Resender<'_> {
         let result = |id| if self.replayed.contains(&qualified(id)) { Ok(()) } else { Err(failure.clone()) };
         ids.iter().map(|id| (id.clone(), result(id))).collect()
     }
+}
+
+/// Waits until a relay has sent these replayed events.
+async fn until_sent(from: &Sender, ids: &[EventId]) -> anyhow::Result<()> {
+    const TIMEOUT: Duration = Duration::from_secs(30);
+    const POLL_INTERVAL: Duration = Duration::from_millis(100);
+    let deadline = Instant::now() + TIMEOUT;
+    let mut unsent: Vec<&str> = ids.iter().map(EventId::as_str).collect();
+    while let Some(id) = unsent.first() {
+        ensure!(
+            Instant::now() < deadline,
+            "no relay has sent the earlier event {id} within {} s: run the repair again once that event is SENT",
+            TIMEOUT.as_secs()
+        );
+        sleep(POLL_INTERVAL).await;
+        let rows = from.store.clone()?.revisit_rows(&unsent).await?;
+        unsent.retain(|id| rows.iter().any(|row| !row.walked.is_sent && row.walked.event.id.as_str() == *id));
+    }
+    Ok(())
 }

@@ -48,6 +48,7 @@ pub(super) struct Review {
     pub hold: Option<Hold>,
     pub rank: Rank,
     pub may_repeat: bool,
+    pub may_reorder: bool,
     /// Whether other queues or consumer groups would get the event too.
     is_shared: bool,
 }
@@ -96,7 +97,8 @@ pub async fn review_repairs(
 ) -> anyhow::Result<()> {
     let groups = groups(plan);
     let may_repeat = allowed.contains(&Risk::Repeat);
-    let mut reviews = vec![Review { may_repeat, ..Review::default() }; plan.len()];
+    let may_reorder = allowed.contains(&Risk::OutOfOrder);
+    let mut reviews = vec![Review { may_repeat, may_reorder, ..Review::default() }; plan.len()];
     if !may_repeat {
         for index in journal::find_resent(store, &groups).await? {
             reviews[index].hold = Some(Hold::Repeat);
@@ -113,7 +115,7 @@ pub async fn review_repairs(
             reviews[index].hold = Some(Hold::Recorded);
         }
     }
-    if !allowed.contains(&Risk::OutOfOrder) {
+    if !may_reorder {
         for search in &mut searches {
             // An event that the consumer has or will get counts as a later event like any other.
             search.retain(|index| !matches!(reviews[index].hold, Some(Hold::Recorded | Hold::Repeat)));
