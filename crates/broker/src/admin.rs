@@ -112,6 +112,8 @@ pub struct GroupOffsets {
     pub next: u64,
     /// The offset that the next new message gets.
     pub end: u64,
+    /// Whether the group has committed an offset. If not, `next` is the oldest message.
+    pub is_committed: bool,
 }
 
 /// Polls a broker for the depth of queues, and keeps its connections between calls.

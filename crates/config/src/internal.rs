@@ -61,6 +61,11 @@ pub fn verification_interval(config: &Config) -> Option<Duration> {
     Some(Duration::from_secs(config.settings().verify_seconds)).filter(|interval| !interval.is_zero())
 }
 
+/// Returns how long continuous verification waits for a record, after the consumer has taken the message.
+pub fn processing_time(config: &Config, consumer: &str) -> Duration {
+    Duration::from_secs(config.settings().processing_seconds.get(consumer).copied().unwrap_or(0))
+}
+
 /// Returns a number that changes with the routes, the bindings and the consumers' keys of these configs. It may also
 /// change with the release.
 pub fn routing_digest<'c>(configs: impl IntoIterator<Item = &'c Config>) -> u64 {

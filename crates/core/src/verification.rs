@@ -130,6 +130,8 @@ pub struct Settings {
     pub interval: Duration,
     /// How long a connected consumer may hold a message while its queue is empty and it applies no other.
     pub grace: Duration,
+    /// How much longer than usual the consumer may need to write a record, after it has passed the message.
+    pub processing_time: Duration,
     /// Whether another program writes the records. It may ignore event types, and delete old records.
     pub is_foreign: bool,
     /// The number of spans above which an outbox's ledger merges neighbours, at the cost of longer reads.
@@ -155,6 +157,7 @@ struct Sentinel {
     /// A range that ends with the event.
     range: Range,
     created_at: Duration,
+    sent_after: Duration,
 }
 
 /// The result of a consumer's verification.

@@ -81,7 +81,13 @@ impl System {
         let spans_max = if is_calm { 256 } else { draw.pick(&[8, 256]) };
         Self {
             broker: draw.pick(&[Broker::Log, Broker::Queue, Broker::UnlimitedPrefetch]),
-            settings: Settings { interval: INTERVAL, grace: 15 * INTERVAL, is_foreign: false, spans_max },
+            settings: Settings {
+                interval: INTERVAL,
+                grace: 15 * INTERVAL,
+                processing_time: Duration::ZERO,
+                is_foreign: false,
+                spans_max,
+            },
             is_calm,
             loss_percent: draw.pick(&[0, 3, 40]),
             round: 0,
@@ -180,7 +186,11 @@ impl System {
             |is_empty| Progress::Queue { is_empty, may_have_consumers: !self.is_stopped, in_order: true };
         match self.broker {
             Broker::Log => {
-                let offsets = PartitionOffsets { next: self.published - waiting, end: self.published };
+                let offsets = PartitionOffsets {
+                    next: self.published - waiting,
+                    end: self.published,
+                    is_committed: true,
+                };
                 Progress::Offsets { partitions: [("0".into(), offsets)].into(), in_order: true }
             }
             Broker::Queue => queue(waiting == 0),

@@ -120,6 +120,7 @@ impl Inspector for Administration {
                 // An offset beyond the end belongs to a former topic of this name.
                 next: if lag.next() > lag.end { lag.first } else { lag.next() }.unsigned_abs(),
                 end: lag.end.unsigned_abs(),
+                is_committed: lag.committed.is_some(),
             };
             Ok(Some(self.read_lag(&self.admin, group).await?.partitions.iter().map(offsets).collect()))
         })

@@ -83,10 +83,15 @@ impl Inspector for Administration {
                 let master =
                     queues.master.as_ref().with_context(|| format!("broker {broker} has no master"))?;
                 for queue in 0..queues.read_queues {
-                    let next = admin.group_offset(master, group, topic, queue).await?.unwrap_or(0);
-                    let next = next.max(admin.first_offset(master, topic, queue).await?);
+                    let committed = admin.group_offset(master, group, topic, queue).await?;
+                    let next = committed.unwrap_or(0).max(admin.first_offset(master, topic, queue).await?);
                     let end = admin.end_offset(master, topic, queue).await?;
-                    offsets.push(GroupOffsets { partition: format!("{broker}/{queue}"), next, end });
+                    offsets.push(GroupOffsets {
+                        partition: format!("{broker}/{queue}"),
+                        next,
+                        end,
+                        is_committed: committed.is_some(),
+                    });
                 }
             }
             Ok(Some(offsets))

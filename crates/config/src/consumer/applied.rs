@@ -29,6 +29,11 @@ pub fn read_applied(checker: &mut Checker<'_>, raw: &Raw) -> BTreeMap<String, Ap
     let databases: Vec<&str> = raw.database.keys().map(String::as_str).collect();
     let mut all = BTreeMap::new();
     for (index, consumer) in raw.consumer.iter().enumerate() {
+        checker.seconds(
+            &format!("consumer[{index}].processing_seconds"),
+            consumer.processing_seconds,
+            0..=86_400,
+        );
         let Some(applied) = &consumer.applied else { continue };
         let section = format!("consumer[{index}].applied");
         if !consumer.external && consumer.push_to.is_none() {

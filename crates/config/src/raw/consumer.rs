@@ -53,6 +53,9 @@ sections! {
         /// With `external` or `push_to`: [where your service records](#applied) the messages that it has applied.
         /// Default: the marker table in the `[store]` database.
         pub applied: Option<RawApplied>,
+        /// How long a consumer of any kind may need to write its record after it has taken a message, up to 86400.
+        /// [Continuous verification](../operations/reconcile.md#missing-or-waiting) waits that long for it.
+        pub processing_seconds: u64 = 0,
         /// Maximum unacknowledged messages.
         pub prefetch: u64 = Subscription::PREFETCH.get().into(),
         /// The consumer stops receiving when its unacknowledged payloads reach this size, which bounds its

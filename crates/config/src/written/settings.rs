@@ -23,6 +23,8 @@ pub struct Settings {
     pub purges_markers: bool,
     /// `reconcile.verify_seconds`.
     pub verify_seconds: u64,
+    /// The `processing_seconds` of each consumer.
+    pub processing_seconds: BTreeMap<String, u64>,
     /// Whether an `[[outbox]]` entry has `each`.
     pub has_each: bool,
     /// Whether the config sets `relay.held_bytes`.
@@ -64,6 +66,11 @@ impl Settings {
             push_outbox: raw.inbox.push_outbox.clone(),
             purges_markers: raw.inbox.background_purge,
             verify_seconds: raw.reconcile.verify_seconds,
+            processing_seconds: raw
+                .consumer
+                .iter()
+                .filter_map(|it| Some((it.name.clone()?, it.processing_seconds)))
+                .collect(),
             sets_poll_max: raw.relay.poll_max_milliseconds.is_some(),
             listen_channel: raw.relay.listen_channel.clone(),
             has_leader: raw.relay.mode == "exclusive" || has_source_table,

@@ -54,15 +54,15 @@ pub(super) enum State {
     Unread,
     /// No event lacks a record that it should have. The span was counted `recounts` times since it was read.
     Complete { recounts: usize, has_unsent: bool },
-    /// Some events have no record yet.
-    Waiting { evidence: Evidence },
+    /// Some events have no record yet. `since` is the round that brought the first evidence of their loss.
+    Waiting { evidence: Evidence, since: Duration },
     /// The consumer has passed events of which it has no record.
     Lost { is_certain: bool },
 }
 
 impl State {
     pub(super) const COMPLETE: Self = Self::Complete { recounts: 0, has_unsent: false };
-    pub(super) const WAITING: Self = Self::Waiting { evidence: Evidence::None };
+    pub(super) const WAITING: Self = Self::Waiting { evidence: Evidence::None, since: Duration::ZERO };
 
     /// Returns the state of a span that replaces two neighbours, or `None` if no state is true of both.
     fn merged(self, other: Self) -> Option<Self> {
@@ -71,8 +71,8 @@ impl State {
                 Self::Complete { recounts, has_unsent },
                 Self::Complete { recounts: others, has_unsent: also },
             ) => Some(Self::Complete { recounts: recounts.min(others), has_unsent: has_unsent || also }),
-            (Self::Waiting { evidence }, Self::Waiting { evidence: other }) => {
-                Some(Self::Waiting { evidence: evidence.min(other) })
+            (Self::Waiting { evidence, since }, Self::Waiting { evidence: other, since: others }) => {
+                Some(Self::Waiting { evidence: evidence.min(other), since: since.max(others) })
             }
             (Self::Lost { is_certain }, Self::Lost { is_certain: other }) => {
                 Some(Self::Lost { is_certain: is_certain && other })
@@ -127,6 +127,11 @@ impl Span {
         if self.is_waiting() {
             self.state = State::WAITING;
         }
+    }
+
+    /// Returns whether the events are lost if the next read still finds no record.
+    pub(super) fn awaits_verdict(&self, now: Duration, processing_time: Duration) -> bool {
+        matches!(self.state, State::Waiting { evidence, since } if evidence >= Evidence::Probable && now >= since + processing_time)
     }
 
     pub(super) fn needs_count(&self, now: Duration, interval: Duration) -> bool {

@@ -13,8 +13,10 @@ use super::{Observation, Record};
 
 /// Events of further types stay unmatched.
 const TYPES_MAX: usize = 1000;
+/// No clean-up job is assumed to delete a younger record.
+const RECORDS_KEPT: Duration = Duration::from_hours(1);
 /// Creation times are computed from ages, so two reads of one event give slightly different results.
-const TOLERANCE: Duration = Duration::from_secs(1);
+pub(super) const TOLERANCE: Duration = Duration::from_secs(1);
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct MatchedTypes(BTreeMap<String, Matched>);
@@ -40,6 +42,16 @@ impl MatchedTypes {
             };
         } else if self.0.len() < TYPES_MAX {
             self.0.insert(event.event_type.clone(), found);
+        }
+    }
+
+    /// Call this if records have disappeared. A clean-up job may have deleted them, so an old event counts again only
+    /// once an even older one is found to have kept its record.
+    pub(super) fn forget_old_matches(&mut self, now: Duration) {
+        for matched in self.0.values_mut() {
+            if let Matched::ByKey(oldest) = matched {
+                *oldest = now.saturating_sub(RECORDS_KEPT).max(*oldest);
+            }
         }
     }
 

@@ -5,6 +5,9 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use super::Settings;
+use super::matching::TOLERANCE;
+
 /// The number of snapshots that are kept for a group that is behind.
 const SNAPSHOTS_MAX: usize = 16;
 
@@ -40,6 +43,16 @@ pub struct PartitionOffsets {
     pub next: u64,
     /// The offset that the next new message gets.
     pub end: u64,
+    /// Whether the group has ever committed an offset here.
+    pub is_committed: bool,
+}
+
+impl PartitionOffsets {
+    /// Returns the furthest place at which another program's consumer may be. Its commit can stay one behind, before a
+    /// transaction marker or by mistake, and without any commit it may have started at the end.
+    const fn furthest(&self) -> u64 {
+        if self.is_committed { self.next + 1 } else { self.end }
+    }
 }
 
 impl Progress {
@@ -73,7 +86,11 @@ pub(super) struct ProgressHistory {
     snapshots: Vec<Snapshot>,
     /// The broker has delivered every message that it held at this time.
     drained_until: Option<Duration>,
-    /// The creation time of the newest event that was applied.
+    /// Like `drained_until`, by [`PartitionOffsets::furthest`].
+    possibly_drained_until: Option<Duration>,
+    /// The creation time of the newest event that was applied, by its producer's clock.
+    newest_created: Option<Duration>,
+    /// An event that was first sent after this time was applied.
     newest_applied: Option<Duration>,
     has_priorities: bool,
 }
@@ -106,9 +123,11 @@ impl Snapshot {
 pub(super) struct Reading<'a> {
     pub(super) progress: &'a Progress,
     pub(super) now: Duration,
-    pub(super) grace: Duration,
-    /// The creation time of the newest event that this round was the first to find applied.
+    pub(super) settings: &'a Settings,
+    /// This round is the first to find an event applied that was first sent after this time.
     pub(super) newly_applied: Option<Duration>,
+    /// Whether this round has found further events without a record, and no sign of any work.
+    pub(super) is_falling_behind: bool,
 }
 
 impl ProgressHistory {
@@ -120,6 +139,14 @@ impl ProgressHistory {
         self.has_priorities = true;
     }
 
+    /// Returns a time after which an applied event was first sent. Its creation is much earlier if it was scheduled, or
+    /// if its producer's time zone is behind. Its latest sending counts only if it cannot have been a replay.
+    pub(super) fn record_applied(&mut self, created_at: Duration, sent_after: Duration) -> Duration {
+        let is_newest = self.newest_created.is_some_and(|newest| created_at > newest + TOLERANCE);
+        self.newest_created = self.newest_created.max(Some(created_at));
+        if is_newest { created_at.max(sent_after) } else { created_at }
+    }
+
     pub(super) fn record(&mut self, reading: &Reading<'_>) {
         self.newest_applied = self.newest_applied.max(reading.newly_applied);
         match reading.progress {
@@ -128,10 +155,16 @@ impl ProgressHistory {
             Progress::Offsets { partitions, .. } => {
                 // A topic that was created again may never reach its former offsets.
                 self.snapshots.retain(|snapshot| snapshot.is_reached(partitions, |now| now.end));
-                self.snapshots.truncate(SNAPSHOTS_MAX - 1);
+                // A group that is far behind reaches the oldest snapshots, and one with a lagging commit the newest.
+                if self.snapshots.len() == SNAPSHOTS_MAX {
+                    self.snapshots.remove(SNAPSHOTS_MAX / 2);
+                }
                 self.snapshots.push(Snapshot::of(partitions, reading.now));
                 let passed = self.snapshots.iter().rposition(|it| it.is_reached(partitions, |now| now.next));
                 self.drained_until = passed.map(|index| self.snapshots[index].taken_at);
+                let reached =
+                    self.snapshots.iter().rfind(|it| it.is_reached(partitions, PartitionOffsets::furthest));
+                self.possibly_drained_until = reached.map(|snapshot| snapshot.taken_at);
                 self.snapshots.drain(..passed.unwrap_or(0));
             }
         }
@@ -150,20 +183,28 @@ impl ProgressHistory {
         let was_drained = self.drained_until > Some(sent_before);
         let was_overtaken = self.newest_applied > Some(sent_before);
         let is_being_overtaken = reading.newly_applied > Some(sent_before);
-        let is_past_grace = reading.now >= sent_before + reading.grace;
+        let is_past_grace = reading.now >= sent_before + reading.settings.grace;
         let suggests_loss = match *reading.progress {
             // The messages that a stopped consumer held are back in the queue.
             Progress::Unknown | Progress::Queue { is_empty: false, may_have_consumers: false, .. } => {
                 return Evidence::None;
             }
             Progress::Accepted => return Evidence::Certain,
+            Progress::Offsets { in_order: true, .. } if was_drained => return Evidence::Certain,
             Progress::Offsets { in_order: true, .. } => {
-                return if was_drained { Evidence::Certain } else { Evidence::None };
+                let may_have_passed =
+                    reading.settings.is_foreign && self.possibly_drained_until > Some(sent_before);
+                if !may_have_passed || earlier == Evidence::Certain {
+                    return Evidence::None;
+                }
+                is_being_overtaken
             }
             // The offset also passes the messages that a consumer held when it stopped.
             Progress::Offsets { in_order: false, .. } => was_drained && is_being_overtaken,
             Progress::Queue { is_empty: true, may_have_consumers, .. } => {
-                !may_have_consumers || was_overtaken || is_past_grace
+                // Another program may be collecting a batch, but consign applies a message when it arrives.
+                let receives_nothing = reading.is_falling_behind && !reading.settings.is_foreign;
+                !may_have_consumers || was_overtaken || receives_nothing || is_past_grace
             }
             Progress::Queue { is_empty: false, in_order, .. } => {
                 is_being_overtaken && if in_order { !self.has_priorities } else { was_drained }
@@ -181,12 +222,23 @@ impl ProgressHistory {
 mod tests {
     use super::*;
 
+    const SETTINGS: Settings = Settings {
+        interval: Duration::from_mins(1),
+        grace: Duration::from_mins(15),
+        processing_time: Duration::ZERO,
+        is_foreign: true,
+        spans_max: 16,
+    };
+
     const fn queue(is_empty: bool, may_have_consumers: bool, in_order: bool) -> Progress {
         Progress::Queue { is_empty, may_have_consumers, in_order }
     }
 
     fn offsets(next: u64, end: u64, in_order: bool) -> Progress {
-        Progress::Offsets { partitions: [("0".into(), PartitionOffsets { next, end })].into(), in_order }
+        Progress::Offsets {
+            partitions: [("0".into(), PartitionOffsets { next, end, is_committed: next > 0 })].into(),
+            in_order,
+        }
     }
 
     /// Returns the evidence about an event that was sent at minute 0, after one round in each following minute.
@@ -195,7 +247,8 @@ mod tests {
         (1..).zip(rounds).fold(Evidence::None, |earlier, (minute, progress)| {
             let now = Duration::from_mins(minute);
             let newly_applied = applies_later_events.then_some(now);
-            let reading = Reading { progress, now, grace: Duration::from_mins(15), newly_applied };
+            let reading =
+                Reading { progress, now, settings: &SETTINGS, newly_applied, is_falling_behind: false };
             history.record(&reading);
             history.evidence(&reading, Duration::ZERO, earlier)
         })
@@ -218,7 +271,10 @@ mod tests {
             ("held by a consumer", vec![queue(true, true, true); 14], false, None),
             ("held beyond the grace period", vec![queue(true, true, true); 16], false, Probable),
             ("returned by a consumer", vec![queue(true, true, true), queue(false, false, true)], true, None),
-            ("stuck partition", vec![offsets(4, 5, true); 100], true, None),
+            ("stuck partition", vec![offsets(3, 5, true); 100], true, None),
+            ("commit one behind", vec![offsets(4, 5, true); 2], true, Probable),
+            ("partition without a commit", vec![offsets(0, 5, true); 2], true, Probable),
+            ("group that has not started", vec![offsets(0, 5, true); 100], false, None),
             ("standing lag", vec![offsets(0, 5, true), offsets(5, 9, true)], false, Certain),
             ("rewound group", vec![offsets(5, 5, true), offsets(0, 5, true)], false, None),
             ("offset before the ack", vec![offsets(5, 5, false); 100], false, None),
@@ -232,6 +288,36 @@ mod tests {
     #[test]
     fn a_message_with_a_priority_may_overtake_a_backlog() {
         assert_eq!(evidence_after(&vec![queue(false, true, true); 100], true, true), Evidence::None);
+    }
+
+    #[test]
+    fn further_events_that_leave_the_queue_empty_suggest_a_loss_only_at_our_own_consumer() {
+        let progress = &queue(true, true, true);
+        for (is_foreign, expected) in [(false, Evidence::Suspected), (true, Evidence::None)] {
+            let settings = &Settings { is_foreign, ..SETTINGS };
+            let reading = Reading {
+                progress,
+                now: settings.interval,
+                settings,
+                newly_applied: None,
+                is_falling_behind: true,
+            };
+
+            assert_eq!(
+                ProgressHistory::default().evidence(&reading, Duration::ZERO, Evidence::None),
+                expected
+            );
+        }
+    }
+
+    #[test]
+    fn an_event_with_an_early_creation_time_shows_progress_unless_it_may_be_a_replay() {
+        let minute = Duration::from_mins;
+        let mut history = ProgressHistory::default();
+        history.record_applied(minute(1), minute(300));
+
+        assert_eq!(history.record_applied(minute(2), minute(301)), minute(301));
+        assert_eq!(history.record_applied(minute(1), minute(302)), minute(1));
     }
 
     #[test]

@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use super::ledger::{Ledger, Span, State};
-use super::matching::MatchedTypes;
 use super::progress::{Evidence, Progress, Reading};
 use super::{Observation, Page, Position, Range, Record, SentEvents, Sentinel, Settings, Verification};
 
@@ -28,6 +27,8 @@ pub struct Round {
     /// The number of sentinels that this round has read.
     sentinels_read: usize,
     was_restored: bool,
+    /// Whether an error or a lack of time may have hidden the consumer's work.
+    is_partial: bool,
 }
 
 /// The spans into which the events of a range were divided.
@@ -56,6 +57,7 @@ impl Round {
             working_on: None,
             sentinels_read: 0,
             was_restored: false,
+            is_partial: false,
         }
     }
 
@@ -71,6 +73,7 @@ impl Round {
             self.poll_open_spans(outbox).await
         };
         let result = checking.await;
+        self.is_partial |= result.is_err() || !events.has_time();
         self.state.ledgers.insert(name.to_owned(), ledger);
         result
     }
@@ -90,9 +93,21 @@ impl Round {
     /// Gives the verdicts. `ended_at` is the current time.
     pub fn finish(mut self, ended_at: Duration) -> Verification {
         let mut state = std::mem::take(&mut self.state);
-        let newly_applied = self.newly_applied.as_ref().map(|sentinel| sentinel.created_at);
-        let reading =
-            Reading { progress: &self.progress, now: self.now, grace: self.settings.grace, newly_applied };
+        let newly_applied = self
+            .newly_applied
+            .as_ref()
+            .map(|event| state.progress.record_applied(event.created_at, event.sent_after));
+        let is_falling_behind = !self.is_partial
+            && newly_applied.is_none()
+            && self.working_on.is_none()
+            && state.spans().any(|span| span.is_waiting() && span.absent > 0 && span.sent_before == self.now);
+        let reading = Reading {
+            progress: &self.progress,
+            now: self.now,
+            settings: &self.settings,
+            newly_applied,
+            is_falling_behind,
+        };
         state.progress.record(&reading);
         for ledger in state.ledgers.values_mut() {
             for span in &mut ledger.spans {
@@ -106,13 +121,17 @@ impl Round {
                 if self.working_on.is_some_and(|oldest| oldest <= span.sent_before) {
                     span.clear_evidence();
                 }
-                if let State::Waiting { evidence: earlier } = span.state {
+                if let State::Waiting { evidence: earlier, since } = span.state {
                     let evidence = state.progress.evidence(&reading, span.sent_before, earlier);
                     // The evidence must be a round older than the lookup, which allows for a replica's lag, and for a
                     // consumer that acknowledges before it commits.
-                    span.state = if earlier.min(evidence) < Evidence::Probable || span.checked_at != self.now
-                    {
-                        State::Waiting { evidence }
+                    let is_due = span.awaits_verdict(self.now, self.settings.processing_time)
+                        && span.checked_at == self.now;
+                    span.state = if !is_due || evidence < Evidence::Probable {
+                        State::Waiting {
+                            evidence,
+                            since: if earlier == Evidence::None { self.now } else { since },
+                        }
                     } else if span.absent == 0 {
                         State::COMPLETE
                     } else {
@@ -123,8 +142,7 @@ impl Round {
             ledger.compact(self.now, self.settings.spans_max);
         }
         if self.was_restored {
-            // A clean-up job also deletes records. The oldest event that still has one shows where it has stopped.
-            state.matched = MatchedTypes::default();
+            state.matched.forget_old_matches(self.now);
             state.sentinels.clear();
         } else if let Some(sentinel) = self.newly_applied {
             // If a sentinel could not be read, the oldest must stay, because it may be the only one from before a restore.
@@ -148,12 +166,10 @@ impl Round {
         let mut follows_change = false;
         let mut index = 0;
         while let Some(span) = outbox.ledger.spans.get(index).filter(|_| outbox.events.has_time()) {
-            if let State::Waiting { evidence } = span.state
-                && span.checked_at != self.now
-            {
+            if span.is_waiting() && span.checked_at != self.now {
                 let was_read_once = span.checked_at <= span.sent_before;
                 let is_next = follows_change || is_oldest && span.sent <= WASTED_ROWS_PER_ROUND;
-                if was_read_once || is_next || evidence >= Evidence::Probable {
+                if was_read_once || is_next || span.awaits_verdict(self.now, self.settings.processing_time) {
                     follows_change = self.read_again(outbox, index).await?;
                 }
                 is_oldest = false;
@@ -315,6 +331,7 @@ impl Round {
                 outbox: outbox.to_owned(),
                 range: Range { after, through: events[index].0.clone() },
                 created_at,
+                sent_after: whole.sent_after,
             }
         });
         keep_newer(&mut pieces.newest_applied, sentinel);

@@ -149,6 +149,7 @@ impl Verifier {
         let settings = Settings {
             interval: self.interval,
             grace: self.config.reconcile.grace,
+            processing_time: Duration::ZERO,
             is_foreign: false,
             spans_max: (SPANS_MAX / outboxes.len().max(1)).clamp(16, 256),
         };
@@ -259,7 +260,11 @@ impl Consumer {
                 Progress::Unknown
             }
         };
-        let settings = Settings { is_foreign: stored.is_foreign, ..settings };
+        let settings = Settings {
+            is_foreign: stored.is_foreign,
+            processing_time: self.recipient.processing_time(),
+            ..settings
+        };
         let round =
             Round::begin(std::mem::take(&mut stored.verification), settings, turn.entry.now, progress);
         Some(Running { turn, recipient: self.recipient.clone(), records, round })

@@ -2,9 +2,10 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use consign_config::Config;
-use consign_config::internal::{Applied, applied};
+use consign_config::internal::{Applied, applied, processing_time};
 use consign_core::declared::{Bindings, KEY_CHARACTERS_MAX, MessageFormat};
 use consign_core::delivery::Message;
 use consign_core::effect::key_of;
@@ -128,13 +129,22 @@ impl Recipient {
         }
     }
 
-    /// Returns the config's `applied`. With `push_to`, that describes the handler.
-    pub(super) fn applied(&self) -> Option<&Applied> {
-        let consumer = match &self.role {
+    /// Returns the consumer's name in its own config.
+    fn consumer(&self) -> &str {
+        match &self.role {
             Role::Consumer(receiver, _) => receiver.consumer.consumer.name(),
             Role::Handler(handler) => &handler.consumer,
-        };
-        applied(self.config(), consumer).filter(|_| self.is_foreign())
+        }
+    }
+
+    /// Returns the config's `applied`. With `push_to`, that describes the handler.
+    pub(super) fn applied(&self) -> Option<&Applied> {
+        applied(self.config(), self.consumer()).filter(|_| self.is_foreign())
+    }
+
+    /// Returns the consumer's `processing_seconds`.
+    pub(super) fn processing_time(&self) -> Duration {
+        processing_time(self.config(), self.consumer())
     }
 
     /// Returns whether the records are markers, and not the rows of a table of the user.

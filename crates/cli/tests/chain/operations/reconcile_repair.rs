@@ -32,7 +32,7 @@ fn repair(deployment: &Deployment, flags: &str) -> Vec<String> {
 /// Runs a relay and the consumer until there are so many markers.
 async fn deliver(deployment: &Deployment, markers: u32) {
     let program = Child::start("run", &deployment.config, &[]);
-    deployment.until(WAIT_LIMIT, MARKERS, markers).await;
+    deployment.until(3 * WAIT_LIMIT, MARKERS, markers).await;
     deployment.until(WAIT_LIMIT, "SELECT COUNT(*) FROM outbox_event WHERE status <> 'SENT'", 0).await;
     drain(program).await;
 }

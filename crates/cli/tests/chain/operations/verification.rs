@@ -27,7 +27,7 @@ on_sqlite! {
     a_restored_consumer_database_is_reported_until_the_loss_is_accepted
     duplicates_dead_letters_and_a_changed_key_are_not_losses
     a_table_of_the_consumer_is_matched_by_event_type_and_may_be_cleaned_up
-    a_push_that_was_accepted_without_a_marker_is_missing
+    accepted_pushes_without_markers_are_missing_after_the_processing_time_and_repaired_in_order
     what_cannot_be_checked_is_not_verified_and_delivery_goes_on
 }
 
@@ -255,16 +255,24 @@ async fn a_table_of_the_consumer_is_matched_by_event_type_and_may_be_cleaned_up(
     assert_eq!(line["unmatched"], 1);
     deployment.run("INSERT INTO processed VALUES ('e-2')").await;
     until(&deployment, |line| line["result"] == "unmatched").await;
+    // Recent records can only have been lost, but old ones may have been cleaned up.
+    deployment.run("DELETE FROM processed").await;
+    until(&deployment, |line| line["overdue"] == 3).await;
+    let aged = "UPDATE outbox_event SET created_at = {long_ago}; INSERT INTO processed VALUES ('e-1'), ('e-2'), ('e-3')";
+    deployment.run(&format!("BEGIN IMMEDIATE; {aged}; COMMIT")).await;
+    until(&deployment, |line| line["result"] == "unmatched" && line["waiting"] == 0).await;
     deployment.run("DELETE FROM processed").await;
     let cleaned = until(&deployment, |line| line["unmatched"] == 4).await;
     assert_eq!(cleaned["result"], "unmatched");
     drain(relay).await;
 }
 
-async fn a_push_that_was_accepted_without_a_marker_is_missing(deployment: Deployment) {
+async fn accepted_pushes_without_markers_are_missing_after_the_processing_time_and_repaired_in_order(
+    deployment: Deployment,
+) {
     let handler = Handler::start().await;
     deployment.write_config(&format!(
-        "store.url = '{}'\n{EVERY_SECOND}\n[[consumer]]\nname = 'points-award'\npush_to = '{}'",
+        "store.url = '{}'\n{EVERY_SECOND}\n[[consumer]]\nname = 'points-award'\npush_to = '{}'\nprocessing_seconds = 600",
         deployment.store_url(),
         handler.url
     ));
@@ -275,10 +283,19 @@ async fn a_push_that_was_accepted_without_a_marker_is_missing(deployment: Deploy
     let run = Child::start("run", &deployment.config, &[]);
     until(&deployment, |line| reason(line).contains("no event was sent")).await;
 
-    pay(&deployment, 1..=3).await;
+    pay(&deployment, 1..=12).await;
 
-    until(&deployment, |line| line["missing"] == 2).await;
-    assert_eq!(reconcile(&deployment, "--reported", 3)["checks"][0]["missing"], 2);
+    assert_eq!(after_rounds(&deployment, ROUNDS_FOR_A_VERDICT).await["waiting"], 11);
+    drain(run).await;
+    deployment.replace_in_config("processing_seconds = 600", "");
+    let run = Child::start("run", &deployment.config, &[]);
+    until(&deployment, |line| line["missing"] == 11).await;
+    // The events have one aggregate, and the relay alone would push them all at once.
+    let before = handler.ids().len();
+    reconcile(&deployment, "--reported --repair --yes", 3);
+    pay(&deployment, []).await;
+    let in_order: Vec<_> = (2..=12).map(|order| key_of(&EventId::stored(format!("e-{order}")))).collect();
+    assert_eq!(handler.ids()[before..], in_order);
     drain(run).await;
 }
 

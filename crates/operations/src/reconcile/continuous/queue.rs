@@ -47,8 +47,9 @@ impl QueueReader {
             if offsets.is_empty() {
                 return Err(missing());
             }
-            let entry =
-                |GroupOffsets { partition, next, end, .. }| (partition, PartitionOffsets { next, end });
+            let entry = |GroupOffsets { partition, next, end, is_committed, .. }| {
+                (partition, PartitionOffsets { next, end, is_committed })
+            };
             return Ok(Progress::Offsets { partitions: offsets.into_iter().map(entry).collect(), in_order });
         }
         let Some(mut counter) = self.counter.take().or_else(|| inspector.create_counter()) else {
