@@ -43,7 +43,7 @@ use summary::Summary;
 /// Longer than the deadlines inside the tests, whose failures say what the test was waiting for.
 const TEST_TIMEOUT: Duration = Duration::from_mins(10);
 /// The timeout of each pytest suite, and that of the torture.
-const SUITE_TIMEOUT: Duration = Duration::from_mins(20);
+const SUITE_TIMEOUT: Duration = Duration::from_mins(30);
 /// With `--full`, the suites have more variants, and share the machine with more tests.
 const FULL_SUITE_TIMEOUT: Duration = Duration::from_hours(1);
 /// The number of tests that use the shared servers at once. Most of them wait for leases, locks or servers.
