@@ -146,7 +146,7 @@ pub struct Verification {
     ledgers: BTreeMap<String, Ledger>,
     progress: ProgressHistory,
     matched: MatchedTypes,
-    /// One applied event from each of the latest rounds that found any.
+    /// One or two applied events from each of the latest rounds that found any.
     sentinels: Vec<Sentinel>,
 }
 

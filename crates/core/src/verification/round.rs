@@ -10,7 +10,7 @@ use super::{Observation, Page, Position, Range, Record, SentEvents, Sentinel, Se
 const WASTED_ROWS_PER_ROUND: u64 = 2000;
 /// The cost of a read's statements, in rows.
 const ROWS_PER_READ: u64 = 50;
-const SENTINELS_MAX: usize = 4;
+const SENTINELS_MAX: usize = 6;
 
 /// Call [`Self::check`] for every outbox, then [`Self::check_for_restore`] for every outbox, and then [`Self::finish`].
 /// After an error, the round can continue with the other outboxes.
@@ -22,13 +22,22 @@ pub struct Round {
     progress: Progress,
     /// The newest event that this round was the first to find applied.
     newly_applied: Option<Sentinel>,
-    /// The `sent_before` of the oldest waiting span in which the consumer has applied further events.
-    working_on: Option<Duration>,
+    /// An applied event of the latest span that had no record at all, with the span's `sent_before`. The record of
+    /// `newly_applied` may be an old one, and an event that was sent late is applied after newer events.
+    certainly_new: Option<(Duration, Sentinel)>,
+    /// The earliest times of the waiting spans in which the consumer has applied further events.
+    working_on: Option<SentBetween>,
     /// The number of sentinels that this round has read.
     sentinels_read: usize,
     was_restored: bool,
     /// Whether an error or a lack of time may have hidden the consumer's work.
     is_partial: bool,
+}
+
+#[derive(Clone, Copy)]
+struct SentBetween {
+    after: Duration,
+    before: Duration,
 }
 
 /// The spans into which the events of a range were divided.
@@ -54,6 +63,7 @@ impl Round {
             now,
             progress,
             newly_applied: None,
+            certainly_new: None,
             working_on: None,
             sentinels_read: 0,
             was_restored: false,
@@ -117,8 +127,11 @@ impl Round {
                 if self.was_restored && span.state != State::Skipped {
                     span.state = State::Unread;
                 }
-                // The consumer is still busy with events that are at least as old.
-                if self.working_on.is_some_and(|oldest| oldest <= span.sent_before) {
+                // The consumer is still busy with events that the same round, or an earlier one, may have found.
+                let is_as_old = |sent: SentBetween| {
+                    sent.before.min(sent.after + self.settings.interval * 3 / 4) <= span.sent_before
+                };
+                if self.working_on.is_some_and(is_as_old) {
                     span.clear_evidence();
                 }
                 if let State::Waiting { evidence: earlier, since } = span.state {
@@ -147,9 +160,12 @@ impl Round {
         } else if let Some(sentinel) = self.newly_applied {
             // If a sentinel could not be read, the oldest must stay, because it may be the only one from before a restore.
             let replaced = usize::from(self.sentinels_read < state.sentinels.len());
+            state
+                .sentinels
+                .extend(self.certainly_new.map(|(_, other)| other).filter(|other| *other != sentinel));
             state.sentinels.push(sentinel);
             // A clean-up job deletes the older sentinels first.
-            if state.sentinels.len() > if self.settings.is_foreign { 1 } else { SENTINELS_MAX } {
+            while state.sentinels.len() > if self.settings.is_foreign { 1 } else { SENTINELS_MAX } {
                 state.sentinels.remove(replaced);
             }
         }
@@ -275,8 +291,10 @@ impl Round {
         let without_record: u64 = pieces.spans.iter().map(Span::without_record).sum();
         let late_events = sent.saturating_sub(before.sent);
         let has_lost_records = without_record > before.without_record() + late_events;
+        let has_same_key = self.state.since.is_some_and(|since| since <= before.sent_before);
+        self.was_restored |= has_lost_records && has_same_key && !self.settings.is_foreign;
         if has_lost_records && (before.is_lost() || !before.is_open() && self.settings.is_foreign) {
-            // A clean-up job or a new key hides which events were applied. A restore is left to the sentinels.
+            // A clean-up job or a new key hides which events were applied.
             outbox.ledger.spans[index] = Span { sent, checked_at: self.now, ..before };
             return Ok(false);
         }
@@ -289,12 +307,18 @@ impl Round {
             }
         }
         let has_advanced = without_record < before.without_record() + late_events;
+        if before.without_record() == before.sent && !self.settings.is_foreign {
+            let found = pieces.newest_applied.clone().map(|sentinel| (before.sent_before, sentinel));
+            self.certainly_new = self.certainly_new.take().into_iter().chain(found).max_by_key(|it| it.0);
+        }
         if has_advanced {
             keep_newer(&mut self.newly_applied, pieces.newest_applied);
         }
         if has_advanced && before.is_waiting() {
-            self.working_on =
-                Some(self.working_on.map_or(before.sent_before, |it| it.min(before.sent_before)));
+            let sent =
+                self.working_on.get_or_insert(SentBetween { after: Duration::MAX, before: Duration::MAX });
+            sent.after = sent.after.min(before.sent_after);
+            sent.before = sent.before.min(before.sent_before);
         }
         outbox.ledger.spans.splice(index..=index, pieces.spans);
         Ok(has_advanced)
