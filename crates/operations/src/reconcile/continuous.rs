@@ -341,7 +341,9 @@ impl Running<'_> {
         if let Some(statement) =
             self.records.missing_event_id_index().filter(|_| stored.is_foreign && has_unmatched)
         {
-            stored.advice = Some(format!("if the service computes its keys in code, run {statement}"));
+            stored.advice = Some(format!(
+                "if the service computes its keys in code, set the same `key`; to only match by event id, run {statement}"
+            ));
         }
     }
 }

@@ -161,11 +161,12 @@ impl Records {
 
     /// Explains why none of the expected events has a record. `is_empty` is the result of [`Self::is_empty`].
     pub fn explain_no_match(&self, is_empty: bool) -> NotVerified {
-        let Rows { table, columns, .. } = &self.rows;
+        let Rows { table, columns, only, .. } = &self.rows;
         let reason = if is_empty {
+            let name = only.as_ref().map(|(_, name)| format!(" under the name {name:?}")).unwrap_or_default();
             format!(
-                "{table} has no record of this consumer: check that it is running, or set `applied` to the database \
-                 and table of its records"
+                "{table} has no record of this consumer{name}: check that it is running, or set `applied` to the \
+                 database and table of its records"
             )
         } else if self.recipient.receiver().is_none() {
             format!("no record in {table} matches a push: let the handler store each request's webhook-id")

@@ -15,8 +15,7 @@ use crate::places;
 /// A state is out of date after this many intervals without a round, and at the earliest after a minute.
 const MISSED_ROUNDS_MAX: u32 = 5;
 const SECONDS_PER_DAY: u64 = 86_400;
-const NO_PROCESS: &str =
-    "no running process verifies it: start one whose account may write to consign_process";
+const NO_PROCESS: &str = "no running process verifies it: start one that has verify_seconds above 0, and may write to consign_process";
 
 /// An entry of `verification` in `consign status --json`, so its field names are API. It displays as the rest of a line
 /// that begins with the consumer's name.
