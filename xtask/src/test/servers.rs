@@ -101,8 +101,11 @@ impl Servers {
 /// Returns the servers that the test has used, although its reason does not name them.
 pub fn undeclared(site: &Site, test: &Test, variables_read: &[String]) -> Vec<&'static str> {
     let declared = test.needs.services(test.is_full);
+    let names = |service| services::variables(site, service).into_iter().map(|(name, _)| name);
+    // SQS and SNS set the same credentials.
+    let provided: Vec<_> = declared.iter().copied().flat_map(names).collect();
     let is_used =
-        |service| services::variables(site, service).iter().any(|(name, _)| variables_read.contains(name));
+        |service| names(service).any(|name| variables_read.contains(&name) && !provided.contains(&name));
     let others = Service::ALL.into_iter().filter(|service| !declared.contains(service));
     others.filter(|&service| is_used(service)).map(Service::name).collect()
 }

@@ -114,7 +114,7 @@ async fn replace_pollers(kind: &str, broker: Broker, consumer: impl Consumer) ->
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs PostgreSQL and RabbitMQ"]
+#[ignore = "needs MySQL, PostgreSQL and RabbitMQ"]
 async fn each_rabbitmq_consumer_receives_the_message_of_its_old_poller() {
     assert_eq!(replace_pollers("rabbitmq", Broker::RabbitMq, RabbitMq).await, 5);
 }
