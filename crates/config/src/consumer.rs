@@ -175,6 +175,7 @@ fn consumer(
     ];
     let on_conflict = checker.choice(&format!("{key}.on_conflict"), &raw.on_conflict, &policies);
     let attempts_max = checker.within(&format!("{key}.attempts_max"), raw.attempts_max, 1..=1000);
+    checker.within(&format!("{key}.parked_max"), raw.parked_max, 1..=1_000_000_u32);
     let retry_delay =
         checker.seconds(&format!("{key}.retry_delay_seconds"), raw.retry_delay_seconds, 0..=3600);
     let schema = schema(checker, &format!("{key}.schema"), raw.schema.take());

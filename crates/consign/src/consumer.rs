@@ -16,6 +16,7 @@ use consign_core::declared::{DeclaredChange, DeclaredConsumer};
 use consign_core::delivery::{Delivery, Message};
 pub use consign_core::filter::{DuplicateFilter, NoFilter};
 use consign_core::inbox::{Handler, Inbox, ProcessError, Processed, Unit};
+use consign_core::internal::PARKED_MAX;
 use consign_core::operation::Operation;
 pub use consign_core::ports::Source;
 use consign_core::ports::{Destination, InboxStore, InboxTransaction, ParkedDelivery, Parking};
@@ -158,6 +159,15 @@ where
 {
     /// Consumes until `shutdown` is requested, then finishes and acknowledges the deliveries in progress.
     pub async fn run<Q: Source>(self, source: Q, shutdown: Shutdown) -> ConsumerEnd {
+        self.run_with_parked_max(source, PARKED_MAX, shutdown).await
+    }
+
+    pub(crate) async fn run_with_parked_max<Q: Source>(
+        self,
+        source: Q,
+        parked_max: u32,
+        shutdown: Shutdown,
+    ) -> ConsumerEnd {
         let wake = Arc::<Wake>::default();
         // Retry held messages now: this process may run a fixed release that can handle them.
         wake.release();
@@ -197,7 +207,8 @@ where
         let name = self.consumer.name().to_owned();
         let settings = self.settings;
         let filter = self.filter;
-        let worker = Worker::new(name, self.inbox, self.dead_letters, filter, settings, process);
+        let worker = Worker::new(name, self.inbox, self.dead_letters, filter, settings, process)
+            .with_parked_max(parked_max);
         let running = Running {
             worker: Arc::new(worker),
             consumer: self.consumer,
@@ -273,7 +284,7 @@ where
         while !ended || !self.working.is_empty() || !self.lanes.idle() {
             let full = self.lanes.full() || *self.rest.borrow_and_update();
             let linger_until = self.linger_until();
-            // A consumer pauses itself when all its messages fail. It then takes only an occasional delivery,
+            // A consumer pauses itself during a systemic failure. It then takes only an occasional delivery,
             // as a probe, and only while no other is in progress.
             let probe_at = self.worker.next_probe_at().filter(|_| !stopping);
             let probe_at = probe_at.map(|moment| self.worker.surroundings.clock.instant(moment));
@@ -281,6 +292,7 @@ where
             // Whether the consumer wants another delivery now.
             let wanted = !full && probe_at.is_none_or(|moment| idle && moment <= Instant::now());
             let limit = if probe_at.is_some() { 1 } else { self.worker.settings.batch };
+            let retry_at = self.worker.next_retry_at();
             // Not biased: a parked delivery may stay due while it waits for a message still at the broker.
             tokio::select! {
                 Some(finished) = self.working.next(), if !self.working.is_empty() => self.finished(finished),
@@ -299,7 +311,7 @@ where
                     None => ended = true,
                 },
                 // Take leased deliveries even while paused, to park them again for other processes.
-                (delivery, until) = parked.next(limit), if !stopping && (wanted || !full && parked.holds_some()) => {
+                (delivery, until) = parked.next(limit, retry_at), if !stopping && (wanted || !full && parked.holds_some()) => {
                     self.accept_parked(delivery, until);
                 }
                 // These three branches only wake the loop, so that it evaluates its conditions again.

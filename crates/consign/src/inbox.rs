@@ -353,8 +353,9 @@ where
         let change = AssertUnwindSafe((self.parts.change)(tx, &self.received)).catch_unwind();
         match tokio::time::timeout(limit, change).await {
             Ok(Ok(result)) => result,
-            Ok(Err(_)) => Err(HandlerError::Refused("the handler panicked".into())),
-            Err(_) => Err(HandlerError::Refused(format!("the handler took longer than {limit:?}"))),
+            // `Refused` would blame the message's data, and keep the consumer at full speed.
+            Ok(Err(_)) => Err(std::io::Error::other("the handler panicked").into()),
+            Err(_) => Err(std::io::Error::other(format!("the handler took longer than {limit:?}")).into()),
         }
     }
 }

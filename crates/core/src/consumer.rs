@@ -34,6 +34,7 @@ mod dead_letter;
 mod failure;
 #[cfg(feature = "mutants")]
 mod mutants;
+pub(crate) mod pacing;
 mod parked;
 mod queues;
 mod worker;

@@ -70,6 +70,8 @@ pub(crate) enum Cause {
     AsReported,
     /// The error looks like an outage or a schema error, but only the handler's statement failed: the message may be the cause.
     Statement,
+    /// The handler failed with an error that is not from the database, such as a timeout or a panic.
+    Application,
     /// The event is older than the [cut-off](cutoff) of a purge.
     BeforeCutoff,
 }
@@ -275,6 +277,11 @@ impl<R: Receipt> Failed<R> {
     /// See [`Receipt::stays_with_broker`].
     pub fn stays_with_broker(&self) -> bool {
         self.receipt.stays_with_broker()
+    }
+
+    /// Returns whether the database or the handler rejected the message's values, as a constraint does.
+    pub(crate) fn is_data_error(&self) -> bool {
+        matches!(self.error, ProcessError::Handler(_)) && self.cause == Cause::AsReported
     }
 
     pub(crate) fn retries_locally(&self) -> bool {

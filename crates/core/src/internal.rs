@@ -1,6 +1,7 @@
 //! Plumbing between consign's own crates. It is not part of the API, and may change in any release.
 
 use crate::answer::uuid_of;
+pub use crate::consumer::pacing::PARKED_MAX;
 use crate::declared::{DeclaredChange, DeclaredConsumer};
 use crate::delivery::Message;
 pub use crate::forwarded::forwarded_json;

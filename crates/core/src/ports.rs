@@ -470,6 +470,17 @@ pub trait Parking: Send + Sync {
         async { Ok(false) }
     }
 
+    /// Counts the consumer's parked deliveries, up to `limit`. Optional: with `None`, each process counts only the
+    /// deliveries that it parks.
+    fn count_parked(
+        &self,
+        consumer: &str,
+        limit: u32,
+    ) -> impl Future<Output = Result<Option<u32>, StoreError>> + Send {
+        let _ = (consumer, limit);
+        async { Ok(None) }
+    }
+
     /// Makes some [`ParkReason::Held`] deliveries due now, and returns true if more may remain. Optional.
     fn release(&self, consumer: &str) -> impl Future<Output = Result<bool, StoreError>> + Send {
         let _ = consumer;

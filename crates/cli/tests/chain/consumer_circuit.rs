@@ -102,7 +102,7 @@ async fn deliveries_wait_for_a_missing_column() {
     assert_eq!(held_deliveries(&deployment).as_array().map(Vec::len), Some(0));
     assert!(!run_command(&["doctor"], &deployment.config).stdout.contains("deliveries-held"));
     // A process that received only a few messages may not have paused.
-    let paused = |consumer: &Child| consumer.log().contains("consumer paused because messages");
+    let paused = |consumer: &Child| consumer.log().contains("circuit opened because messages");
     assert!(consumers.iter().any(paused), "{}", consumers[1].log());
 }
 

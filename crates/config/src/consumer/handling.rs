@@ -13,7 +13,7 @@ const PUSH_BYTES_MAX: u64 = 1 << 20;
 /// The keys that have no effect with `external = true`.
 const NOT_EXTERNAL: &str = "push_to statement statements prefetch held_bytes message_bytes_max workers batch \
      batch_linger_milliseconds schema guard attempts_max retry_delay_seconds on_conflict dead_letter \
-     id_header type_header unwrap_json tombstone";
+     id_header type_header unwrap_json tombstone parked_max";
 
 /// Validates `external` and `push_to`, and fills in the keys that they make optional.
 pub fn handling(

@@ -53,6 +53,9 @@ impl Broker {
         let mut spec =
             ConsumerSpec::new(self.reader(consumer)?, handler, consumer_settings(config, consumer));
         spec.dead_letters = self.dead_letters(consumer)?;
+        if let Some(parked_max) = config.settings().parked_max.get(consumer.consumer.name()) {
+            spec.parked_max = *parked_max;
+        }
         Ok(spec)
     }
 

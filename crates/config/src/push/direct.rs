@@ -13,7 +13,7 @@ const DEDUPLICATION_KEYS: [&str; 5] = ["key", "compare", "fingerprint", "compare
 
 /// The other keys that apply only to messages from a queue.
 const QUEUE_KEYS: &str = "external id_header type_header unwrap_json prefetch held_bytes message_bytes_max workers batch \
-     batch_linger_milliseconds schema guard on_conflict dead_letter bind statement statements tombstone";
+     batch_linger_milliseconds schema guard on_conflict dead_letter bind statement statements tombstone parked_max";
 
 pub fn is_direct(consumer: &RawConsumer) -> bool {
     let RawConsumer { push_to, source, queue, group, .. } = consumer;

@@ -95,6 +95,9 @@ sections! {
         pub attempts_max: u64 = ConsumerSettings::default().attempts_max.into(),
         /// The delay before the first retry. It doubles up to one minute.
         pub retry_delay_seconds: u64 = ConsumerSettings::default().retry_delay.as_secs(),
+        /// While every message fails with a [data error](../operations/repair.md#a-run-of-bad-messages), the consumer
+        /// reads at full speed until this many are parked. 1 to 1000000.
+        pub parked_max: u64 = consign_core::internal::PARKED_MAX.into(),
         /// What to do after recording a conflict in `consign_conflict`: `"record_and_ack"`, `"dead_letter"`,
         /// or `"stop"` to stop the consumer.
         pub on_conflict: String = "record_and_ack".into(),

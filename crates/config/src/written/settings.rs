@@ -25,6 +25,8 @@ pub struct Settings {
     pub verify_seconds: u64,
     /// The `processing_seconds` of each consumer.
     pub processing_seconds: BTreeMap<String, u64>,
+    /// The `parked_max` of each consumer.
+    pub parked_max: BTreeMap<String, u32>,
     /// Whether an `[[outbox]]` entry has `each`.
     pub has_each: bool,
     /// Whether the config sets `relay.held_bytes`.
@@ -70,6 +72,11 @@ impl Settings {
                 .consumer
                 .iter()
                 .filter_map(|it| Some((it.name.clone()?, it.processing_seconds)))
+                .collect(),
+            parked_max: raw
+                .consumer
+                .iter()
+                .filter_map(|it| Some((it.name.clone()?, it.parked_max.try_into().ok()?)))
                 .collect(),
             sets_poll_max: raw.relay.poll_max_milliseconds.is_some(),
             listen_channel: raw.relay.listen_channel.clone(),

@@ -188,11 +188,11 @@ impl WorkerContext for Process {
                 event_type,
                 reason,
                 ?lasts,
-                "consumer paused because messages with many different keys are failing; it retries one at a \
-                 time, dead-letters none, and resumes automatically once you fix the cause"
+                "circuit opened because messages with many different keys are failing; the consumer retries them, \
+                 and dead-letters none until a message succeeds; see `consign status`"
             ),
             News::GoingOn { event_type, after } => {
-                tracing::info!(consumer, event_type, ?after, "consumer resumed: a message succeeded");
+                tracing::info!(consumer, event_type, ?after, "circuit closed: a message succeeded");
             }
             News::NotParked { operation, error } => {
                 tracing::warn!(

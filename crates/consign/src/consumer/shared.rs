@@ -183,7 +183,7 @@ where
                     }
                     None => break,
                 },
-                (parked, until) = overdue.next(OVERDUE_MAX), if !stopping => {
+                (parked, until) = overdue.next(OVERDUE_MAX, None), if !stopping => {
                     // A message that an operator has requeued waits for a consumer again.
                     let requeued = parked.reason == ParkReason::Requeued;
                     let (unhandled, _) = AnyReceipt::<Q::Receipt, S>::from_parked(Arc::clone(&self.store), parked, until);

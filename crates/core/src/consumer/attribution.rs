@@ -4,6 +4,10 @@
 //! succeeds, the cause is shared: a missing column or privilege, a broken handler, or a new producer release.
 //! The circuit breaker then opens, probes with one message at a time, and nothing is dead-lettered.
 //!
+//! A run of *data errors*, such as violated constraints, may instead be a run of poison messages, which only a good
+//! message behind them can show. That circuit also dead-letters nothing, but it tries every message, and slows the
+//! fetching only when too many are parked.
+//!
 //! Each event type is tracked separately, because a handler or producer may be broken for one type only. Each
 //! process uses only its own observations, so a broken or newly started instance never dead-letters messages
 //! that other instances could process.
@@ -17,9 +21,10 @@ use std::collections::{HashMap, HashSet};
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::time::Duration;
 
-use crate::delivery::Message;
+use super::pacing::ParkedCount;
+use crate::delivery::{Message, Receipt};
 use crate::failure::{History, ProbeTimer, Verdict};
-use crate::inbox::Processed;
+use crate::inbox::{Failed, Processed};
 use crate::safeguard::{Safeguard, is_enabled};
 use crate::time::Monotonic;
 
@@ -60,6 +65,7 @@ pub(super) struct Attribution {
     steady_since: Monotonic,
     /// Whether any parked delivery is waiting for another delivery to succeed.
     held: bool,
+    pub(super) parked: ParkedCount,
 }
 
 /// The successes and failures of one event type.
@@ -87,8 +93,17 @@ pub(super) struct Round {
     outages: Vec<(String, u64)>,
 }
 
+/// Which deliveries an open circuit attempts. Its latest failure decides.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Probing {
+    /// After a data error of a message that can be parked.
+    EveryDelivery,
+    OneAtATime,
+}
+
 #[derive(Debug)]
 struct OpenCircuit {
+    probing: Probing,
     timer: ProbeTimer,
     reason: String,
     /// When to log the open circuit next; `None` before the first log line.
@@ -109,6 +124,16 @@ pub(super) enum Admission {
     Tried,
     /// The delivery must wait this long. The text is the circuit's latest error.
     Waits(Duration, String),
+}
+
+impl Probing {
+    pub(super) fn after<R: Receipt>(failed: &Failed<R>) -> Self {
+        if failed.is_data_error() && !failed.stays_with_broker() {
+            Self::EveryDelivery
+        } else {
+            Self::OneAtATime
+        }
+    }
 }
 
 impl<'a> DeliveryId<'a> {
@@ -138,6 +163,7 @@ impl Attribution {
             outages_seen: 0,
             steady_since: now,
             held: false,
+            parked: ParkedCount::default(),
         }
     }
 
@@ -192,6 +218,7 @@ impl Attribution {
         id: DeliveryId<'_>,
         begun: u64,
         reason: &str,
+        probing: Probing,
         now: Monotonic,
     ) -> Verdict {
         if !is_enabled(Safeguard::OthersSucceed) {
@@ -203,6 +230,7 @@ impl Attribution {
         let is_only_failure = record.in_a_row.iter().all(|other| *other == id.name);
         let verdict = if let Some(circuit) = &mut record.circuit {
             reason.clone_into(&mut circuit.reason);
+            circuit.probing = probing;
             Verdict::Systemic
         } else if applied_at_first_failure.is_some_and(|first| first < record.applied) {
             // The delivery has failed again after another one of its type was applied. That proves it poison,
@@ -214,7 +242,8 @@ impl Attribution {
                 Verdict::Undecided
             } else {
                 let timer = ProbeTimer::start(now, now);
-                record.circuit = Some(OpenCircuit { timer, reason: reason.to_owned(), log_at: None });
+                record.circuit =
+                    Some(OpenCircuit { probing, timer, reason: reason.to_owned(), log_at: None });
                 Verdict::Systemic
             }
         };
@@ -236,6 +265,20 @@ impl Attribution {
     /// Records that a parked delivery is waiting for another delivery to succeed.
     pub(super) const fn record_held_delivery(&mut self) {
         self.held = true;
+    }
+
+    /// Records that a delivery has moved from the broker to the parked messages.
+    pub(super) fn record_newly_parked(&mut self) {
+        if self.any_open() {
+            self.parked.estimate = self.parked.estimate.saturating_add(1);
+        }
+    }
+
+    /// Returns up to which number the parked messages must be counted, if a count is due.
+    pub(super) fn due_count(&mut self, now: Monotonic) -> Option<u32> {
+        let mut circuits = self.types.values().filter_map(|record| record.circuit.as_ref());
+        let is_needed = circuits.any(|circuit| circuit.probing == Probing::EveryDelivery);
+        (is_needed && self.parked.begin_count(now)).then_some(self.parked.max)
     }
 
     /// Returns true if this result should wake the deliveries that are waiting for a success.
@@ -264,6 +307,9 @@ impl Attribution {
         }
         let circuit = record.circuit.take()?;
         self.steady_since = now;
+        if !self.any_open() {
+            self.parked.estimate = 0;
+        }
         if processed == Processed::Applied && had_failed {
             // The shared cause is fixed, so the earlier failures say nothing about individual messages.
             self.failed.clear();
@@ -285,12 +331,12 @@ impl Attribution {
         self.types.values().any(|record| record.circuit.is_some())
     }
 
-    /// Decides whether a delivery of this type is attempted now. An open circuit admits one probe at a time.
+    /// Decides whether a delivery of this type is attempted now.
     pub(super) fn admit_delivery(&mut self, event_type: &str, now: Monotonic) -> Admission {
         let Some(record) = self.types.get_mut(event_type) else { return Admission::Tried };
         match &mut record.circuit {
             None => Admission::Tried,
-            Some(circuit) if circuit.timer.is_due(now) => {
+            Some(circuit) if circuit.probing == Probing::EveryDelivery || circuit.timer.is_due(now) => {
                 circuit.timer.postpone(now, ProbeTimer::INTERVAL_MIN);
                 Admission::Tried
             }
@@ -302,11 +348,14 @@ impl Attribution {
     }
 
     /// Returns when the next probe is due, if the circuit is open for every type that has ever worked. While
-    /// any type works, the consumer must keep fetching.
+    /// any type works, or has data errors and room to park them, the consumer must keep fetching.
     pub(super) fn probe_at(&self) -> Option<Monotonic> {
         let any_open = self.types.values().filter_map(|record| record.circuit.as_ref());
-        let works = self.types.values().any(|record| record.works && record.circuit.is_none());
-        any_open.map(|circuit| circuit.timer.due_at).min().filter(|_| !works)
+        let keeps_fetching = self.types.values().any(|record| match &record.circuit {
+            Some(circuit) => circuit.probing == Probing::EveryDelivery && self.parked.has_room(),
+            None => record.works,
+        });
+        any_open.map(|circuit| circuit.timer.due_at).min().filter(|_| !keeps_fetching)
     }
 
     /// Returns an open circuit that is due to be logged: once when it opens, then every minute.

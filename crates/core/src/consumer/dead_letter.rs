@@ -9,7 +9,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::attribution::DeliveryId;
+use super::attribution::{DeliveryId, Probing};
 use super::blocking::may_have_copy;
 use super::failure::HELD_FOR;
 #[cfg(feature = "mutants")]
@@ -59,7 +59,11 @@ where
     pub async fn refuse<R: Receipt>(&self, delivery: Delivery<R>, reason: String) -> Report {
         let mut report = Report::default();
         let failed = self.with_attempt_number(Failed::refused(delivery, reason), None);
+        if failed.refusals().is_some() {
+            self.charge_retries(1, self.surroundings.now());
+        }
         let Some(mut failed) = self.park_invalid(failed, &mut report).await else {
+            self.refresh_parked_count().await;
             self.report_open_circuit();
             return report;
         };
@@ -96,7 +100,13 @@ where
         let verdict = {
             let mut attribution = self.attribution();
             let begun = attribution.applied_count();
-            attribution.record_failure(DeliveryId::new(&failed.message, None), begun, &reason, now)
+            attribution.record_failure(
+                DeliveryId::new(&failed.message, None),
+                begun,
+                &reason,
+                Probing::after(&failed),
+                now,
+            )
         };
         if verdict == Verdict::Poison {
             return Some(failed);
@@ -110,8 +120,11 @@ where
             self.hand_back(failed, HELD_FOR, report).await;
             return None;
         }
-        let wait =
-            RetryPlan { reason: ParkReason::Held, attempts: attempt, delay: HELD_FOR, in_memory: true };
+        let delay = match verdict {
+            Verdict::Systemic => self.systemic_delay(&failed),
+            Verdict::Poison | Verdict::Undecided => HELD_FOR,
+        };
+        let wait = RetryPlan { reason: ParkReason::Held, attempts: attempt, delay, in_memory: true };
         for tries in 1.. {
             failed = match self.park(failed, None, wait, report).await {
                 Ok(()) => return None,

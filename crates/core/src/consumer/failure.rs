@@ -14,7 +14,7 @@
 
 use std::time::Duration;
 
-use super::attribution::{Admission, CircuitReport, DeliveryId, Round, type_of};
+use super::attribution::{Admission, CircuitReport, DeliveryId, Probing, Round, type_of};
 use super::worker::{Report, RetryPlan, Worker};
 use super::{AnyReceipt, News, WorkerContext, attempts};
 use crate::delivery::{Message, Receipt};
@@ -137,17 +137,45 @@ where
                 self.attribution().record_held_delivery();
                 held
             }
-            Verdict::Systemic => RetryPlan { attempts: attempt - 1, in_memory: true, ..held },
+            Verdict::Systemic => RetryPlan {
+                attempts: attempt - 1,
+                delay: self.systemic_delay(&failed),
+                in_memory: true,
+                ..held
+            },
         };
         self.postpone_delivery(failed, operation, plan, report).await
     }
 
+    /// Returns how long a delivery that failed in an open circuit stays parked, unless another one succeeds.
+    pub(super) fn systemic_delay<R: Receipt>(&self, failed: &Failed<R>) -> Duration {
+        match Probing::after(failed) {
+            Probing::EveryDelivery => self.attribution().parked.spread_delay(self.surroundings.fraction()),
+            Probing::OneAtATime => HELD_FOR,
+        }
+    }
+
+    /// Counts the parked messages if that is due, because other processes and `consign skip` change their number.
+    pub(super) async fn refresh_parked_count(&self) {
+        let Some(limit) = self.attribution().due_count(self.surroundings.now()) else { return };
+        // After an error, the estimate still grows with each parked message.
+        if let Ok(Some(count)) = self.inbox.store().count_parked(&self.name, limit).await {
+            self.attribution().parked.estimate = count;
+        }
+    }
+
     /// Attributes a failure. A database error becomes a handler failure if the message provably causes it.
-    fn attribute_failure<R>(&self, failed: &mut Failed<R>, key: &str, round: &mut Round) -> Verdict {
+    fn attribute_failure<R: Receipt>(&self, failed: &mut Failed<R>, key: &str, round: &mut Round) -> Verdict {
         let id = DeliveryId::new(&failed.message, Some(key));
         let now = self.surroundings.now();
         let mut attribution = self.attribution();
-        let verdict = attribution.record_failure(id, round.applied, &failed.error.to_string(), now);
+        let verdict = attribution.record_failure(
+            id,
+            round.applied,
+            &failed.error.to_string(),
+            Probing::after(failed),
+            now,
+        );
         // Only one case needs more evidence: an error that looks like an outage or a schema error, although
         // just the handler's statement failed.
         let (
@@ -272,13 +300,20 @@ where
             delay: plan.delay,
         };
         let counted_as = key.map(|key| attempts::key_of(&failed.message, key));
+        let was_parked = failed.refusals().is_some();
         let acknowledged = failed.park(self.inbox.store(), delivery).await?;
+        if !was_parked {
+            self.attribution().record_newly_parked();
+        }
         if let Some(key) = counted_as {
             self.attempts().forget(&key);
         }
         report.totals.parked += 1;
         report.totals.receipts_lost += u64::from(acknowledged.is_err());
-        self.surroundings.wake_parked();
+        // The regular poll finds a delivery that is held for longer, and there may be thousands.
+        if plan.reason != ParkReason::Held || plan.delay <= HELD_FOR {
+            self.surroundings.wake_parked();
+        }
         Ok(())
     }
 }

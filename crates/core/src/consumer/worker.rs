@@ -12,6 +12,7 @@ use super::attribution::{Attribution, CircuitReport, Round};
 use super::blocking::may_have_copy;
 #[cfg(feature = "mutants")]
 use super::mutants;
+use super::pacing::RetryBudget;
 use super::{
     AnyReceipt, Batch, ConflictPolicy, ConsumerSettings, ConsumerTotals, Course, DeadLetters, News,
     WorkerContext,
@@ -62,6 +63,7 @@ pub struct Worker<S, D, F, E> {
     attempts: Mutex<Attempts>,
     /// Recent results, which show whether a message or an outage causes a failure, and the circuit breakers.
     attribution: Mutex<Attribution>,
+    retry_budget: Mutex<RetryBudget>,
 }
 
 /// The result of a batch.
@@ -92,10 +94,32 @@ where
         let name = name.into();
         let attempts = Mutex::new(Attempts::default());
         let attribution = Mutex::new(Attribution::new(surroundings.now()));
-        Self { name, inbox, dead_letters, filter, settings, surroundings, attempts, attribution }
+        Self {
+            name,
+            inbox,
+            dead_letters,
+            filter,
+            settings,
+            surroundings,
+            attempts,
+            attribution,
+            retry_budget: Mutex::default(),
+        }
     }
 
-    /// Returns when to fetch the next probe, if the circuit breaker is open.
+    /// Sets the number of parked messages at which a run of data errors slows the fetching.
+    #[must_use]
+    pub fn with_parked_max(self, parked_max: u32) -> Self {
+        self.attribution().parked.max = parked_max;
+        self
+    }
+
+    /// Returns when to lease the next few parked deliveries, if so many retries fail that they must be paced.
+    pub fn next_retry_at(&self) -> Option<Monotonic> {
+        self.retry_budget().retry_at(self.surroundings.now())
+    }
+
+    /// Returns when to fetch the next probe, if the circuit breaker has slowed the fetching.
     pub fn next_probe_at(&self) -> Option<Monotonic> {
         self.attribution().probe_at()
     }
@@ -118,7 +142,12 @@ where
         let mut report = Report::default();
         report.course.rows = batch.units.len();
         report.totals.batches = 1;
+        let retries =
+            batch.units.iter().filter(|unit| matches!(unit.delivery.receipt, AnyReceipt::Parked(_))).count();
+        let began = self.surroundings.now();
         self.process_batch(batch, &mut report).await;
+        self.charge_retries(retries.min(report.course.refused), began);
+        self.refresh_parked_count().await;
         self.surroundings.resume();
         self.report_open_circuit();
         report
@@ -416,6 +445,16 @@ where
         const PAUSE_MAX: Duration = Duration::from_mins(1);
         let ceiling = self.settings.retry_delay.saturating_mul(1 << attempt.saturating_sub(1).min(6));
         ceiling.min(PAUSE_MAX).mul_f64(0.5 + self.surroundings.fraction() / 2.0)
+    }
+
+    /// Records failed retries of parked deliveries, which ran from `began` until now.
+    pub(super) fn charge_retries(&self, failures: usize, began: Monotonic) {
+        let now = self.surroundings.now();
+        self.retry_budget().charge(failures.try_into().unwrap_or(u32::MAX), now.since(began), now);
+    }
+
+    fn retry_budget(&self) -> std::sync::MutexGuard<'_, RetryBudget> {
+        self.retry_budget.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     pub(super) fn report_news(&self, news: &News<'_>) {

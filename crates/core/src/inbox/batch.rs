@@ -41,6 +41,11 @@ where
     let mut batch = Batch { store, work, results: vec![None; work.len()] };
     let mut queue = rounds(work, look_first);
     while let Some(group) = queue.pop_front() {
+        if group.members.len() > 1 && batch.follows_failures(group.members[0]) {
+            // In a run of bad messages, each would otherwise fail twice: in its group, and then alone.
+            split(group, &[1], &mut queue);
+            continue;
+        }
         if let Err(error) = batch.attempt_group(group, &mut queue).await {
             // The database failed, and the remaining groups would fail in the same way.
             batch.fail_the_rest(&error);
@@ -87,6 +92,14 @@ where
     S: InboxStore,
     H: Handler<S::Transaction>,
 {
+    /// Returns whether the handlers of the two operations before this one have failed.
+    fn follows_failures(&self, index: usize) -> bool {
+        let has_failed = |result: &Option<Outcome>| {
+            matches!(result, Some(Err(Failure { error: ProcessError::Handler(_), .. })))
+        };
+        self.results[..index].last_chunk::<2>().is_some_and(|previous| previous.iter().all(has_failed))
+    }
+
     /// Attempts one group. An error is a database failure that affects all remaining groups.
     async fn attempt_group(
         &mut self,

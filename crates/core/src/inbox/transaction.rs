@@ -74,11 +74,16 @@ async fn apply_changes<Tx: InboxTransaction, H: Handler<Tx>>(
     let advances = check_guards(tx, work).await?;
     check_cutoff(tx, work).await?;
     if let Err(EachFailed { at, error }) = H::apply_each(tx, work).await {
+        let may_be_any_error = matches!(error, HandlerError::Met(_));
         let error = match error {
             HandlerError::Refused(reason) => ProcessError::Handler(reason),
             HandlerError::Store(error) => classify(error),
             HandlerError::Met(met) => classify(tx.meaning(met.error())),
         };
+        if may_be_any_error && matches!(error, ProcessError::Handler(_)) && !tx.only_statement_failed().await
+        {
+            return Err(blame_operation(work.len(), at, Failure { error, cause: Cause::Application }));
+        }
         // An error that looks like an outage may come from one handler's statement, if the transaction still
         // works.
         if matches!(

@@ -28,8 +28,8 @@ use crate::operators::record::draft::identity::MessageIdentity;
 use crate::operators::record::draft::{ParkedDraft, reason_of, reason_word};
 use crate::outbox::settling::micros;
 use crate::sql::{
-    DEAD_DELIVERY_FIND, PARK, PARKED_ADOPT, PARKED_DELETE, PARKED_FETCH, PARKED_FIND, PARKED_GIVE_BACK,
-    PARKED_LEASE, PARKED_LOCK, PARKED_LOOK, PARKED_RELEASE, PARKED_SELECT, UNPARK,
+    DEAD_DELIVERY_FIND, PARK, PARKED_ADOPT, PARKED_COUNT_OWN, PARKED_DELETE, PARKED_FETCH, PARKED_FIND,
+    PARKED_GIVE_BACK, PARKED_LEASE, PARKED_LOCK, PARKED_LOOK, PARKED_RELEASE, PARKED_SELECT, UNPARK,
 };
 use crate::statement::rendered::Sql;
 use crate::table::headers;
@@ -158,6 +158,13 @@ impl<D: Backend> Parking for Inbox<D> {
         reading.await
     }
 
+    async fn count_parked(&self, consumer: &str, limit: u32) -> Result<Option<u32>, StoreError> {
+        let select = query(&Sql::own(self.store().dialect(), PARKED_COUNT_OWN));
+        let select = select.set("consumer", consumer).set("limit", limit);
+        let counts = self.store().list(select, |row: &Row| row.get::<i64>("messages")).await?;
+        Ok(counts.first().and_then(|count| u32::try_from(*count).ok()))
+    }
+
     /// Makes *held* messages due now: those that failed while no other message succeeded. Returns whether
     /// more may remain.
     async fn release(&self, consumer: &str) -> Result<bool, StoreError> {
@@ -250,6 +257,8 @@ async fn lock(
 ) -> Result<Vec<i64>, UnitError> {
     let mut ids: Vec<i64> = Vec::new();
     if found.any_due {
+        // A backlog of failing messages must leave room for those that can now be applied.
+        let limit = limit - (limit / 2).min(found.unblocked.len().try_into().unwrap_or(u32::MAX));
         let select = query(&session.own(PARKED_SELECT)).set("consumer", consumer).set("limit", limit);
         for row in select.fetch_all(session).await? {
             ids.push(row.get("id")?);

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use consign_core::internal::PARKED_MAX;
 use consign_store::{Backend, Database, Inbox, Transaction};
 use futures_util::FutureExt;
 
@@ -34,6 +35,8 @@ pub struct ConsumerSpec<B = Database> {
     pub reader: Reader,
     pub consumer: AnyConsumer<B>,
     pub settings: ConsumerSettings,
+    /// The number of parked messages at which a run of data errors slows the fetching.
+    pub parked_max: u32,
     pub dead_letters: DeadLetters<AnyDestination>,
     /// Receives the results instead of the service's monitor.
     pub observer: Option<Arc<dyn Observe>>,
@@ -50,6 +53,7 @@ struct Dependencies<B> {
     dead_letters: Arc<DeadLetters<AnyDestination>>,
     filter: SharedFilter,
     observer: Arc<dyn Observe>,
+    parked_max: u32,
     settings: ConsumerSettings,
     clock: ProcessClock,
 }
@@ -66,7 +70,7 @@ impl<B: Backend> AnyConsumer<B> {
                 settings: dependencies.settings.clone(),
                 clock: dependencies.clock,
             };
-            runtime.run(source, shutdown).boxed()
+            runtime.run_with_parked_max(source, dependencies.parked_max, shutdown).boxed()
         }))
     }
 }
@@ -74,7 +78,14 @@ impl<B: Backend> AnyConsumer<B> {
 impl<B> ConsumerSpec<B> {
     /// Describes a consumer that stores its dead letters in its database.
     pub fn new(reader: Reader, consumer: AnyConsumer<B>, settings: ConsumerSettings) -> Self {
-        Self { reader, consumer, settings, dead_letters: DeadLetters::Table, observer: None }
+        Self {
+            reader,
+            consumer,
+            settings,
+            parked_max: PARKED_MAX,
+            dead_letters: DeadLetters::Table,
+            observer: None,
+        }
     }
 }
 
@@ -92,13 +103,15 @@ impl<B: Backend> InboxSpec<B> {
         shutdown: &Shutdown,
     ) -> Result<(), OpenError> {
         let mut consumers = Vec::new();
-        for ConsumerSpec { reader, consumer, settings, dead_letters, observer } in self.consumers {
+        for ConsumerSpec { reader, consumer, settings, parked_max, dead_letters, observer } in self.consumers
+        {
             let name = reader.consumer.clone();
             let dependencies = Dependencies {
                 store: self.store.clone(),
                 dead_letters: Arc::new(dead_letters),
                 filter: self.filter.clone(),
                 observer: observer.unwrap_or_else(|| monitor.observe_consumer(&name)),
+                parked_max,
                 settings,
                 clock,
             };

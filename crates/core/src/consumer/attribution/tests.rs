@@ -18,7 +18,7 @@ fn id(key: &str) -> DeliveryId<'static> {
 
 fn fail(attribution: &mut Attribution, key: &str, second: u64) -> Verdict {
     let begun = attribution.applied_count();
-    attribution.record_failure(id(key), begun, "0 rows", at(second))
+    attribution.record_failure(id(key), begun, "unknown column", Probing::OneAtATime, at(second))
 }
 
 fn apply(attribution: &mut Attribution, key: &str, second: u64) -> Option<Monotonic> {
@@ -56,7 +56,7 @@ fn a_concurrent_success_counts_against_a_failed_delivery() {
     let begun = attribution.applied_count();
     apply(&mut attribution, "neighbour", 0);
 
-    let first = attribution.record_failure(id("bad"), begun, "0 rows", at(0));
+    let first = attribution.record_failure(id("bad"), begun, "unknown column", Probing::OneAtATime, at(0));
 
     assert_eq!((first, fail(&mut attribution, "bad", 1)), (Verdict::Undecided, Verdict::Poison));
 }
@@ -90,7 +90,7 @@ fn no_delivery_is_at_fault_while_others_start_failing() {
 fn an_open_circuit_admits_one_probe_at_a_time() {
     let mut attribution = open_circuit();
     let mut admits = |second| attribution.admit_delivery("OrderPaid", at(second));
-    let waits = |seconds| Admission::Waits(Duration::from_secs(seconds), "0 rows".into());
+    let waits = |seconds| Admission::Waits(Duration::from_secs(seconds), "unknown column".into());
 
     assert_eq!([admits(0), admits(1), admits(1)], [waits(1), Admission::Tried, waits(1)]);
     assert_eq!(

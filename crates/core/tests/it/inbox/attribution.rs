@@ -15,6 +15,10 @@ fn missing_column() -> Award {
     Award(Err(HandlerError::Store(StoreError::Schema("unknown column".into()))))
 }
 
+fn timed_out() -> Award {
+    Award(Err(std::io::Error::other("timed out").into()))
+}
+
 fn fail_many(consumer: &Consumer, award: fn() -> Award) -> (u64, u64) {
     let reports = (0..MANY)
         .map(|key| consumer.deliver_message(delivered(9), operation(&key.to_string(), 1), award(), false));
@@ -23,13 +27,13 @@ fn fail_many(consumer: &Consumer, award: fn() -> Award) -> (u64, u64) {
 
 #[test]
 fn a_systemic_failure_of_any_kind_dead_letters_nothing() {
-    for award in [refused as fn() -> Award, missing_column] {
+    for (award, slows) in [(refused as fn() -> Award, false), (missing_column, true), (timed_out, true)] {
         let consumer = Consumer::new(Memory::default());
 
         let results = [(); 3].map(|()| fail_many(&consumer, award));
 
         assert_eq!(results, [(0, u64::from(MANY)); 3]);
-        assert!(consumer.worker.next_probe_at().is_some(), "the circuit is open");
+        assert_eq!(consumer.worker.next_probe_at().is_some(), slows);
         assert!(
             consumer.log().iter().any(|line| line.starts_with("pausing for 0ns: ")),
             "{:?}",
@@ -41,7 +45,7 @@ fn a_systemic_failure_of_any_kind_dead_letters_nothing() {
 #[test]
 fn an_open_circuit_probes_one_delivery_at_a_time_until_one_succeeds() {
     let consumer = Consumer::new(Memory::default());
-    fail_many(&consumer, refused);
+    fail_many(&consumer, timed_out);
     let later = |key: u32| (operation(&format!("later {key}"), 1), Award(Ok(())));
     let batch = || consumer.deliver_all((0..8).map(later));
 
@@ -55,8 +59,49 @@ fn an_open_circuit_probes_one_delivery_at_a_time_until_one_succeeds() {
     assert_eq!((after.applied, after.duplicates), (7, 1));
     assert_eq!(consumer.worker.next_probe_at(), None);
     assert!(consumer.log().contains(&"going on after 1s".into()), "{:?}", consumer.log());
-    let untried = "Held None after 0 attempts for 1s: 0 rows matched, not 1";
+    let untried = "Held None after 0 attempts for 1s: timed out";
     assert!(consumer.memory.parked().contains(&untried.into()), "{:?}", consumer.memory.parked());
+}
+
+/// Delivers new messages whose data the handler rejects.
+fn reject(consumer: &Consumer, keys: std::ops::Range<u32>) {
+    let totals = consumer.deliver_all(keys.clone().map(|key| (operation(&key.to_string(), 1), refused())));
+    assert_eq!((totals.parked, totals.dead), (keys.len() as u64, 0));
+}
+
+#[test]
+fn data_errors_slow_the_fetching_only_at_the_bound_and_every_fetched_delivery_is_tried() {
+    let mut consumer = Consumer::new(Memory::default());
+    consumer.worker = consumer.worker.with_parked_max(100);
+
+    reject(&consumer, 0..99);
+    assert_eq!(consumer.worker.next_probe_at(), None);
+    reject(&consumer, 99..120);
+    assert!(consumer.worker.next_probe_at().is_some());
+
+    assert_eq!(consumer.deliver(operation("good", 1), Award(Ok(()))).totals.applied, 1);
+    reject(&consumer, 120..150);
+    assert_eq!(consumer.worker.next_probe_at(), None);
+}
+
+#[test]
+fn another_error_during_a_run_of_data_errors_slows_the_fetching() {
+    let consumer = Consumer::new(Memory::default());
+    reject(&consumer, 0..MANY);
+
+    consumer.deliver(operation("k", 1), missing_column());
+
+    assert!(consumer.worker.next_probe_at().is_some());
+}
+
+#[test]
+fn the_delay_of_a_data_error_grows_with_the_number_of_parked_messages() {
+    let consumer = Consumer::new(Memory::default());
+
+    reject(&consumer, 0..310);
+
+    let parked = consumer.memory.parked();
+    assert!(parked[10].contains("for 3s") && parked[309].contains("for 30s"), "{parked:?}");
 }
 
 #[test]

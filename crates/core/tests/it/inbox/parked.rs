@@ -25,8 +25,8 @@ fn parked(memory: &Memory) -> (Delivery<AnyReceipt<Handle, Memory>>, Wait) {
 
 /// Processes a parked delivery `late` seconds into its ten-second lease.
 fn process_parked(memory: &Memory, late: u64, handler: Award) -> ConsumerTotals {
-    let mut consumer = Consumer::new(memory.clone());
-    consumer.worker.surroundings.pace = seconds(late);
+    let consumer = Consumer::new(memory.clone());
+    consumer.pass(seconds(late));
     let unit = Unit { delivery: parked(memory).0, operation: operation("k", 1), handler };
     let totals = consumer.process_batch(vec![unit], false).totals;
     assert!(!consumer.halted(), "{:?}", consumer.log());
@@ -85,4 +85,24 @@ fn a_parked_delivery_that_waited_longer_than_its_lease_is_left_to_its_next_one()
 
     assert_eq!(totals, ConsumerTotals { batches: 1, ..ConsumerTotals::default() });
     assert!(memory.steps().is_empty(), "{:?}", memory.steps());
+}
+
+#[test]
+fn only_failing_retries_are_paced() {
+    let consumer = Consumer::new(Memory::default());
+    let retry = |keys: std::ops::Range<u32>, handler: fn() -> Award| {
+        for key in keys {
+            let delivery = parked(&consumer.memory).0;
+            let unit = Unit { delivery, operation: operation(&key.to_string(), 1), handler: handler() };
+            consumer.process_batch(vec![unit], false);
+        }
+        consumer.worker.next_retry_at()
+    };
+    consumer.deliver_all((0..400).map(|key| (operation(&key.to_string(), 1), refused())));
+
+    assert_eq!(retry(0..400, || Award(Ok(()))), None);
+    assert_eq!(retry(400..500, refused), None, "a short burst is allowed");
+    assert_eq!(retry(500..800, refused), Some(START.plus(seconds(1))));
+    consumer.pass(seconds(2));
+    assert_eq!(consumer.worker.next_retry_at(), None);
 }

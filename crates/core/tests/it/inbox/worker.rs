@@ -48,8 +48,6 @@ pub struct Process {
     pauses: Arc<Mutex<Vec<Duration>>>,
     pub pauses_max: usize,
     pub pauses_take_time: bool,
-    /// Time that passes on every read of the clock.
-    pub pace: Duration,
     fraction: f64,
     passed: Arc<Mutex<Duration>>,
 }
@@ -69,9 +67,7 @@ impl WorkerContext for Process {
     }
 
     fn now(&self) -> Monotonic {
-        let mut passed = self.passed.lock().unwrap();
-        *passed += self.pace;
-        START.plus(*passed)
+        START.plus(*self.passed.lock().unwrap())
     }
 
     fn fraction(&self) -> f64 {
