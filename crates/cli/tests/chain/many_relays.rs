@@ -90,12 +90,8 @@ async fn frozen_relay_does_not_change_the_lease_of_its_successor() {
     let first_config = deployment.config_builder().lease(60, 40).broker(first_url).write("first.toml");
     let second_config = deployment.config_builder().lease(120, 100).broker(second_url).write("second.toml");
     let first = Child::monitored("relay", &first_config, &[]);
-    let mut second = Child::monitored("relay", &second_config, &[]);
     first.until_destination_available().await;
-    second.until_destination_available().await;
-    second.freeze();
     first_proxy.set(Direction::ToClient, Flow::Swallow);
-    second_proxy.set(Direction::ToClient, Flow::Swallow);
 
     deployment.insert_paid_events(1).await;
     let copies = async |wanted| deployment.read_audit_queue().await.len() == wanted;
@@ -103,8 +99,11 @@ async fn frozen_relay_does_not_change_the_lease_of_its_successor() {
         .eventually(DEADLINE, "the broker has the first relay's message", async || copies(1).await)
         .await;
     first.freeze();
+    // The second relay starts only now. If it were frozen instead, a claim that it had sent could lock the new row.
+    let mut second = Child::monitored("relay", &second_config, &[]);
+    second.until_destination_available().await;
+    second_proxy.set(Direction::ToClient, Flow::Swallow);
     deployment.expire_leases().await;
-    second.resume();
     deployment
         .eventually(DEADLINE, "the broker has the second relay's message", async || copies(2).await)
         .await;
