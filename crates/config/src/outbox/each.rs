@@ -8,6 +8,8 @@ use crate::raw::{Each, RawOutbox, Word};
 /// Maximum number of outboxes in a config that uses `each`.
 const OUTBOXES_MAX: usize = 1000;
 const VALUE_BYTES_MAX: usize = 48;
+/// Maximum size of all copies of one entry.
+const COPIED_BYTES_MAX: usize = 32 << 20;
 const PLACEHOLDER: &str = "{each}";
 
 /// Replaces each entry that has `each` with one entry per value. Without any entry, there is one outbox with the
@@ -22,7 +24,8 @@ pub fn expand(checker: &mut Checker<'_>, entries: Vec<RawOutbox>) -> Vec<RawOutb
             }
             let room = OUTBOXES_MAX.saturating_sub(outboxes.len());
             let mut values = checker.valid(&format!("{key}.each"), values(each, room)).unwrap_or_default();
-            if !check_placeholders(checker, &key, &entry) {
+            if !check_placeholders(checker, &key, &entry) || !check_size(checker, &key, &entry, values.len())
+            {
                 values.truncate(1);
             }
             outboxes.extend(values.iter().map(|value| instance(&entry, value)));
@@ -97,6 +100,19 @@ fn check_placeholders(checker: &mut Checker<'_>, key: &str, entry: &RawOutbox) -
         }
     }
     is_valid
+}
+
+/// Returns whether the entry is small enough to be copied for each value.
+fn check_size(checker: &mut Checker<'_>, key: &str, entry: &RawOutbox, copies: usize) -> bool {
+    let bytes = serde_json::to_vec(entry).map_or(0, |json| json.len());
+    let fits = bytes.saturating_mul(copies) <= COPIED_BYTES_MAX;
+    if !fits {
+        let limit = COPIED_BYTES_MAX >> 20;
+        let text =
+            format!("{copies} copies of this entry of {bytes} bytes exceed {limit} MiB: shorten its values");
+        checker.reject(&format!("{key}.each"), text);
+    }
+    fits
 }
 
 fn instance(entry: &RawOutbox, value: &str) -> RawOutbox {

@@ -71,6 +71,15 @@ fn each_mistake_is_reported_once() {
 }
 
 #[test]
+fn a_huge_entry_is_rejected_before_it_is_copied() {
+    let errors =
+        error_messages(&with_entry(&format!("each = '1..1000'\ntable = '{}{{each}}'", "t".repeat(40_000))));
+
+    assert!(errors.iter().any(|error| error.contains("exceed 32 MiB")));
+    assert!(errors.len() <= 2, "{} errors", errors.len());
+}
+
+#[test]
 fn a_reload_may_add_and_remove_outboxes_but_not_change_one() {
     let difference =
         |after: &str| read(&tables("[1, 2]")).unwrap().written.difference(&read(after).unwrap().written);

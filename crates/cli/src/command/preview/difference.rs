@@ -1,7 +1,7 @@
 //! Compares a message of the old poller with consign's, and names the setting that removes each difference.
 //! Headers and properties that only consign sends are no difference.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
 use consign_broker::internal::{AMQP_PROPERTIES, WireMessage};
 use consign_core::json::Json;
@@ -220,16 +220,16 @@ impl Rules<'_> {
             return;
         }
         match (old, new) {
-            (Some(old @ Json::Object(old_fields)), Some(new @ Json::Object(new_fields))) => {
-                for name in old_fields.iter().chain(new_fields).map(|(name, _)| name).collect::<BTreeSet<_>>()
-                {
-                    let step = format!("/{}", name.replace('~', "~0").replace('/', "~1"));
-                    self.compare_json(
-                        &format!("{pointer}{step}"),
-                        old.pointer(&step),
-                        new.pointer(&step),
-                        found,
-                    );
+            (Some(Json::Object(old)), Some(Json::Object(new))) => {
+                let mut fields = BTreeMap::<_, [Option<&Json>; 2]>::new();
+                for (side, entries) in [old, new].into_iter().enumerate() {
+                    for (name, value) in entries {
+                        fields.entry(name).or_default()[side] = Some(value);
+                    }
+                }
+                for (name, [old, new]) in fields {
+                    let step = name.replace('~', "~0").replace('/', "~1");
+                    self.compare_json(&format!("{pointer}/{step}"), old, new, found);
                 }
             }
             (Some(Json::Array(old)), Some(Json::Array(new))) => {
