@@ -137,6 +137,11 @@ pub fn endpoints(
                 &["signing_files"],
                 "applies only to a URL in push_to: remove it, or set it on the destination",
             );
+            checker.forbid(
+                &section,
+                &["success_status"],
+                "applies only to a URL in push_to: remove it, or add an answer rule to the destination",
+            );
             continue;
         };
         let name = consumer.name.clone().unwrap_or_default();
@@ -147,7 +152,7 @@ pub fn endpoints(
             );
             checker.reject(&format!("{section}.push_to"), text);
         }
-        let endpoint = http::own_service(checker, &section, url, consumer.signing_files.clone(), relay);
+        let endpoint = http::own_service(checker, &section, url, consumer, relay);
         endpoints.insert(DestinationName::new(name.as_str()), endpoint);
         consumer.push_to = Some(name);
     }

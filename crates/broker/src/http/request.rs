@@ -15,6 +15,7 @@ use hyper::header::{
 use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
 use serde_json::value::RawValue;
 
+use super::rules::Receiver;
 use super::{Credentials, Options, Url, signing, wall_clock};
 use crate::envelope;
 use crate::internal::WireMessage;
@@ -121,10 +122,12 @@ pub(super) fn authorize_and_sign(
     request.headers_mut().extend(head.headers);
     let quote = if options.key_quoted { "\"" } else { "" };
     set(&mut request, options.key_header.as_str(), &format!("{quote}{key}{quote}"))?;
+    if Receiver::of(event, credentials) != Receiver::Provider {
+        set(&mut request, "webhook-id", key)?;
+    }
     if !credentials.signing.is_empty() {
         let seconds = wall_clock().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
         let signatures = signing::sign(&credentials.signing, key, seconds, request.body());
-        set(&mut request, "webhook-id", key)?;
         set(&mut request, "webhook-timestamp", &seconds.to_string())?;
         set(&mut request, "webhook-signature", &signatures)?;
     }

@@ -266,6 +266,13 @@ pub(super) fn interpret(options: &Options, receiver: Receiver, response: &Respon
         Err(remark) => return Reply::Open(Outcome::Unknown(UnknownReason::Inconclusive(reason(remark)))),
     };
     let meaning = match (rule, status) {
+        (Some(AnswerRule { meaning: Meaning::Unknown, .. }), 200..=299)
+            if is_push && retry_after.is_none() =>
+        {
+            let reason =
+                reason(", which is not the configured status for success; check the URL and success_status");
+            return Reply::Open(Outcome::Unknown(UnknownReason::Inconclusive(reason)));
+        }
         (Some(rule), _) => rule.meaning,
         (None, 200..=299) if is_push && response.is_web_page() => {
             let reason = reason(" with a web page, which must be a proxy's or a login's; check the URL");

@@ -13,6 +13,7 @@ use consign_core::relay::RelaySettings;
 
 use crate::broker::DestinationConfig;
 use crate::checker::Checker;
+use crate::raw::RawConsumer;
 use crate::secret::Secret;
 use crate::tls::{TlsFiles, check_client, tls_files};
 
@@ -93,7 +94,7 @@ pub fn own_service(
     checker: &mut Checker<'_>,
     section: &str,
     text: String,
-    signing_files: Vec<String>,
+    consumer: &RawConsumer,
     relay: &RelaySettings,
 ) -> DestinationConfig {
     /// Loopback and private networks, and the shared range that some clusters use for pods.
@@ -105,6 +106,11 @@ pub fn own_service(
     let mut options = Options::new(url, SecondCopy::Harmless);
     options.limits.deadline = relay.publish.deadline;
     options.allowed = INTERNAL.iter().filter_map(|network| network.parse().ok()).collect();
+    if let Some(status) = consumer.success_status {
+        let status = checker.within(&format!("{section}.success_status"), status, 200..=299);
+        options.answers.push(answers::distrust_other_successes(status));
+    }
+    let signing_files = consumer.signing_files.clone();
     options.credentials = read_credentials(checker, section, &Keys { signing_files, ..Keys::default() });
     DestinationConfig::Http(options.into())
 }

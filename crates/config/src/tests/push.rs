@@ -27,6 +27,7 @@ fn a_wrong_push_is_rejected_at_its_key_without_its_url() {
             "ordered: needs the relay's ordered mode",
         ),
         ("external = true\nordered = true", "ordered: applies only with push_to"),
+        ("push_to = 'http://a/'\nsuccess_status = 302", "success_status: 302 is out of range"),
         ("external = true\nsigning_files = ['a']", "signing_files: applies only to a URL in push_to"),
     ] {
         let found = error_messages(&pushing(keys));

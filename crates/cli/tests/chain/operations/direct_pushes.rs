@@ -44,6 +44,10 @@ async fn init_writes_a_config_that_pushes_signed_events(database: Database) {
     let _program = Child::start("run", config, &[]);
     deployment.insert_event("e-1", "Billed", "[1]").await;
 
+    // The handler answers 200, as a stub in its place would.
+    let distrusted = "SELECT COUNT(*) FROM outbox_event WHERE last_error LIKE '%success_status%'";
+    deployment.until(WAIT_LIMIT, distrusted, 1).await;
+    handler.set_gateway_status(Some(204));
     deployment.until_sent(WAIT_LIMIT, 1).await;
     let (head, body, _) = handler.exchanges().remove(0);
     assert_contains(&head, &["webhook-signature: v1,", "webhook-id: ", "consign-event-type: billed"]);

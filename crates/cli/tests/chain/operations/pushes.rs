@@ -67,9 +67,8 @@ impl Handler {
 
     /// Returns the id of each request, by which the handler would deduplicate.
     pub fn ids(&self) -> Vec<String> {
-        let id = |head: &str| {
-            head.lines().find_map(|line| line.strip_prefix("idempotency-key: ")).map(str::to_owned)
-        };
+        let id =
+            |head: &str| head.lines().find_map(|line| line.strip_prefix("webhook-id: ")).map(str::to_owned);
         self.exchanges().iter().map(|(head, ..)| id(head).unwrap()).collect()
     }
 
