@@ -126,7 +126,9 @@ fn outbox(checker: &mut Checker<'_>, key: &str, raw: RawOutbox, store: Option<&S
     let ids = ids(checker, key, raw.id_prefix, &raw.id_bytes);
     let words = [("keep", OnSent::Keep), ("delete", OnSent::Delete)];
     let on_sent = checker.choice(&format!("{key}.on_sent"), &raw.on_sent, &words).unwrap_or_default();
-    checker.choice(&format!("{key}.payload_type"), &raw.payload_type, &[("json", ()), ("text", ())]);
+    if let Some(word) = &raw.payload_type {
+        checker.choice(&format!("{key}.payload_type"), word, &[("json", ()), ("text", ())]);
+    }
     let retention_days =
         raw.retention_days.map(|days| checker.within(&format!("{key}.retention_days"), days, 0..=DAYS_MAX));
     let payload_bytes_max = raw.payload_bytes_max.map(|bytes| {

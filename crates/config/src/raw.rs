@@ -200,10 +200,10 @@ sections! {
         /// `"keep"` marks a published row SENT. `"delete"` deletes the row instead, so you cannot inspect or
         /// replay it.
         pub on_sent: String = "keep".into(),
-        /// The type of the payload column when `migrate` creates the table on a server: `"json"` or `"text"`.
-        /// MySQL's JSON type [changes payloads](tables.md#column-types); text keeps
-        /// every byte, and accepts payloads that are not JSON.
-        pub payload_type: String = "json".into(),
+        /// The type of the payload column when `migrate` creates the table on a server: `"json"` (the default on
+        /// PostgreSQL) or `"text"` (the default on MySQL and MariaDB). MySQL's JSON type
+        /// [changes payloads](tables.md#column-types); text keeps every byte, and accepts payloads that are not JSON.
+        pub payload_type: Option<String>,
         /// The relay marks an event with a larger payload DEAD, without reading the payload. Set it below the
         /// relay's available memory. 4096 to 1073741824.
         pub payload_bytes_max: Option<u64>,

@@ -28,4 +28,5 @@ pub use crate::outbox::source::latest::{LatestEvents, LatestRow, latest_events};
 pub use crate::outbox::source::listing::source_statements;
 pub use crate::outbox::source::trace::has_ignored_row;
 pub use crate::outbox::source::{take_marking_failure, waiting_rows};
+pub use crate::schema::with_exact_payload;
 pub use crate::table::introspection::catalog::check_not_hidden;

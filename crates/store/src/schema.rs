@@ -97,6 +97,11 @@ struct Tables {
     requests: bool,
 }
 
+/// Gives a new outbox a text column for payloads if the database's JSON type would change them.
+pub fn with_exact_payload(schema: Schema) -> Schema {
+    if schema.database.dialect().needs_text_payload() { schema.with_text_payload() } else { schema }
+}
+
 impl Schema<Database> {
     /// Adds the outbox table and the attempt log.
     #[must_use]

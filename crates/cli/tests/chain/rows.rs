@@ -71,10 +71,16 @@ async fn nul_emoji_and_whole_numbers_up_to_64_bits_survive_a_json_column() {
 async fn text_and_blob_columns_keep_every_byte_and_doctor_warns_of_json() {
     const EXACT: &str =
         "{ \"z\":1,\"a\": 0.1234567890123456789, \"big\":18446744073709551617,  \"one\":1.0,\"e\":1e2 }\n";
-    for (column, kind) in [("LONGTEXT NOT NULL", "text"), ("LONGBLOB NOT NULL", "blob")] {
+    for (column, kind) in [(None, "the default"), (Some("LONGBLOB NOT NULL"), "blob")] {
         let deployment = Deployment::unmigrated().await;
-        payload_as(&deployment, column).await;
+        match column {
+            Some(column) => payload_as(&deployment, column).await,
+            None => deployment.run("DROP TABLE outbox_event, consumed_operation").await,
+        }
         let config = deployment.prepare_relay("");
+        if column.is_none() {
+            run_command(&["migrate"], &config).assert_success();
+        }
         deployment.insert_event("exact", "OrderPaid", EXACT).await;
         let doctor = run_command(&["doctor"], &config);
         assert!(!doctor.stdout.contains("outbox-payload-json"), "{}", doctor.stdout);
@@ -93,7 +99,7 @@ async fn text_and_blob_columns_keep_every_byte_and_doctor_warns_of_json() {
     let taken = arrived(&deployment, 1, 0).await;
 
     assert_eq!(doctor.code, 0, "a warning must not fail doctor: {}", doctor.stdout);
-    assert_contains(&doctor.stdout, &["outbox-payload-json", "LONGBLOB"]);
+    assert_contains(&doctor.stdout, &["outbox-payload-json", "LONGTEXT"]);
     let body = std::str::from_utf8(&taken[0].body).unwrap();
     assert!(
         !body.contains("0.1234567890123456789"),

@@ -37,8 +37,8 @@ pub struct Settings {
     pub listen_channel: Option<String>,
     /// Whether the mode is exclusive or an outbox has a source table, which always has a leader.
     pub has_leader: bool,
-    /// The names of the outboxes with `payload_type = "text"`.
-    pub text_outboxes: BTreeSet<String>,
+    /// For each outbox that sets `payload_type`, whether the type is text.
+    pub text_payloads: BTreeMap<String, bool>,
     /// The names of the consumers whose `push_to` is a URL, and not the name of a destination.
     pub url_consumers: BTreeSet<String>,
     /// The destination of each consumer that has `push_to` and no `source`.
@@ -57,7 +57,8 @@ pub struct Settings {
 impl Settings {
     pub fn of(raw: &Raw) -> Self {
         let has_source_table = raw.outbox.iter().any(|it| it.source.is_some() || it.append_only.is_some());
-        let text_outboxes = raw.outbox.iter().filter(|outbox| outbox.payload_type == "text");
+        let text_payloads =
+            raw.outbox.iter().filter_map(|it| Some((it.name.clone(), it.payload_type.as_ref()? == "text")));
         let url_consumers = raw.consumer.iter().filter(|it| it.push_to.as_deref().is_some_and(push::is_url));
         let direct = raw.consumer.iter().filter(|consumer| is_direct(consumer));
         let mut settings = Self {
@@ -81,7 +82,7 @@ impl Settings {
             sets_poll_max: raw.relay.poll_max_milliseconds.is_some(),
             listen_channel: raw.relay.listen_channel.clone(),
             has_leader: raw.relay.mode == "exclusive" || has_source_table,
-            text_outboxes: text_outboxes.map(|outbox| outbox.name.clone()).collect(),
+            text_payloads: text_payloads.collect(),
             url_consumers: url_consumers.filter_map(|consumer| consumer.name.clone()).collect(),
             direct_consumers: direct
                 .filter_map(|it| Some((it.name.clone()?, push::destination_of(it)?)))

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use consign_core::ports::{InboxStore, InboxTransaction, StoreError};
+use consign_store::internal::with_exact_payload;
 use consign_store::mapping::{MarkerMapping, OutboxMapping};
 use consign_store::{Database, Inbox};
 use sqlx::Pool;
@@ -31,7 +32,11 @@ impl Tables {
     ) -> Result<Opened<DB>, StartError> {
         let store = DB::Backend::beside(pool).await.map_err(StartError::Store)?;
         if self.creates {
-            let schema = relay.schema(store.clone().into(), self.outbox.clone(), self.records_calls);
+            let schema = with_exact_payload(relay.schema(
+                store.clone().into(),
+                self.outbox.clone(),
+                self.records_calls,
+            ));
             let schema = if consumes { schema.with_markers(self.markers.clone()) } else { schema };
             schema.apply().await.map_err(StartError::Store)?;
         }

@@ -122,6 +122,11 @@ pub(crate) struct Definition {
 }
 
 impl Dialect {
+    /// Returns whether the plain JSON type would change payloads, for example by rounding their decimals.
+    pub(crate) fn needs_text_payload(self) -> bool {
+        self.rewritten_json == Some("json")
+    }
+
     /// Returns whether a column can hold a value of any type.
     pub(crate) fn has_loose_types(self) -> bool {
         self.typing == Typing::Affinity

@@ -108,8 +108,7 @@ impl Script {
     }
 
     fn create(&self, table: &'static str, file: File) -> String {
-        // As in a config from `consign init`, the payload column must not rewrite payloads.
-        let text_payload = self.dialect.rewritten_json == Some("json");
+        let text_payload = self.dialect.needs_text_payload();
         let flags =
             enabled_flags([(Flag::ORDERED, self.ordered), (Flag::TEXT_PAYLOAD, text_payload)]).collect();
         render(self.dialect, file, &self.names(table, table), &flags)

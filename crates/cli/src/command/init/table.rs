@@ -83,7 +83,7 @@ pub async fn section(
         if let Some(database) = database { database.table_columns(table.clone()).await? } else { Vec::new() };
     let Some(database) = database.filter(|_| !found.is_empty()) else {
         confirm_new_table(draft, arguments, &table, &names)?;
-        write_new_table(draft, arguments, place, &table)?;
+        write_new_table(draft, arguments, &table)?;
         production::sections(draft, arguments, database).await?;
         return Ok(Vec::new());
     };
@@ -151,12 +151,7 @@ fn named_like<'n>(names: &'n [String], words: &[&str]) -> Vec<&'n str> {
     application_tables(names).filter(is_like).take(SHOWN_MAX).collect()
 }
 
-fn write_new_table(
-    draft: &mut Draft,
-    arguments: &Arguments,
-    place: &consign_config::Database,
-    table: &Identifier,
-) -> anyhow::Result<()> {
+fn write_new_table(draft: &mut Draft, arguments: &Arguments, table: &Identifier) -> anyhow::Result<()> {
     ensure!(
         arguments.column.is_empty() && arguments.status.is_empty() && !arguments.add_columns,
         Usage(format!(
@@ -169,10 +164,6 @@ fn write_new_table(
     draft.set("table", table.as_str());
     if let Some(prefix) = &arguments.id_prefix {
         draft.set("id_prefix", prefix.as_str());
-    }
-    if matches!(place, consign_config::Database::MySql { url, .. } if !url.is_postgres()) {
-        draft
-            .add("payload_type = \"text\"    # MySQL's JSON type would reorder keys and round large numbers");
     }
     Ok(())
 }

@@ -37,16 +37,14 @@ fn complaints(config: &Path) -> Vec<String> {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RabbitMQ"]
 async fn the_unused_side_has_no_findings_on_mysql() {
-    // The expected findings concern the test account's privileges and the JSON payload column.
-    for (half, own) in
-        [(PRODUCING, &["account-rights", "outbox-payload-json"][..]), (CONSUMING, &["account-rights"])]
-    {
+    // The expected finding concerns the test account's privileges.
+    for half in [PRODUCING, CONSUMING] {
         let deployment = Deployment::unmigrated().await;
         deployment.run("DROP TABLE outbox_event, consumed_operation").await;
 
         let config = prepare(deployment.folder.path(), &deployment.store_url(), half);
 
-        assert_eq!(complaints(&config), own, "{half}");
+        assert_eq!(complaints(&config), ["account-rights"], "{half}");
     }
 }
 

@@ -4,6 +4,7 @@ use std::borrow::Borrow;
 use std::collections::BTreeMap;
 
 use anyhow::Context;
+use consign_store::internal::with_exact_payload;
 use consign_store::mapping::{ComparisonColumn, Identifier};
 use consign_store::{Migration, Rebuilds, Schema};
 use futures_util::{StreamExt, stream};
@@ -62,9 +63,13 @@ impl Store {
                 let relay = relay_options(config, outbox);
                 let schema =
                     relay.schema(self.database_of(outbox), outbox_mapping(outbox)?, config.has_effects());
-                let is_text = config.settings().text_outboxes.contains(&outbox.name);
+                let schema = match config.settings().text_payloads.get(&outbox.name) {
+                    Some(true) => schema.with_text_payload(),
+                    Some(false) => schema,
+                    None => with_exact_payload(schema),
+                };
                 parts.push(Part {
-                    schema: if is_text { schema.with_text_payload() } else { schema },
+                    schema,
                     database: outbox.database.as_ref().map(|_| outbox.name.clone()),
                     outbox: (config.outboxes.len() > 1).then(|| outbox.name.clone()),
                 });

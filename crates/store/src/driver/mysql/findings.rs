@@ -200,8 +200,8 @@ fn payload_type_finding(table: &Identifier, column: &Column) -> Option<Finding> 
             "payloads are not stored byte for byte: the JSON type changes key order and spacing, and rounds \
              numbers beyond the precision of a double; rows that were already rounded cannot be detected",
             format!(
-                "if consumers verify signatures, or payloads contain numbers above 2^53: {}",
-                columns::modify_type(table, column, "LONGBLOB")
+                "if consumers verify signatures, or payloads contain decimals or numbers above 2^53: {}",
+                columns::modify_type(table, column, "LONGTEXT CHARACTER SET utf8mb4")
             ),
         ));
     }
