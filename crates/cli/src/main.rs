@@ -61,7 +61,7 @@ enum Command {
     /// Run a self-contained demo that kills processes and checks that no event is lost.
     Demo(demo::Arguments),
     /// Run the relay and the consumers in one process.
-    Run(command::run::Arguments),
+    Run(command::run::RunArguments),
     /// Run only the relay, which publishes events from the outbox.
     Relay(command::run::Arguments),
     /// Run only the consumers, check their setup, or dry-run one message.
@@ -184,7 +184,7 @@ async fn dispatch(command: Command) -> anyhow::Result<Exit> {
     use command::run::Role;
     match command {
         Command::Demo(arguments) => demo::run(arguments).await,
-        Command::Run(arguments) => command::run::run(arguments, Role::Both).await,
+        Command::Run(arguments) => command::run::run_both(arguments).await,
         Command::Relay(arguments) => command::run::run(arguments, Role::Relay).await,
         Command::Consume(arguments) => command::consume::run(arguments).await,
         Command::Init(arguments) => Box::pin(command::init::run(*arguments)).await,

@@ -19,3 +19,21 @@ pub fn remove_series(registry: &Registry, label: &str, value: &str) {
 pub fn is_unable_to_work(consumer: &MeasuredConsumer) -> bool {
     consumer.is_unable_to_work()
 }
+
+/// What a consumer has done in this process.
+#[derive(Clone, Copy, Debug)]
+pub struct ConsumerActivity {
+    /// Whether a batch is running.
+    pub is_busy: bool,
+    /// The number of deliveries, with any result.
+    pub deliveries: u64,
+    /// The number of dead letters.
+    pub dead: u64,
+}
+
+impl ConsumerActivity {
+    /// Reads the current values.
+    pub fn of(consumer: &MeasuredConsumer) -> Self {
+        consumer.activity()
+    }
+}

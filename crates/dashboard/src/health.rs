@@ -86,6 +86,11 @@ impl Health {
         lock(&self.excused).insert(part, Instant::now() + Duration::from_secs(30));
     }
 
+    /// Returns the observer of a consumer that [`Self::watch`] has registered.
+    pub(crate) fn observer(&self, consumer: &str) -> Option<Arc<MeasuredConsumer>> {
+        lock(&self.consumers).get(&format!("consumer {consumer}")).cloned()
+    }
+
     /// Makes the process unready while messages wait and this consumer makes no progress.
     pub fn watch(&self, consumer: &str, observer: MeasuredConsumer) -> Arc<MeasuredConsumer> {
         let observer = Arc::new(observer);

@@ -1,8 +1,9 @@
 //! Plumbing between consign's own crates. It is not part of the API, and may change in any release.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use consign::internal::remove_series;
+use consign::internal::{ConsumerActivity, remove_series};
 use consign_config::Config;
 use consign_config::internal::has_shards;
 use consign_config::parts::Store;
@@ -43,4 +44,11 @@ pub fn forget_outbox(dashboard: &Dashboard, outbox: &str) {
     remove_series(&dashboard.registry, "outbox", outbox);
     lock(&dashboard.stuck).remove(outbox);
     dashboard.health.forget_outbox(outbox);
+}
+
+/// Returns the activity of each consumer that has started, by its name.
+pub fn consumer_activity(dashboard: &Dashboard) -> BTreeMap<String, ConsumerActivity> {
+    let activity =
+        |name: &str| Some((name.to_owned(), ConsumerActivity::of(&*dashboard.health.observer(name)?)));
+    dashboard.config.own_consumers().filter_map(|it| activity(it.consumer.name())).collect()
 }

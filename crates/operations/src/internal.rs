@@ -9,6 +9,7 @@ use consign_store::internal::{is_missing, unfilled_column_findings};
 
 pub use crate::dead::listing::{list_letters, named_dead_queue};
 pub use crate::doctor::by_outbox::{Shown, findings_by_outbox, select_findings};
+pub use crate::idle::IdleCheck;
 pub use crate::pause::places::StoredPauses;
 use crate::places::QueryError;
 pub use crate::push_replay::{PushReplay, push_replay_commands};

@@ -1,7 +1,8 @@
 //! Operator tasks that the command line and the dashboard share, so that both give the same results.
 //!
 //! - Inspect: [`trace`] follows one event, [`reconcile`] compares all events, [`doctor`] checks the setup,
-//!   [`dry_run`] tries one message, `status` counts rows and messages, and [`stuck`] groups waiting events by error.
+//!   [`dry_run`] tries one message, `status` counts rows and messages, `idle` finds unfinished work, and [`stuck`]
+//!   groups waiting events by error.
 //! - Repair: [`dead`] handles dead letters, [`effects`] in-doubt HTTP calls, and [`horizon`] limits replays
 //!   by age. [`pause`] stops destinations and consumers, and [`retry`] ends a backoff. `push_replay` lets
 //!   a replay reach push handlers.
@@ -16,6 +17,7 @@ pub mod dry_run;
 pub mod effects;
 pub mod external;
 pub mod horizon;
+mod idle;
 #[doc(hidden)]
 pub mod internal;
 pub mod output;

@@ -24,7 +24,7 @@ pub const GROUPS_SHOWN: usize = 20;
 /// Waiting without an error counts as stuck after this long, and `doctor` calls a failure an error after this long.
 pub const GRACE: Duration = Duration::from_secs(30);
 /// A relay postpones an event by an hour at most, which is its cap on `Retry-After`.
-const POSTPONED_MAX: Duration = Duration::from_hours(1);
+pub(crate) const POSTPONED_MAX: Duration = Duration::from_hours(1);
 const NO_ERROR_COLUMN: &str = "the table has no column last_error";
 
 /// Why the members of a group wait.

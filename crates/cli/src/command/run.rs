@@ -4,8 +4,10 @@ mod opening;
 mod relays;
 mod shared_tasks;
 mod transactions;
+mod until_idle;
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use anyhow::{Context, bail, ensure};
 use consign::clock::ProcessClock;
@@ -24,10 +26,11 @@ use tokio::task::JoinSet;
 use crate::reload::{Reloads, reconfigure_dashboard, rotate_credentials};
 use crate::{signals, supervisor};
 use consign_config::internal::{background_marker_retention, has_shards};
-use consign_config::parts::{AnyFilter, Broker, running};
+use consign_config::parts::{AnyFilter, Broker, Store, running};
 use consign_config::{Config, ConfigArguments, TransactionConfig};
 use consign_dashboard::health::Health;
 use consign_dashboard::{Dashboard, Part, sampler};
+use consign_operations::age;
 use consign_operations::output::Exit;
 use opening::Opened;
 use relays::Relays;
@@ -35,13 +38,26 @@ use relays::Relays;
 #[derive(Debug, clap::Args)]
 #[command(
     after_help = "Examples:\n  consign run --config consign.toml\n  CONSIGN_CONFIG=consign.toml consign \
-         relay\n\nSIGTERM or Ctrl-C starts a graceful shutdown, and a second signal exits immediately. \
+         relay\n  consign run --until-idle --timeout 30s\n\nSIGTERM or Ctrl-C starts a graceful shutdown, and a second signal exits immediately. \
          Neither loses events.\nSIGHUP reloads outboxes, routes, retry policies, relay limits and provider \
          credentials, and detects new table columns."
 )]
 pub struct Arguments {
     #[command(flatten)]
     pub config: ConfigArguments,
+}
+
+#[derive(Debug, clap::Args)]
+pub struct RunArguments {
+    #[command(flatten)]
+    common: Arguments,
+    /// Stop when nothing is due, in flight, queued or parked. Exits with 3 and the reasons after the timeout, or if there
+    /// are new dead letters or conflicts.
+    #[arg(long)]
+    until_idle: bool,
+    /// How long --until-idle waits, such as 30s or 10m.
+    #[arg(long, value_name = "AGE", default_value = "30s", value_parser = age::parse, requires = "until_idle")]
+    timeout: Duration,
 }
 
 /// Which parts run in this process.
@@ -62,18 +78,36 @@ impl Role {
         matches!(self, Self::Both | Self::Consumers)
     }
 
-    const fn part(self) -> Part {
+    fn part(self, config: &Config) -> Part {
         let command = match self {
             Self::Both => "run",
             Self::Relay => "relay",
             Self::Consumers => "consume",
         };
-        Part { command, watches_outboxes: self.relays(), watches_inbox: self.consumes() }
+        // Without consumers, a process whose outboxes are in several databases can serve some without that of `[store]`.
+        let watches_inbox = self.consumes() && (config.consumes() || !has_shards(config));
+        Part { command, watches_outboxes: self.relays(), watches_inbox }
     }
 }
 
-/// Starts the monitoring, opens the databases and brokers, and runs the parts of `role` until a signal arrives.
+/// Runs the relay and the consumers.
+pub async fn run_both(RunArguments { common, until_idle, timeout }: RunArguments) -> anyhow::Result<Exit> {
+    if !until_idle {
+        return run(common, Role::Both).await;
+    }
+    let (config, controls) = load(common, Role::Both)?;
+    Box::pin(until_idle::run(&config, controls, timeout)).await
+}
+
+/// Runs the parts of `role` until a signal arrives.
 pub async fn run(arguments: Arguments, role: Role) -> anyhow::Result<Exit> {
+    let (config, controls) = load(arguments, role)?;
+    let dashboard = Arc::new(Dashboard::new(&config, role.part(&config), controls.shutdown.clone()));
+    Box::pin(run_parts(&config, role, controls, &dashboard, async |_| {})).await
+}
+
+/// Loads and checks the config, and starts to watch for signals.
+fn load(arguments: Arguments, role: Role) -> anyhow::Result<(Arc<Config>, Controls)> {
     let config = Arc::new(arguments.config.load()?);
     check_role(&config, role)?;
     // DATABASE_URL alone makes a valid config, also in the wrong directory.
@@ -86,51 +120,59 @@ pub async fn run(arguments: Arguments, role: Role) -> anyhow::Result<Exit> {
     let (trigger, shutdown) = shutdown();
     signals::watch(trigger)?;
     let reloads = crate::reload::reload_on_sighup(arguments.config, &config)?;
-    let controls = Controls { shutdown, reloads };
-    let mut part = role.part();
-    // Without consumers, a process whose outboxes are in several databases can serve some without that of `[store]`.
-    part.watches_inbox &= config.consumes() || !has_shards(&config);
-    let dashboard = Arc::new(Dashboard::new(&config, part, controls.shutdown.clone()));
+    Ok((config, Controls { shutdown, reloads }))
+}
+
+/// Starts the monitoring, opens the databases and brokers, and runs the parts of `role` until the shutdown.
+async fn run_parts(
+    config: &Arc<Config>,
+    role: Role,
+    controls: Controls,
+    dashboard: &Arc<Dashboard>,
+    before_start: impl AsyncFnOnce(&Store),
+) -> anyhow::Result<Exit> {
+    let part = role.part(config);
     // These tasks stop when the set is dropped, so health checks and metrics stay available during shutdown.
     let mut monitoring = JoinSet::new();
     dashboard.listen(&mut monitoring).await?;
     if supervisor::expects_notifications() {
-        monitoring.spawn(supervisor::report_health(Arc::clone(&dashboard), controls.shutdown.clone()));
+        monitoring.spawn(supervisor::report_health(Arc::clone(dashboard), controls.shutdown.clone()));
     }
     let clock = ProcessClock::start();
     // Health checks already answer while this waits for the database. `None` means that a signal came first.
-    let opening = opening::open(&config, role, controls.shutdown.clone(), &dashboard);
+    let opening = opening::open(config, role, controls.shutdown.clone(), dashboard);
     let Some(opened) = Box::pin(opening).await? else {
         return Ok(Exit::Fine);
     };
     let broker = if role.relays() {
-        Box::pin(Broker::open(&config, clock)).await?
+        Box::pin(Broker::open(config, clock)).await?
     } else {
-        Box::pin(Broker::open_for_consumers(&config, clock)).await?
+        Box::pin(Broker::open_for_consumers(config, clock)).await?
     };
     let store = opened.store.clone();
     store.warn_of_exposure();
+    before_start(&store).await;
     monitoring.spawn(rotate_credentials(broker.providers().clone(), controls.reloads.clone()));
     if opened.outbox.is_none() {
-        consign_dashboard::internal::clear_outboxes(&dashboard);
+        consign_dashboard::internal::clear_outboxes(dashboard);
         // Otherwise the relays pass each config on.
-        monitoring.spawn(reconfigure_dashboard(Arc::clone(&dashboard), controls.reloads.clone()));
+        monitoring.spawn(reconfigure_dashboard(Arc::clone(dashboard), controls.reloads.clone()));
     }
     dashboard.join_others(&mut monitoring);
-    if needs_samples(&dashboard) {
+    if needs_samples(dashboard) {
         // The relays start the tasks for their outboxes.
         dashboard.follow_pauses(&store, Part { watches_outboxes: false, ..part }, &mut monitoring);
         let inbox = opened.inbox.as_ref().filter(|_| part.watches_inbox);
-        sampler::poll_stores(&config, &[], inbox, &dashboard, &mut monitoring);
+        sampler::poll_stores(config, &[], inbox, dashboard, &mut monitoring);
         if role.consumes() {
-            sampler::poll_brokers(&config, &broker, &dashboard, &mut monitoring)?;
+            sampler::poll_brokers(config, &broker, dashboard, &mut monitoring)?;
         }
     }
     if dashboard.is_exported() {
-        sampler::poll_other_queues(&broker, &dashboard, &mut monitoring)?;
+        sampler::poll_other_queues(&broker, dashboard, &mut monitoring)?;
     }
-    if let Some(retention) = background_marker_retention(&config) {
-        let inbox = store.inbox(&config)?;
+    if let Some(retention) = background_marker_retention(config) {
+        let inbox = store.inbox(config)?;
         let home = store.home.clone();
         let table = config.inbox.table.clone();
         monitoring.spawn(async move { match purge_markers(&inbox, &home, &table, retention).await {} });
@@ -143,18 +185,20 @@ pub async fn run(arguments: Arguments, role: Role) -> anyhow::Result<Exit> {
     // With `[transaction]`, a relay also answers RocketMQ's checks of transaction messages.
     let markers = |transaction: &TransactionConfig| store.transaction_markers(transaction);
     let checker = if role.relays() {
-        transactions::start(&config, markers, controls.shutdown.clone()).await?
+        transactions::start(config, markers, controls.shutdown.clone()).await?
     } else {
         None
     };
     // The connections of an outbox close when a reload removes it, so only the relays may keep the store.
     drop(store);
-    let serving = serve(&config, opened, &broker, controls, &dashboard, clock);
+    let serving = serve(config, opened, &broker, controls, dashboard, clock);
     let exit = transactions::run_alongside(checker, Box::pin(serving)).await?;
     if let Some(ended) = purging.join_next().await {
         ended.context("the background purge panicked")?;
     }
     dashboard.leave().await;
+    // This frees the dashboard's port, which a further round of `--until-idle` binds again.
+    monitoring.shutdown().await;
     Ok(exit)
 }
 

@@ -28,6 +28,7 @@ mod status;
 mod stuck;
 mod trace;
 mod undone_writes;
+mod until_idle;
 mod verification;
 
 /// Runs each test on MySQL with RabbitMQ, and on SQLite with the embedded queue.

@@ -101,6 +101,11 @@ impl Progress {
                 || state.several_failed_at.is_some_and(|at| at.elapsed() < OTHER_FAILURES_EXPIRE_AFTER))
     }
 
+    /// Returns whether a batch is running.
+    pub(crate) fn is_busy(&self) -> bool {
+        self.state().busy_since.is_some()
+    }
+
     /// Returns the problems that `status` and `doctor` cannot see by themselves.
     pub(super) fn problems(&self, consumer: &str) -> Vec<Problem> {
         let mut state = self.state();

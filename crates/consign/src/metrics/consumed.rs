@@ -1,6 +1,6 @@
 //! Metrics for consumers.
 
-use std::sync::atomic::AtomicU64;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -12,6 +12,7 @@ use super::catalog::{DELIVERIES, DELIVERY_DELAY, LOST_RANGES, UNIT_DURATION};
 use super::spans::{BEGUN, Span, Spans, Step, TraceContext};
 use super::{Counter, Histogram, Registry};
 use crate::consumer::{ConsumerTotals, Observation, Observe, Progress};
+use crate::internal::ConsumerActivity;
 
 /// The values of the label `result`, in the order in which `finished` lists the totals.
 const RESULTS: [&str; 7] = ["applied", "duplicate", "conflict", "stale", "parked", "returned", "dead"];
@@ -49,6 +50,12 @@ impl MeasuredConsumer {
 
     pub(crate) fn is_unable_to_work(&self) -> bool {
         self.run().0.is_unable_to_work()
+    }
+
+    pub(crate) fn activity(&self) -> ConsumerActivity {
+        let is_busy = self.run().0.is_busy();
+        let counts @ [.., dead] = self.results.each_ref().map(|result| result.own.load(Ordering::Relaxed));
+        ConsumerActivity { is_busy, deliveries: counts.iter().sum(), dead }
     }
 
     fn run(&self) -> MutexGuard<'_, (Progress, [u64; RESULTS.len()])> {

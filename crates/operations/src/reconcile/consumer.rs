@@ -103,13 +103,19 @@ async fn check_queue(
 /// Returns whether the consumer's group soon passes all that its topic holds now. A busy topic always has a lag.
 async fn catches_up(receiver: &Receiver) -> bool {
     let mut queue = QueueReader::default();
-    let Ok(first @ Progress::Offsets { in_order: true, .. }) = queue.read_queue(receiver).await else {
+    let Ok(first @ Progress::Offsets { in_order: true, .. }) =
+        queue.read_queue(&receiver.config, &receiver.consumer).await
+    else {
         return false;
     };
     let deadline = Instant::now() + CATCH_UP_TIME;
     while Instant::now() < deadline {
         sleep(OFFSET_POLL_INTERVAL).await;
-        if queue.read_queue(receiver).await.is_ok_and(|now| now.has_passed(&first)) {
+        if queue
+            .read_queue(&receiver.config, &receiver.consumer)
+            .await
+            .is_ok_and(|now| now.has_passed(&first))
+        {
             return true;
         }
     }

@@ -23,7 +23,7 @@ use crate::places::{self, Places};
 
 pub mod losses;
 mod outbox;
-pub(super) mod queue;
+pub mod queue;
 pub mod report;
 mod stored;
 

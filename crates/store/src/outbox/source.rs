@@ -29,7 +29,7 @@ mod page;
 mod row;
 pub(crate) mod sample;
 mod sent_index;
-mod state;
+pub(crate) mod state;
 mod survey;
 mod table;
 pub(crate) mod trace;

@@ -26,6 +26,20 @@ use crate::statement::rendered::Sql;
 use crate::table::introspection::TableShape;
 use crate::table::mapping::OutboxMapping;
 
+/// Finds the rows that no relay can claim until an operator corrects them.
+pub async fn find_unreadable_rows(outbox: &Outbox) -> Result<Vec<UntakenRows>, StoreError> {
+    let prepared = outbox.reset_if_stale(outbox.prepared().await)?;
+    let mut counter = Counter::new(outbox.store());
+    let found = counter.find_unclaimable_rows(outbox.mapping(), &prepared.shape).await;
+    let mut found = outbox.reset_if_stale(found)?;
+    if !counter.gave_up.is_empty() {
+        return Err(StoreError::Contended("the search for rows that no relay can claim timed out".into()));
+    }
+    // A producer may schedule an event far ahead.
+    found.retain(|rows| rows.finding.code != "outbox-due-far");
+    Ok(found)
+}
+
 impl<D: Backend> Outbox<D> {
     /// Counts rows by status, and all logged fenced settles. Use it if the database has one outbox.
     pub async fn status(&self) -> Result<OutboxStatus, StoreError> {

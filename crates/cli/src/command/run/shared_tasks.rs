@@ -78,7 +78,7 @@ impl SharedTasks {
         if super::needs_samples(dashboard) {
             let opened = |outbox: &OutboxConfig| (outbox.name.clone(), handles[&outbox.name].outbox.clone());
             let outboxes: Vec<_> = config.outboxes.iter().map(opened).collect();
-            dashboard.follow_pauses(store, Role::Relay.part(), &mut shared.readers);
+            dashboard.follow_pauses(store, Role::Relay.part(config), &mut shared.readers);
             sampler::poll_stores(config, &outboxes, None, dashboard, &mut shared.readers);
         }
         Ok(shared)

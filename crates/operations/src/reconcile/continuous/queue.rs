@@ -4,6 +4,7 @@ use std::fmt;
 
 use consign_broker::admin::{DepthCounter, GroupOffsets, Lookup};
 use consign_broker::embedded::Look;
+use consign_config::{Config, ConsumerConfig};
 use consign_core::internal::verification::{PartitionOffsets, Progress};
 
 use crate::pause::{self, Pausable};
@@ -31,15 +32,19 @@ impl QueueReader {
         if is_paused(receiver).await {
             return Ok(Progress::Unknown);
         }
-        self.read_queue(receiver).await
+        self.read_queue(&receiver.config, &receiver.consumer).await
     }
 
-    pub async fn read_queue(&mut self, receiver: &Receiver) -> Result<Progress, QueueError> {
-        let queue = &receiver.consumer.queue;
+    pub async fn read_queue(
+        &mut self,
+        config: &Config,
+        consumer: &ConsumerConfig,
+    ) -> Result<Progress, QueueError> {
+        let queue = &consumer.queue;
         let failed = |error| QueueError::Failed(queue.clone(), error);
         let missing = || QueueError::Missing(queue.clone());
         let not_reported = || QueueError::NotReported(queue.clone());
-        let source = receiver.config.destinations.get(&receiver.consumer.source).ok_or_else(not_reported)?;
+        let source = config.destinations.get(&consumer.source).ok_or_else(not_reported)?;
         let inspector = query_within(TIMEOUT, async { source.create_inspector() }).await.map_err(failed)?;
         let inspector = inspector.ok_or_else(not_reported)?;
         let in_order = inspector.delivers_in_order();

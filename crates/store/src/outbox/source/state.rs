@@ -117,14 +117,24 @@ impl<D: Backend> Outbox<D> {
     }
 }
 
+/// Counts up to `limit` unsent rows, without those that a producer has scheduled.
+pub async fn count_due_rows(source: &Intake, limit: u32) -> Result<u64, StoreError> {
+    Ok(source.status_of(&[(Flag::DUE_ONLY, true)], limit).await?.waiting)
+}
+
 impl Intake {
     /// Checks the table and returns its state. Counts at most `waiting_max` waiting rows.
     pub async fn status(&self, waiting_max: u32) -> Result<IntakeStatus, StoreError> {
+        self.status_of(&[], waiting_max).await
+    }
+
+    /// `flags` select the rows that count as waiting.
+    async fn status_of(&self, flags: &[(Flag, bool)], waiting_max: u32) -> Result<IntakeStatus, StoreError> {
         let layout = self.layout().await?;
         let waiting_max = u64::from(waiting_max);
         // Rows with a receipt are still in the table, but are not waiting, so they are subtracted.
         let before = self.state(&layout).await?;
-        let rows = self.count(&layout, &[], waiting_max + before.receipted).await?;
+        let rows = self.count(&layout, flags, waiting_max + before.receipted).await?;
         // The leader may have deleted such rows during the count. Read the number again, and subtract the
         // smaller one, so that no waiting row is hidden.
         let state = if before.receipted > 0 { self.state(&layout).await? } else { before.clone() };

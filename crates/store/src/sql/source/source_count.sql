@@ -3,4 +3,8 @@
 -- Locks: none.
 -- Index: the index of the pending rows. Counting rows in another state may read the whole table.
 SELECT COUNT(*) AS counted
-FROM (SELECT 1 AS found FROM "append_only_table" AS @source WHERE @has_state LIMIT :limit) AS found;
+FROM (
+    SELECT 1 AS found FROM "append_only_table" AS @source WHERE @has_state
+-- ? due_only: AND @is_scheduled_now
+    LIMIT :limit
+) AS found;

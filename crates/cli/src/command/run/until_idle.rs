@@ -1,0 +1,121 @@
+//! `consign run --until-idle`: runs until the config has no unfinished work.
+//!
+//! RabbitMQ does not count a message that is on its way to a consumer, so a running process can only *seem* idle. The
+//! process therefore stops, which finishes or returns all its messages, and then checks again. If that check finds work,
+//! the process starts another *round*.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use consign::shutdown::shutdown;
+use consign_config::Config;
+use consign_config::parts::Store;
+use consign_dashboard::Dashboard;
+use consign_dashboard::internal::consumer_activity;
+use consign_operations::age;
+use consign_operations::internal::IdleCheck;
+use consign_operations::output::{self, Exit};
+use futures_util::FutureExt;
+use tokio::sync::Mutex;
+use tokio::time::{Instant, sleep, sleep_until};
+
+use super::{Controls, Role, run_parts};
+
+const POLL_INTERVAL_MIN: Duration = Duration::from_millis(100);
+
+/// `None` until the databases are open.
+type SharedCheck = Mutex<Option<IdleCheck>>;
+
+pub(super) async fn run(config: &Arc<Config>, controls: Controls, timeout: Duration) -> anyhow::Result<Exit> {
+    let Controls { shutdown: mut signal, reloads } = controls;
+    let deadline = Instant::now() + timeout;
+    let mut check = SharedCheck::default();
+    let mut dead_lettered = BTreeMap::new();
+    loop {
+        let (stop, shutdown) = shutdown();
+        let dashboard = Arc::new(Dashboard::new(config, Role::Both.part(config), shutdown.clone()));
+        let start_check = async |store: &Store| {
+            let mut check = check.lock().await;
+            if check.is_none() {
+                *check = Some(IdleCheck::start(Arc::clone(config), store.clone()).await);
+            }
+        };
+        let controls = Controls { shutdown, reloads: reloads.clone() };
+        let mut deliveries_at_stop = None;
+        let stopping = async {
+            tokio::select! {
+                deliveries = until_seems_idle(&check, &dashboard) => deliveries_at_stop = Some(deliveries),
+                () = sleep_until(deadline) => {}
+                () = signal.requested() => {}
+            }
+            stop.request();
+            std::future::pending().await
+        };
+        let exit = tokio::select! {
+            exit = Box::pin(run_parts(config, Role::Both, controls, &dashboard, start_check)) => exit?,
+            never = Box::pin(stopping) => never,
+        };
+        if exit != Exit::Fine {
+            return Ok(exit);
+        }
+        let Some(check) = check.get_mut() else {
+            return report("not idle", &["the database did not answer".into()]);
+        };
+        for (consumer, activity) in consumer_activity(&dashboard) {
+            *dead_lettered.entry(consumer).or_default() += activity.dead;
+        }
+        let mut reasons = check.find_unfinished_work().await;
+        // The broker may not count a message yet that a consumer has just returned.
+        if reasons.is_empty() && deliveries_at_stop != Some(count_deliveries(&dashboard)) {
+            reasons.push("the run ended before it could confirm that no message is in flight".into());
+        }
+        let summary = if reasons.is_empty() {
+            "not every event succeeded".into()
+        } else if signal.requested().now_or_never().is_some() {
+            "not idle when the signal arrived".into()
+        } else if Instant::now() >= deadline {
+            format!("not idle after {}", age::shown(timeout))
+        } else {
+            tracing::info!(reason = reasons[0], "found more work after the shutdown; starting again");
+            continue;
+        };
+        reasons.extend(check.find_new_dead_letters(&dead_lettered).await);
+        return report(&summary, &reasons);
+    }
+}
+
+/// Waits for two checks in a row that find no work, with no delivery between them. Returns the number of deliveries.
+async fn until_seems_idle(check: &SharedCheck, dashboard: &Dashboard) -> u64 {
+    let mut idle_at = None;
+    loop {
+        let began = Instant::now();
+        let found_no_work = match &mut *check.lock().await {
+            Some(check) => check.find_unfinished_work().await.is_empty(),
+            None => false,
+        };
+        let is_idle = found_no_work && consumer_activity(dashboard).values().all(|it| !it.is_busy);
+        let deliveries = count_deliveries(dashboard);
+        if is_idle && idle_at == Some(deliveries) {
+            return deliveries;
+        }
+        idle_at = is_idle.then_some(deliveries);
+        // Slow checks leave half of the time to the relays and consumers.
+        sleep(began.elapsed().max(POLL_INTERVAL_MIN)).await;
+    }
+}
+
+fn count_deliveries(dashboard: &Dashboard) -> u64 {
+    consumer_activity(dashboard).values().map(|activity| activity.deliveries).sum()
+}
+
+fn report(summary: &str, reasons: &[String]) -> anyhow::Result<Exit> {
+    if reasons.is_empty() {
+        output::print("idle: nothing is due, in flight, queued or parked\n")?;
+        return Ok(Exit::Fine);
+    }
+    let lines = reasons.iter().map(|reason| output::printable(reason)).collect::<Vec<_>>().join("\n  ");
+    let advice = "see `consign status`, `consign dead list` and `consign conflicts list`";
+    output::print(format_args!("{summary}:\n  {lines}\n{advice}\n"))?;
+    Ok(Exit::Findings)
+}
