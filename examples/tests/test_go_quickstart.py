@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+from end_to_end import run_end_to_end_test
 from projects import ENVIRONMENT, ROOT, UNOPTIMIZED, WORK, plain_url
 from servers import Database, Processes, reserved_port, variable
 from variants_go import PACKAGE
@@ -24,7 +25,8 @@ def test_go_quick_start_bills_the_sale(database: Database, tmp_path: Path) -> No
     variables = {
         **ENVIRONMENT,
         "CONSIGN__DASHBOARD__LISTEN": "127.0.0.1:0",
-        "GOFLAGS": f"{ENVIRONMENT['GOFLAGS']} '{UNOPTIMIZED}'",  # shares the cache of the other builds
+        # Shares the cache of the other builds. The lint of the examples runs `go vet`.
+        "GOFLAGS": f"{ENVIRONMENT['GOFLAGS']} '{UNOPTIMIZED}' -vet=off",
         "PATH": f"{tmp_path / 'bin'}{os.pathsep}{os.environ['PATH']}",
     }
 
@@ -52,3 +54,8 @@ def test_go_quick_start_bills_the_sale(database: Database, tmp_path: Path) -> No
                 run(command)
 
         processes.until("the invoice", lambda: run(show), "100\n")
+        unsent = "SELECT status FROM outbox_event WHERE status <> 'SENT'"
+        processes.until("the end of the push", lambda: database.rows(unsent), [])
+
+        processes.kill_all()
+        run_end_to_end_test("go", folder, variables, port, database)

@@ -2,14 +2,13 @@
 
 import os
 import re
-import signal
-import socket
 import subprocess
-from contextlib import ExitStack, suppress
+from contextlib import ExitStack
 from pathlib import Path
 
 import pytest
 
+from end_to_end import is_listening, kill_group, run_end_to_end_test
 from projects import JVM, ROOT, plain_url
 from servers import DEADLINE_SECONDS, Database, Processes, reserved_port, variable
 from variants_java import PACKAGE, jdbc_url
@@ -18,16 +17,6 @@ pytestmark = pytest.mark.servers
 
 FILE = re.compile(r"^`(\S+)`:\n\n<!-- file: \S+ -->\n```\w+\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 COMMANDS = re.compile(r"^```(?:sh|console)\n(.*?)^```$", re.MULTILINE | re.DOTALL)
-
-
-def kill_group(process: subprocess.Popen[bytes]) -> None:
-    with suppress(ProcessLookupError):
-        os.killpg(process.pid, signal.SIGKILL)
-
-
-def is_listening(port: int) -> bool:
-    with socket.socket() as probe:
-        return probe.connect_ex(("127.0.0.1", port)) == 0
 
 
 @pytest.mark.parametrize(
@@ -47,12 +36,12 @@ def test_each_sale_gets_one_invoice(database: Database, tmp_path: Path) -> None:
     def start(commands: str) -> None:
         # Maven starts a second process, so each terminal is a process group.
         process = processes.start(["setsid", "sh", "-ec", commands], tmp_path, variables)
-        cleanup.callback(kill_group, process)
+        terminals.callback(kill_group, process)
 
     def run(command: str) -> str:
         return subprocess.check_output(["sh", "-ec", command], text=True, timeout=DEADLINE_SECONDS)
 
-    with ExitStack() as cleanup:
+    with ExitStack() as cleanup, ExitStack() as terminals:
         port = cleanup.enter_context(reserved_port())
         cleanup.callback(processes.kill_all)
         section = (ROOT / "docs/guides/java.md").read_text().split("\n## Quick start\n")[1].split("\n## ")[0]
@@ -76,3 +65,8 @@ def test_each_sale_gets_one_invoice(database: Database, tmp_path: Path) -> None:
         run(sell)
 
         processes.until("the invoice", lambda: run(show), invoices)
+        unsent = "SELECT status FROM outbox_event WHERE status <> 'SENT'"
+        processes.until("the end of the push", lambda: database.rows(unsent), [])
+
+        terminals.close()
+        run_end_to_end_test("java", tmp_path, variables, port, database)

@@ -3,13 +3,13 @@
 import os
 import re
 import shutil
-import signal
 import subprocess
-from contextlib import ExitStack, suppress
+from contextlib import ExitStack
 from pathlib import Path
 
 import pytest
 
+from end_to_end import kill_group, run_end_to_end_test
 from projects import ROOT, plain_url
 from servers import Database, Processes, reserved_port, variable
 from shop_node import NODE
@@ -35,23 +35,23 @@ def test_node_quick_start_bills_the_sale(database: Database, installs: bool, tmp
     environment["PATH"] = f"{programs}{os.pathsep}{os.environ['PATH']}"
 
     with ExitStack() as cleanup:
+        port = cleanup.enter_context(reserved_port())
         # Only the database and the port change, so that test runs can share a machine.
         guide = (ROOT / "docs/guides/node.md").read_text().split("\n## ")[1]
-        guide = guide.replace("8000", str(cleanup.enter_context(reserved_port())))
+        guide = guide.replace("8000", str(port))
         guide = guide.replace("postgres://app:secret@localhost/sales", plain_url(database.url))
         (program,) = re.findall(r"^```ts\n(.*?)^```$", guide, re.MULTILINE | re.DOTALL)
         steps = re.findall(r"^```sh\n(.*?)^```$", guide, re.MULTILINE | re.DOTALL)
         (folder / "sales.ts").write_text(program)
         script = "".join(steps if installs else steps[1:])
         shell = subprocess.Popen(["sh", "-ec", script], cwd=folder, env=environment, start_new_session=True)
-        cleanup.callback(kill_group, shell.pid)
+        cleanup.callback(kill_group, shell)
 
         assert shell.wait(timeout=600) == 0
         unsent = "SELECT status FROM outbox_event WHERE status <> 'SENT'"
         Processes().until("the invoice", lambda: database.rows("SELECT * FROM invoice"), [(1, 100)])
         Processes().until("the end of the push", lambda: database.rows(unsent), [])
 
-
-def kill_group(leader: int) -> None:
-    with suppress(ProcessLookupError):  # the script failed before it started a server
-        os.killpg(leader, signal.SIGKILL)
+        kill_group(shell)
+        environment["DATABASE_URL"] = plain_url(database.url)
+        run_end_to_end_test("node", folder, environment, port, database)

@@ -2,14 +2,14 @@
 
 import os
 import re
-import signal
 import subprocess
 import sys
-from contextlib import ExitStack, suppress
+from contextlib import ExitStack
 from pathlib import Path
 
 import pytest
 
+from end_to_end import kill_group, run_end_to_end_test
 from projects import ROOT, sqlalchemy_url
 from servers import Database, Processes, reserved_port, variable
 from shop_python import PYTHON
@@ -42,21 +42,23 @@ def test_each_sale_gets_one_invoice(database: Database, installs: bool, tmp_path
     )
 
     with ExitStack() as cleanup:
+        port = cleanup.enter_context(reserved_port())
         # Only the database and the port change, so that test runs can share a machine.
         script = "".join([INSTALL, *STEPS] if installs else STEPS)
-        script = script.replace("8000", str(cleanup.enter_context(reserved_port())))
+        script = script.replace("8000", str(port))
         script = script.replace(
             "postgresql+psycopg://app:secret@localhost/sales", sqlalchemy_url(database.url)
         )
         shell = subprocess.Popen(["sh", "-ec", script], cwd=folder, env=environment, start_new_session=True)
-        cleanup.callback(kill_group, shell.pid)
+        cleanup.callback(kill_group, shell)
 
         assert shell.wait(timeout=600) == 0
         unsent = "SELECT status FROM outbox_event WHERE status <> 'SENT'"
         Processes().until("the invoice", lambda: database.rows("SELECT * FROM invoice"), [(1, 100)])
         Processes().until("the end of the push", lambda: database.rows(unsent), [])
 
-
-def kill_group(leader: int) -> None:
-    with suppress(ProcessLookupError):  # the script failed before it started a server
-        os.killpg(leader, signal.SIGKILL)
+        kill_group(shell)
+        environment["DATABASE_URL"] = sqlalchemy_url(database.url)
+        if installs:
+            environment["PATH"] = f"{folder / '.venv/bin'}{os.pathsep}{environment['PATH']}"
+        run_end_to_end_test("python", folder, environment, port, database)

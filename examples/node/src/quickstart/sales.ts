@@ -4,7 +4,7 @@ import { expressHandler, Inbox } from "consign-outbox";
 import { pgStore } from "consign-outbox/pg";
 import { Pool } from "pg";
 
-const pool = new Pool({ connectionString: process.env.DATABASE_URL, allowExitOnIdle: true });
+export const pool = new Pool({ connectionString: process.env.DATABASE_URL, allowExitOnIdle: true });
 pool.on("error", console.warn); // without a listener, losing an idle connection would end the process
 const store = pgStore(pool, { joins: "explicit" });
 
@@ -14,7 +14,7 @@ interface Sale {
 }
 
 // The producer: both rows are stored, or neither.
-async function sell(sale: Sale): Promise<void> {
+export async function sell(sale: Sale): Promise<void> {
   await store.transaction(async (tx) => {
     await tx.query("INSERT INTO sale VALUES ($1, $2)", [sale.id, sale.amount]);
     await store.emit(tx, { type: "Sold", payload: sale, aggregateId: sale.id });
@@ -25,12 +25,13 @@ async function sell(sale: Sale): Promise<void> {
 const inbox = new Inbox("app", store).on<Sale>("Sold", { key: "sale:{id}:sold" }, async (tx, sale) => {
   await tx.query("INSERT INTO invoice VALUES ($1, $2)", [sale.id, sale.amount]);
 });
+export const server = createServer(expressHandler(inbox, readFileSync("webhook.key", "utf8")));
 
 if (process.argv[2] === "setup") {
   await pool.query("CREATE TABLE sale (id INT PRIMARY KEY, amount INT NOT NULL)");
   await pool.query("CREATE TABLE invoice (sale_id INT NOT NULL, amount INT NOT NULL)");
 } else if (process.argv[2] === "serve") {
-  createServer(expressHandler(inbox, readFileSync("webhook.key", "utf8"))).listen(8000, "127.0.0.1");
-} else {
+  server.listen(8000, "127.0.0.1");
+} else if (process.argv[2] === "sell") {
   await sell({ id: 1, amount: 100 });
 }
