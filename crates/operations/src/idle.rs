@@ -137,15 +137,14 @@ async fn read_outbox(store: &Store, config: &OutboxConfig) -> anyhow::Result<Vec
 }
 
 /// Returns `None` if producers have scheduled all of these events.
-fn describe_unsent(WaitingEvents { events, truncated, keeps_errors, .. }: &WaitingEvents) -> Option<String> {
+fn describe_unsent(WaitingEvents { events, truncated, .. }: &WaitingEvents) -> Option<String> {
     let may_be_postponed = |event: &WaitingEvent| matches!(event.due, Due::In(wait) if wait <= POSTPONED_MAX);
     let is_unfinished = |event: &&WaitingEvent| {
         matches!(event.due, Due::Since(_))
             || event.claimed
             || event.tried
             || event.last_error.is_some()
-            // Such a table does not show whether a relay or the producer has set the due time.
-            || !keeps_errors && may_be_postponed(event)
+            || event.postponed.unwrap_or_else(|| may_be_postponed(event))
     };
     let unfinished: Vec<_> = events.iter().filter(is_unfinished).collect();
     let Some(example) = unfinished.iter().min_by_key(|event| event.last_error.is_none()) else {

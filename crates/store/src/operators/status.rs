@@ -80,6 +80,8 @@ pub struct WaitingEvent {
     pub leased: bool,
     /// Whether the row shows an earlier claim that was rescheduled.
     pub tried: bool,
+    /// Whether a relay has changed the due time, also without an attempt; `None` if the table does not record that.
+    pub postponed: Option<bool>,
     /// The reason for the last rescheduling, truncated to 1,024 characters.
     pub last_error: Option<String>,
 }

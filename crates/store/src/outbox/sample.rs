@@ -100,6 +100,7 @@ fn event(row: &Row, prepared: &Prepared) -> Result<Option<WaitingEvent>, sqlx::E
         claimed,
         leased: claimed && row.get("leased")?,
         tried: !is_requeued && (has_attempts || outcome.is_some()),
+        postponed: row.has("postponed").then(|| row.get("postponed")).transpose()?,
         last_error: text("last_error")?.filter(|error| !is_requeued && !error.is_empty()),
     }))
 }

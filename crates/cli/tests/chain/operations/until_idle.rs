@@ -2,7 +2,7 @@
 
 use super::pushes::Handler;
 use crate::harness::command::{CommandOutput, run_command};
-use crate::harness::config::base_config;
+use crate::harness::config::{base_config, section_mut};
 use crate::harness::{Broker, Child, Deployment, WAIT_LIMIT};
 
 super::on_both! { it_ends_when_all_due_events_are_applied only_new_dead_letters_and_conflicts_fail_the_run }
@@ -86,6 +86,22 @@ async fn a_signal_does_not_look_like_success(deployment: Deployment) {
     program.interrupt();
 
     assert_eq!(program.wait(WAIT_LIMIT).await.code(), Some(3));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_event_that_waits_behind_a_scheduled_one_is_unfinished() {
+    let deployment = Deployment::on_sqlite_and_embedded().await;
+    deployment.copy_parsed_config("consign.toml", |config| {
+        section_mut(config, "relay").insert("mode".into(), "ordered".into());
+    });
+    run_command(&["migrate"], &deployment.config).assert_success();
+    deployment.insert_event("reminder", "OrderPaid", "{}").await;
+    deployment.run(&format!("UPDATE outbox_event SET available_at = {LATER}")).await;
+    deployment.insert_event("follower", "OrderPaid", "{}").await;
+    let _relay = Child::start("relay", &deployment.config, &[]);
+    deployment.until(WAIT_LIMIT, "SELECT COUNT(consign_delay) FROM outbox_event", 1).await;
+
+    run_until_timeout(&deployment).await.assert_stdout(3, &["1 unsent event, such as \"follower\""]);
 }
 
 /// RabbitMQ reports an empty queue while the consumer holds the message.

@@ -139,6 +139,7 @@ LIMIT :limit)
     @micros_between("created_at", @now) AS age_micros,
     @micros_between("available_at", @now) AS overdue_micros,
     COALESCE("locked_until" > @now, FALSE) AS leased
+-- ? delay: , consign_delay IS NOT NULL AS postponed
 -- ? destination: , @text("destination") AS destination
 -- ? last_outcome: , @text("last_outcome") AS last_outcome
 -- ? last_error: , @left(@text("last_error"), 1024) AS last_error
