@@ -185,6 +185,7 @@ pub struct Keyed<Tx, T> {
     key: KeyOf<T>,
     columns: Option<ColumnsOf<T>>,
     guard: Option<GuardOf<T>>,
+    conflicts_on_reused_version: bool,
     timeout: Duration,
     types: Types<Tx, T>,
 }
@@ -198,6 +199,7 @@ impl<Tx, T> Unkeyed<Tx, T> {
             key: Box::new(key),
             columns: None,
             guard: None,
+            conflicts_on_reused_version: false,
             timeout: TIMEOUT,
             types: PhantomData,
         }
@@ -221,6 +223,14 @@ impl<Tx, T> Keyed<Tx, T> {
     #[must_use]
     pub fn guard(mut self, guard: impl Fn(&Received<T>) -> Guard + Send + Sync + 'static) -> Self {
         self.guard = Some(Box::new(guard));
+        self
+    }
+
+    /// Records a conflict if a message has a new key and the version that the guard applied last. By default such a
+    /// message is skipped with a warning.
+    #[must_use]
+    pub const fn conflict_on_reused_version(mut self) -> Self {
+        self.conflicts_on_reused_version = true;
         self
     }
 
@@ -357,5 +367,9 @@ where
             Ok(Err(_)) => Err(std::io::Error::other("the handler panicked").into()),
             Err(_) => Err(std::io::Error::other(format!("the handler took longer than {limit:?}")).into()),
         }
+    }
+
+    fn conflicts_on_reused_version(&self) -> bool {
+        self.parts.keyed.conflicts_on_reused_version
     }
 }

@@ -188,6 +188,11 @@ pub trait WorkerContext: Send + Sync {
         let _ = message;
     }
 
+    /// Reports that a guard has skipped an operation that is not merely late.
+    fn report_skip(&self, operation: &Operation, warning: crate::inbox::SkipWarning) {
+        let _ = (operation, warning);
+    }
+
     /// Reports progress for logs and metrics. Must not block: it runs between a commit and its ack.
     fn tell(&self, news: &News<'_>);
 

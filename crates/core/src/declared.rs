@@ -100,6 +100,7 @@ pub struct DeclaredConsumer {
     handling: Handling,
     pub(crate) orders_pushes: bool,
     compares_content: bool,
+    conflicts_on_reused_version: bool,
     format: MessageFormat,
     on_tombstone: Option<OnTombstone>,
 }
@@ -112,6 +113,7 @@ pub struct DeclaredChange {
     /// The parameter values of each statement.
     values: Vec<Vec<Value>>,
     skipped: bool,
+    conflicts_on_reused_version: bool,
     /// The outbox event to append, if the consumer pushes its messages over HTTP.
     pushed: Option<Box<NewEvent>>,
 }
@@ -142,6 +144,7 @@ impl DeclaredConsumer {
                 handling: Handling::Statements,
                 orders_pushes: false,
                 compares_content: false,
+                conflicts_on_reused_version: false,
                 format: MessageFormat::default(),
                 on_tombstone: None,
             })
@@ -164,6 +167,12 @@ impl DeclaredConsumer {
     pub fn with_guard(self, guard: DeclaredGuard) -> Result<Self, InvalidGuard> {
         guard.check(&self.bindings)?;
         Ok(Self { guard: Some(guard), ..self })
+    }
+
+    /// Sets the result of [`Handler::conflicts_on_reused_version`].
+    #[must_use]
+    pub fn with_version_conflicts(self, conflicts_on_reused_version: bool) -> Self {
+        Self { conflicts_on_reused_version, ..self }
     }
 
     /// Skips messages in which one of the given bindings has one of the listed values. A skipped message
@@ -366,7 +375,14 @@ impl DeclaredConsumer {
         };
         Ok((
             operation,
-            DeclaredChange { consumer: Arc::clone(&self.name), statements, values, skipped, pushed },
+            DeclaredChange {
+                consumer: Arc::clone(&self.name),
+                statements,
+                values,
+                skipped,
+                conflicts_on_reused_version: self.conflicts_on_reused_version,
+                pushed,
+            },
         ))
     }
 
@@ -412,6 +428,7 @@ impl DeclaredConsumer {
             values: statements.iter().map(|statement| statement.values(&fields)).collect(),
             skipped: statements.is_empty(),
             statements,
+            conflicts_on_reused_version: false,
             pushed: None,
         };
         Ok((operation, change))
@@ -440,6 +457,10 @@ impl<Tx: InboxTransaction> Handler<Tx> for DeclaredChange {
             tx.push(event.clone()).await?;
         }
         Ok(())
+    }
+
+    fn conflicts_on_reused_version(&self) -> bool {
+        self.conflicts_on_reused_version
     }
 
     /// If all operations run the same single statement, the store may execute it once for the whole batch.

@@ -128,6 +128,20 @@ impl Transitions {
 }
 
 impl Guard {
+    /// Returns the operation's version, unless the guard follows states.
+    pub const fn version(&self) -> Option<i64> {
+        match self.step {
+            Step::ApplyIfNewer { version } | Step::Sequential { version, .. } => Some(version),
+            Step::Transition { .. } => None,
+        }
+    }
+
+    /// Returns whether the operation has the last applied version. If its key has no marker, the producer has used
+    /// that version for two operations, for example after a restore.
+    pub fn has_last_version(&self, applied: Option<&Progress>) -> bool {
+        self.version().is_some() && self.version() == applied.and_then(|progress| progress.version)
+    }
+
     /// Decides whether to apply the operation, given the aggregate's progress.
     pub fn judge(&self, applied: Option<&Progress>) -> Verdict {
         let last = applied.and_then(|progress| progress.version);

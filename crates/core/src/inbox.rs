@@ -34,10 +34,40 @@ pub enum Processed {
     Applied,
     /// The same operation was applied before: nothing was changed.
     Duplicate,
-    /// The key was applied before with different content. Only the conflict record was written.
+    /// The key, or a guard's version, was applied before with different content. Only the conflict record was written.
     Conflict,
-    /// A newer version was already applied to the aggregate: nothing was changed.
+    /// The same or a newer version was already applied to the aggregate: nothing was changed.
     Stale,
+}
+
+/// Why a guard skipped a message that is not merely late, so that an operation may be lost.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum SkipWarning {
+    /// The key is new, and the version is the last applied one.
+    #[error(
+        "skipped a new operation that has the last applied version of its aggregate, as after a restore of the \
+         producer's database: set on_reused_version = \"conflict\" in the guard, and replay the event"
+    )]
+    ReusedVersion,
+    /// An operator has reprocessed the conflict, and a newer version was applied first.
+    #[error(
+        "skipped a reprocessed conflict, because a newer version of its aggregate was applied first: correct the \
+         business tables if they lack its change"
+    )]
+    ReprocessedTooLate,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Success {
+    processed: Processed,
+    warning: Option<SkipWarning>,
+}
+
+impl From<Processed> for Success {
+    fn from(processed: Processed) -> Self {
+        Self { processed, warning: None }
+    }
 }
 
 /// Why a delivery could not be processed. Nothing was committed, except possibly with `CommitUnknown`.
@@ -141,6 +171,12 @@ pub trait Handler<Tx>: Send + Sync {
         message: &Message,
     ) -> impl Future<Output = Result<(), HandlerError>> + Send;
 
+    /// Returns whether an operation with a new key and the [last applied version](crate::guard::Guard::has_last_version)
+    /// is a conflict, which an operator can reprocess. By default it is skipped with a warning.
+    fn conflicts_on_reused_version(&self) -> bool {
+        false
+    }
+
     /// Applies several operations in one transaction. An override must have the same effect as calling
     /// [`Handler::apply`] for each operation in order.
     fn apply_each<'a>(
@@ -221,6 +257,7 @@ pub struct Committed<R> {
     pub processed: Processed,
     /// The message.
     pub message: Message,
+    pub(crate) warning: Option<SkipWarning>,
     receipt: R,
 }
 
@@ -424,12 +461,12 @@ impl<R, H> Unit<R, H> {
     reason = "both variants hold the delivery, so boxing one would only add a move"
 )]
 fn conclude<R>(
-    result: Result<Processed, Failure>,
+    result: Result<Success, Failure>,
     message: Message,
     receipt: R,
 ) -> Result<Committed<R>, Failed<R>> {
     match result {
-        Ok(processed) => Ok(Committed { processed, message, receipt }),
+        Ok(Success { processed, warning }) => Ok(Committed { processed, message, warning, receipt }),
         Err(Failure { error, cause }) => Err(Failed { error, message, cause, receipt }),
     }
 }

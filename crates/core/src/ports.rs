@@ -536,6 +536,15 @@ pub trait InboxStore: Send + Sync {
         existing: &StoredMarker,
     ) -> impl Future<Output = Result<(), StoreError>> + Send;
 
+    /// Like [`InboxStore::record_conflict`], for an operation whose version was applied under another key.
+    fn record_reused_version(
+        &self,
+        operation: &Operation,
+        message: &Message,
+    ) -> impl Future<Output = Result<(), StoreError>> + Send {
+        async { self.record_conflict(operation, message, &StoredMarker::default()).await }
+    }
+
     /// Stores a dead letter and commits.
     fn record_dead(&self, dead: &DeadDelivery<'_>) -> impl Future<Output = Result<(), StoreError>> + Send;
 

@@ -9,6 +9,7 @@ use consign_config::ConsumerConfig;
 use consign_core::declared::{DeclaredChange, ExpectRows};
 use consign_core::delivery::Message;
 use consign_core::guard::{Guard, Verdict};
+use consign_core::inbox::Handler;
 use consign_core::operation::{Operation, StoredMarker};
 use consign_core::ports::{InboxStore, InboxTransaction, Mark, StoreError};
 use consign_store::diagnostic::counted;
@@ -111,7 +112,7 @@ async fn run_steps(
         Err(error) => return classify_error(error).map(Some),
     }
     if let Some(guard) = &operation.guard
-        && let Some(held) = check_guard(tx, &operation.consumer, guard).await?
+        && let Some(held) = check_guard(tx, &operation.consumer, guard, change).await?
     {
         return Ok(Some(held));
     }
@@ -144,6 +145,7 @@ async fn check_guard<Tx: InboxTransaction>(
     tx: &mut Tx,
     consumer: &str,
     guard: &Guard,
+    change: &impl Handler<Tx>,
 ) -> Result<Option<Outcome>, StoreError> {
     let applied = match tx.lock_progress(consumer, &[&guard.aggregate]).await {
         Ok(mut applied) => applied.pop().flatten(),
@@ -151,6 +153,11 @@ async fn check_guard<Tx: InboxTransaction>(
     };
     Ok(match guard.judge(applied.as_ref()) {
         Verdict::Apply(_) => None,
+        Verdict::Stale
+            if change.conflicts_on_reused_version() && guard.has_last_version(applied.as_ref()) =>
+        {
+            Some(Outcome::Conflict(format!("another key has this version of {}", guard.aggregate)))
+        }
         Verdict::Stale => Some(Outcome::Stale),
         Verdict::Gap { expected, version } => Some(Outcome::Gap { expected, version }),
         Verdict::Forbidden { from, to } => {
@@ -216,10 +223,13 @@ impl Outcome {
             }
             Self::Duplicate => "the same operation was applied before: nothing would change".into(),
             Self::Conflict(existing) => {
-                format!("the key was applied with different content, {existing}: nothing would change")
+                format!(
+                    "the key or version was applied with different content, {existing}: nothing would change"
+                )
             }
             Self::Stale => {
-                "a newer version of the aggregate was already applied: nothing would change".into()
+                "the same or a newer version of the aggregate was already applied: nothing would change"
+                    .into()
             }
             Self::Gap { expected, version } => {
                 format!("version {version} would wait for version {expected} of its aggregate")

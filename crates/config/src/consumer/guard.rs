@@ -45,9 +45,14 @@ pub fn guard(
     let inapplicable: &[&str] = match rule {
         Rule::ApplyIfNewer => &["first", "gap_seconds", "state", "allowed"],
         Rule::Sequential => &["state", "allowed"],
-        Rule::Transition => &["version", "first", "gap_seconds"],
+        Rule::Transition => &["version", "on_reused_version", "first", "gap_seconds"],
     };
     checker.forbid(key, inapplicable, &format!("does not apply to rule {word}: remove it"));
+    checker.choice(
+        &format!("{key}.on_reused_version"),
+        &raw.on_reused_version,
+        &[("skip", ()), ("conflict", ())],
+    );
     let version = raw.version.map_or(VersionSource::Header, VersionSource::Binding);
     let (rule, wait) = match rule {
         Rule::ApplyIfNewer => (DeclaredRule::ApplyIfNewer(version), None),

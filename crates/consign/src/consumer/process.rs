@@ -4,7 +4,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use consign_core::consumer::{News, WorkerContext};
-use consign_core::inbox::{ProcessError, Processed};
+use consign_core::event::EventId;
+use consign_core::guard::Guard;
+use consign_core::inbox::{ProcessError, Processed, SkipWarning};
+use consign_core::operation::Operation;
 use consign_core::ports::ParkReason;
 use consign_core::time::{Monotonic, RandomSource};
 use consign_failpoint as failpoint;
@@ -129,6 +132,18 @@ impl WorkerContext for Process {
         self.progress.forget_blocking(message);
     }
 
+    fn report_skip(&self, operation: &Operation, warning: SkipWarning) {
+        let guard = operation.guard.as_ref();
+        tracing::warn!(
+            consumer = self.consumer.as_str(),
+            key = operation.key,
+            event_id = operation.event_id.as_ref().map(EventId::as_str),
+            aggregate = guard.map(|guard| guard.aggregate.as_str()),
+            version = guard.and_then(Guard::version),
+            "{warning}"
+        );
+    }
+
     fn tell(&self, news: &News<'_>) {
         self.tell_about(None, news);
     }
@@ -147,7 +162,7 @@ impl WorkerContext for Process {
                     tracing::error!(
                         consumer,
                         key,
-                        "conflict: this business key was already processed with different content; the \
+                        "conflict: this business key or version was already processed with different content; the \
                          message was recorded and not applied, see `consign conflicts`"
                     );
                 }

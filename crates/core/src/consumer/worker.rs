@@ -354,6 +354,9 @@ where
         self.forget_attempts(&committed.message, key);
         self.record_result(&committed, key, round);
         self.report_news(&News::Processed { operation, processed, message: &committed.message });
+        if let Some(warning) = committed.warning {
+            self.surroundings.report_skip(operation, warning);
+        }
         if may_have_copy(&committed.message, committed.stays_with_broker()) {
             self.remove_copy(&committed.message, Some(key)).await;
         }

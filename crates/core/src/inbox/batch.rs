@@ -14,14 +14,14 @@
 use std::collections::{HashMap, VecDeque};
 
 use crate::inbox::transaction::{self, Halt, classify};
-use crate::inbox::{Failure, Handler, ProcessError, Processed, Work};
+use crate::inbox::{Failure, Handler, ProcessError, Processed, Success, Work};
 use crate::ports::{InboxStore, StoreError};
 use crate::safeguard::{Safeguard, is_enabled};
 
 /// Maximum number of runs of a group that is rolled back because of other transactions.
 const CONTENDED_TRIES: u32 = 5;
 
-type Outcome = Result<Processed, Failure>;
+type Outcome = Result<Success, Failure>;
 
 /// Indexes of operations with distinct keys that run in one transaction.
 struct Group {
@@ -119,8 +119,16 @@ where
         match transaction::apply(self.store, &work).await {
             Ok(()) => {
                 for &index in &group.members {
-                    self.results[index] = Some(Ok(Processed::Applied));
+                    self.results[index] = Some(Ok(Processed::Applied.into()));
                 }
+                Ok(())
+            }
+            Err(Halt::At(_, Ok(conflict @ Success { processed: Processed::Conflict, .. })))
+                if work.len() == 1 =>
+            {
+                let recorded = self.store.record_reused_version(work[0].operation, work[0].message).await;
+                self.results[group.members[0]] =
+                    Some(recorded.map(|()| conflict).map_err(|error| classify(error).into()));
                 Ok(())
             }
             Err(halt) => self.handle_halt(halt, group, queue),
@@ -151,7 +159,7 @@ where
                 // The message is valid. It waits until the config includes that comparison version.
                 Err(unknown) => Err(ProcessError::Store(StoreError::Schema(unknown.to_string()))),
             };
-            self.results[index] = Some(result.map_err(Failure::from));
+            self.results[index] = Some(result.map(Success::from).map_err(Failure::from));
         }
         group.members = rest;
         Ok(())

@@ -11,8 +11,10 @@ use std::collections::BTreeMap;
 
 use crate::guard::{Progress, Verdict};
 use crate::inbox::{
-    Cause, EachFailed, Failure, Handler, HandlerError, ProcessError, Processed, Work, cutoff,
+    Cause, EachFailed, Failure, Handler, HandlerError, ProcessError, Processed, SkipWarning, Success, Work,
+    cutoff,
 };
+use crate::internal::REPROCESSED_HEADER;
 use crate::ports::{Advance, CommitError, InboxStore, InboxTransaction, Mark, StoreError};
 use crate::safeguard::{Safeguard, is_enabled};
 
@@ -21,8 +23,9 @@ use crate::safeguard::{Safeguard, is_enabled};
 pub(super) enum Halt {
     /// One of the keys already has a marker.
     Taken,
-    /// The operation at this index was not applied. Its result is final only if it ran alone.
-    At(usize, Result<Processed, Failure>),
+    /// The operation at this index was not applied. Its result is final only if it ran alone. A conflict is still
+    /// to be recorded.
+    At(usize, Result<Success, Failure>),
     /// An operation failed, but it is not known which.
     Somewhere,
     /// The database failed, regardless of the operations.
@@ -131,7 +134,7 @@ async fn mark<Tx: InboxTransaction, H>(tx: &mut Tx, work: &[Work<'_, H>]) -> Res
 type Advances<'a> = BTreeMap<&'a str, (Progress, bool)>;
 
 /// Evaluates the guards in order. Each guard sees the progress of the operations before it.
-async fn check_guards<'a, Tx: InboxTransaction, H>(
+async fn check_guards<'a, Tx: InboxTransaction, H: Handler<Tx>>(
     tx: &mut Tx,
     work: &[Work<'a, H>],
 ) -> Result<Advances<'a>, Halt> {
@@ -156,7 +159,10 @@ async fn check_guards<'a, Tx: InboxTransaction, H>(
                 advances.insert(aggregate, (progress, found.is_none()));
                 continue;
             }
-            Verdict::Stale => Ok(Processed::Stale),
+            Verdict::Stale => match judge_stale(tx, work, guard.has_last_version(current)).await? {
+                Some(not_applied) => Ok(not_applied),
+                None => continue,
+            },
             Verdict::Gap { expected, version } => {
                 Err(ProcessError::Gap { aggregate: aggregate.to_owned(), expected, version })
             }
@@ -168,6 +174,26 @@ async fn check_guards<'a, Tx: InboxTransaction, H>(
         return Err(Halt::At(at, result.map_err(Failure::from)));
     }
     Ok(advances)
+}
+
+/// Returns the result of an operation whose key is new and whose version is not, or `None` to apply it all the same.
+async fn judge_stale<Tx: InboxTransaction, H: Handler<Tx>>(
+    tx: &mut Tx,
+    work: &Work<'_, H>,
+    has_last_version: bool,
+) -> Result<Option<Success>, Halt> {
+    let skip = |warning| Ok(Some(Success { processed: Processed::Stale, warning }));
+    let is_reprocessed = work.message.headers.iter().any(|(name, _)| name == REPROCESSED_HEADER);
+    if !has_last_version {
+        return skip(is_reprocessed.then_some(SkipWarning::ReprocessedTooLate));
+    }
+    match check_cutoff(tx, std::slice::from_ref(work)).await {
+        // After a purge, a duplicate of the last operation has no marker either.
+        Err(Halt::At(..)) => skip(None),
+        Err(halt) => Err(halt),
+        Ok(()) if !work.handler.conflicts_on_reused_version() => skip(Some(SkipWarning::ReusedVersion)),
+        Ok(()) => Ok((!is_reprocessed).then(|| Processed::Conflict.into())),
+    }
 }
 
 /// Stores the new progress of the aggregates whose guards passed.

@@ -399,7 +399,10 @@ fn verdict(
         ConsumerState::Conflict(Some(record)) => (
             Kind::Different,
             Some(Place::Conflict),
-            format!("the key was applied with different content{}", see("conflicts show ", record)),
+            format!(
+                "the key or version was applied with different content{}",
+                see("conflicts show ", record)
+            ),
         ),
         ConsumerState::Conflict(None) => {
             (Kind::Different, None, "the marker has different content, and no conflict is recorded".into())

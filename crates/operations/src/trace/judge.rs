@@ -309,6 +309,10 @@ pub fn effect(
             let text = format!("a duplicate of {first}, which applied {key} with the same content{shown}");
             lines.fact(stage, Evidence::Proved, at, text);
         }
+        ConsumerState::Conflict(record) if found.marker.is_none() => {
+            let text = format!("a conflict: another operation was applied with the version of {key}");
+            report_with_resolution(lines, stage, record, &text, "conflicts show");
+        }
         ConsumerState::Conflict(record) => {
             let first = found.marker.as_ref().and_then(|marker| marker.event_id.as_deref());
             let text = format!(
@@ -341,7 +345,13 @@ pub fn effect(
             );
         }
         ConsumerState::Stale => {
-            let text = "skipped, because a newer version of the aggregate was already applied";
+            let guard = operation.and_then(|operation| operation.guard.as_ref());
+            let text = if guard.is_some_and(|guard| guard.has_last_version(found.progress.as_ref())) {
+                "skipped, because the same version of the aggregate was already applied; unless this event's marker \
+                 was purged, its producer has reused the version"
+            } else {
+                "skipped, because a newer version of the aggregate was already applied"
+            };
             lines.fact(stage, Evidence::Recorded, None, text);
         }
         ConsumerState::Nowhere if journey.copies == Copies::None => {
@@ -398,7 +408,12 @@ pub fn state_of<'a>(
     }
     let guard = operation.and_then(|operation| operation.guard.as_ref());
     let verdict = guard.map(|guard| guard.judge(found.progress.as_ref()));
-    if verdict == Some(Verdict::Stale) { ConsumerState::Stale } else { ConsumerState::Nowhere }
+    if verdict != Some(Verdict::Stale) {
+        return ConsumerState::Nowhere;
+    }
+    // A reused version leaves a conflict without a marker.
+    let conflict = found.conflict.as_ref().filter(|record| record.resolution.is_none());
+    conflict.map_or(ConsumerState::Stale, |record| ConsumerState::Conflict(Some(record)))
 }
 
 /// Reports a conflict or dead letter, with its resolution or the command that shows it.

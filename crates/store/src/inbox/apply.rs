@@ -207,7 +207,18 @@ async fn apply_guard(
     let current = current.into_iter().next().flatten();
     let progress = match guard.judge(current.as_ref()) {
         Verdict::Apply(progress) => progress,
-        Verdict::Stale => return Ok(Processed::Stale),
+        Verdict::Stale => {
+            if guard.has_last_version(current.as_ref()) {
+                tracing::warn!(
+                    consumer,
+                    key = operation.key,
+                    aggregate,
+                    "skipped an operation that has no marker and the last applied version of its aggregate: check \
+                     whether the producer has reused the version, as after a restore"
+                );
+            }
+            return Ok(Processed::Stale);
+        }
         Verdict::Gap { expected, version } => {
             let aggregate = aggregate.to_owned();
             return Err(NotApplied::Process(ProcessError::Gap { aggregate, expected, version }));
