@@ -1,17 +1,10 @@
 //! Writes the settings that a new outbox needs in production: retention, order and health checks.
 
-use consign_store::Database;
-use consign_store::mapping::{Identifier, MarkerMapping};
-
 use super::Arguments;
 use super::draft::Draft;
 
 /// Adds a retention to `[[outbox]]`, which must be the last section, and then writes further sections.
-pub async fn sections(
-    draft: &mut Draft,
-    arguments: &Arguments,
-    database: Option<&Database>,
-) -> anyhow::Result<()> {
+pub fn sections(draft: &mut Draft, arguments: &Arguments) -> anyhow::Result<()> {
     draft.add(
         "retention_days = 7    # the relay deletes sent events after this time, which ends their replay",
     );
@@ -24,19 +17,12 @@ pub async fn sections(
     } else {
         draft.add("# Events are published in no order. docs/guides/ordering.md shows how to keep one.");
     }
-    // The markers in an existing table may belong to a service that needs them for longer.
-    let markers = Identifier::table(MarkerMapping::TABLE).expect("the constant is a valid table name");
-    let has_markers = match database {
-        Some(database) => !database.table_columns(markers).await?.is_empty(),
-        None => false,
-    };
-    if !has_markers {
-        draft.add(
-            "\n# The deduplication records of all consumers in this database, including those that use a client package.\n\
-             # A duplicate is recognized for this long.\n\
-             [inbox]\nretention_days = 30\nbackground_purge = true",
-        );
-    }
+    draft.add(
+        "\n# Consumers keep one deduplication record for each operation, forever. These lines would limit that table's\n\
+         # size. The cost: an operation that is written again after 30 days, as in a backfill, is applied again.\n\
+         # [inbox]\n# retention_days = 30\n# background_purge = true\n\
+         # purge_scope = \"own\"    # keeps the records of other services",
+    );
     draft.add(
         "\n# Serves `consign health`, /readyz, /metrics and the web pages. Each process needs its own address.\n\
          [dashboard]\nlisten = \"127.0.0.1:9185\"",

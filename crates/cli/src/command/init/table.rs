@@ -84,7 +84,7 @@ pub async fn section(
     let Some(database) = database.filter(|_| !found.is_empty()) else {
         confirm_new_table(draft, arguments, &table, &names)?;
         write_new_table(draft, arguments, &table)?;
-        production::sections(draft, arguments, database).await?;
+        production::sections(draft, arguments)?;
         return Ok(Vec::new());
     };
     ensure!(
