@@ -96,6 +96,8 @@ pub(crate) fn borrowed_headers<'e>(event: &'e Event, source: &'e str) -> Vec<(&'
 #[cfg(feature = "rabbitmq")]
 pub(crate) fn lean_headers(event: &Event) -> Headers {
     let mut headers = event.headers.clone();
+    // The due time only corrects the CloudEvents `time`.
+    headers.retain(|(name, _)| name != consign_core::internal::DUE_HEADER);
     if event.payload.is_none() {
         headers.retain(|(name, _)| name != NULL_PAYLOAD);
         headers.push((NULL_PAYLOAD.to_owned(), "1".to_owned()));

@@ -12,7 +12,7 @@ use consign_core::route::Route;
 use crate::broker::{At, DestinationConfig};
 use crate::checker::Owner;
 pub use crate::consumer::applied::{Applied, AppliedTable};
-pub use crate::parts::service::describe_relay;
+pub use crate::parts::service::{describe_relay, push_cutoff};
 pub use crate::parts::store::connect::{OutboxReader, has_shards, open_store_for_outboxes, with_outboxes_of};
 pub use crate::parts::store::findings::{OutboxFinding, findings_by_outbox};
 pub use crate::parts::store::relayed::{check_relayed, first_usable_outbox, open_relayed};
@@ -54,6 +54,13 @@ impl Sharing {
 /// Returns the age at which running processes purge markers, if they do.
 pub fn background_marker_retention(config: &Config) -> Option<Duration> {
     config.inbox.retention.filter(|_| config.settings().purges_markers && config.needs_markers())
+}
+
+/// Returns the names under which the config's consumers and their handlers store markers.
+pub fn marker_names(config: &Config) -> BTreeSet<String> {
+    let of_queues = config.consumers.iter().map(|consumer| consumer.consumer.name());
+    let names = of_queues.chain(config.direct_consumers().map(|(name, _)| name));
+    names.flat_map(|name| [name.to_owned(), format!("{name}:pushed")]).collect()
 }
 
 /// Returns the interval of continuous verification, unless it is turned off.

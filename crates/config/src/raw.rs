@@ -240,9 +240,12 @@ sections! {
         pub columns: BTreeMap<String, String>,
         /// The age at which a purge deletes markers. At least the horizon. Default: keep all markers.
         pub retention_days: Option<u64>,
-        /// Purge all markers of the table that are older than `retention_days`, once an hour. Otherwise only
+        /// Purge the markers that are older than `retention_days`, once an hour. Otherwise only
         /// `consign purge --markers` does. It has no effect in a config without consumers.
         pub background_purge: bool,
+        /// Whose markers a purge deletes, in the background or by command. `"table"`: those of every service that
+        /// shares the table. `"own"`: those of this config's consumers, under the names `NAME` and `NAME:pushed`.
+        pub purge_scope: String = "table".into(),
         /// How long an unhandled message waits before it becomes a dead letter. A message is unhandled if no
         /// consumer of its queue lists its type in `events`.
         pub unhandled_seconds: u64 = UnhandledPolicy::PATIENCE.as_secs(),

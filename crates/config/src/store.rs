@@ -158,6 +158,7 @@ pub fn read_inbox(checker: &mut Checker<'_>, raw: RawInbox) -> InboxConfig {
             "needs the age of the markers to purge: add retention_days = 30",
         );
     }
+    checker.choice("inbox.purge_scope", &raw.purge_scope, &[("table", ()), ("own", ())]);
     let replay_days: u64 = checker.within("inbox.replay_horizon_days", raw.replay_horizon_days, 0..=DAYS_MAX);
     let stray_patience =
         checker.seconds("inbox.unhandled_seconds", raw.unhandled_seconds, 0..=DAYS_MAX * 86_400);

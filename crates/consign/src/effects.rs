@@ -14,6 +14,7 @@ use consign_core::outcome::{Outcome, Proof, UnknownReason};
 use consign_core::ports::{Destination, PublishMode, Readiness};
 use consign_core::time::RandomSource;
 use consign_store::effect::InDoubtTable;
+use consign_store::internal::PushCutoff;
 use consign_store::{Backend, Outbox};
 use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout, timeout_at};
@@ -23,7 +24,7 @@ use crate::draw::SystemDraw;
 
 mod handler;
 
-use handler::{Handler, HandlerConversation};
+use handler::{Handler, HandlerConversation, check_cutoff};
 
 pub use consign_broker::http::*;
 pub use consign_core::effect::{SecondCopy, Verdict};
@@ -38,12 +39,13 @@ pub struct Effects {
     doubts: InDoubtTable,
     clock: ProcessClock,
     handler: Option<Arc<Handler>>,
+    pub(crate) cutoff: Option<Arc<PushCutoff>>,
 }
 
 impl Effects {
     /// Creates the destination. Pass the relay's `clock`. Requires a tokio runtime.
     pub fn new<D: Backend>(provider: Arc<Provider>, outbox: &Outbox<D>, clock: ProcessClock) -> Self {
-        Self { provider, doubts: outbox.doubts(), clock, handler: None }
+        Self { provider, doubts: outbox.doubts(), clock, handler: None, cutoff: None }
     }
 
     /// Treats the provider as the handler of `consumer`: only 2xx and 422 count as its decision, and the ids of its
@@ -83,6 +85,11 @@ impl Destination for Effects {
     async fn publish(&self, _: PublishMode, Publish { event, route, deadline }: Publish) -> Outcome {
         let options = self.provider.options();
         let deadline = self.clock.instant(deadline);
+        if let Some(cutoff) = &self.cutoff
+            && let Err(not_sent) = check_cutoff(cutoff, &event, options.limits.deadline / 3).await
+        {
+            return not_sent;
+        }
         // The relays of several outboxes share the provider's request slots. Waiting for one may use only a
         // third of the call's time.
         let Ok(_turn) = timeout(options.limits.deadline / 3, self.provider.turn()).await else {

@@ -37,3 +37,9 @@ impl ConsumerActivity {
         consumer.activity()
     }
 }
+
+/// Makes a dead letter of each push that is older than its handler's purge cut-off.
+#[cfg(feature = "http")]
+pub fn hold_old_pushes(pushes: &mut crate::effects::Effects, cutoff: consign_store::internal::PushCutoff) {
+    pushes.cutoff = Some(cutoff.into());
+}

@@ -4,6 +4,7 @@ use crate::answer::uuid_of;
 pub use crate::consumer::pacing::PARKED_MAX;
 use crate::declared::{DeclaredChange, DeclaredConsumer};
 use crate::delivery::Message;
+pub use crate::due::{DUE_HEADER, due_time, set_due_time};
 pub use crate::forwarded::forwarded_json;
 use crate::lease::{Claim, ClaimRequest};
 use crate::operation::Comparison;

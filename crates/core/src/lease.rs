@@ -150,6 +150,7 @@ impl Claim {
         let age = self.age();
         self.delay = delay.min(age);
         self.age = age.saturating_sub(delay);
+        crate::due::set_due_time(Arc::make_mut(&mut self.event), self.delay);
         self
     }
 

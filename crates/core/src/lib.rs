@@ -31,6 +31,7 @@ mod answer;
 pub mod consumer;
 pub mod declared;
 pub mod delivery;
+mod due;
 pub mod effect;
 pub mod event;
 pub mod failure;

@@ -85,7 +85,7 @@ pub async fn too_old(
     }))
 }
 
-/// Finds a selected delivery that was dead-lettered because its marker may have been purged.
+/// Finds a selected delivery or direct push that was dead-lettered because its marker may have been purged.
 async fn find_before_cutoff(
     store: &Store,
     config: &Config,
@@ -96,7 +96,8 @@ async fn find_before_cutoff(
         let Some(filters) = filters.with_reason(cutoff::REASON) else { return Ok(None) };
         return Ok(filters.letters(store, config, 1).await?.letters.first().map(Letter::id));
     }
-    for id in ids.iter().filter(|id| matches!(id, LetterId::Delivery(_))) {
+    let pushes_directly = config.direct_consumers().next().is_some();
+    for id in ids.iter().filter(|id| pushes_directly || matches!(id, LetterId::Delivery(_))) {
         let letter = find(store, config, id).await?;
         if letter.is_some_and(|letter| letter.is_dead() && letter.reason() == Some(cutoff::REASON)) {
             return Ok(Some(id.clone()));

@@ -1,5 +1,6 @@
 //! The checks of `consign doctor`.
 
+use consign_config::internal::marker_names;
 use consign_config::parts::Store;
 use consign_config::{Config, ConsumerConfig, OutboxConfig, Reads};
 use consign_core::declared::BindingSource;
@@ -7,9 +8,10 @@ use consign_core::failure::FailureReason;
 use consign_core::finding::Finding;
 use consign_core::ports::StoreError;
 use consign_store::diagnostic::counted;
+use consign_store::internal::future_cutoff_findings;
 
 use crate::internal::unfilled_marker_columns;
-use crate::stuck::{self, Cause, GRACE, Group, Groups, SAMPLED_MAX};
+use crate::stuck::{self, Cause, GRACE, Group, SAMPLED_MAX};
 
 pub(crate) mod by_outbox;
 mod growth;
@@ -39,6 +41,11 @@ fn config_findings(config: &Config) -> Vec<Finding> {
 async fn consumer_findings(config: &Config, store: &Store) -> anyhow::Result<Vec<Finding>> {
     let mut findings = unfilled_marker_columns(config, store).await?;
     findings.extend(growth::marker_finding(config, store).await);
+    if config.needs_markers() {
+        findings.extend(ignore_reported_errors(
+            future_cutoff_findings(&store.home, &marker_names(config)).await,
+        )?);
+    }
     if config.consumes() {
         let parked = ignore_reported_errors(stuck::messages(&store.inbox(config)?, SAMPLED_MAX).await)?;
         findings.extend(
@@ -135,12 +142,12 @@ async fn event_findings(
 }
 
 /// Ignores missing tables and unavailable databases, which other findings report.
-fn ignore_reported_errors(groups: Result<Groups, StoreError>) -> Result<Groups, StoreError> {
-    match groups {
+fn ignore_reported_errors<T: Default>(found: Result<T, StoreError>) -> Result<T, StoreError> {
+    match found {
         Err(StoreError::Schema(_) | StoreError::Unavailable(_) | StoreError::Contended(_)) => {
-            Ok(Groups::default())
+            Ok(T::default())
         }
-        groups => groups,
+        found => found,
     }
 }
 

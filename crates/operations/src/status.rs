@@ -5,14 +5,15 @@
 //! - `outboxes`, `consumers` and `checks` read their parts, and `waiting` groups stuck events and messages.
 //! - `notes` collects what fits no table, and `summary` selects the worst of many outboxes.
 
-use consign_config::internal::has_shards;
+use consign_config::internal::{has_shards, marker_names};
 use consign_config::parts::Store;
 use consign_config::{At, Config};
+use consign_core::finding::Finding;
 use consign_core::ports::StoreError;
 use consign_core::problem::Problem;
 use consign_core::transaction::marker::MarkerStore;
 use consign_store::diagnostic::counted;
-use consign_store::internal::{check_not_hidden, is_missing};
+use consign_store::internal::{check_not_hidden, future_cutoff_findings, is_missing};
 use consign_store::mapping::Identifier;
 use consign_store::status::{HeldDeliveries, InboxStatus};
 use serde::Serialize;
@@ -68,7 +69,7 @@ pub struct ServiceStatus {
     pub verification: Vec<VerificationReport>,
 }
 
-/// A problem that a running process reports.
+/// A problem that a running process reports, or a purge cut-off in the future.
 #[derive(Debug, Serialize)]
 pub struct ProblemRow {
     pub code: &'static str,
@@ -160,6 +161,11 @@ async fn read_service(
     let pauses = notes.unless_failed("the pauses", pause::list(config, store).await).unwrap_or_default();
     let problems =
         notes.unless_failed("the problems of running processes", read_problems(config, store).await);
+    let mut problems: Vec<Finding> = problems.iter().map(Problem::finding).collect();
+    if config.needs_markers() && inbox.markers.is_some() {
+        let cutoffs = future_cutoff_findings(&store.home, &marker_names(config)).await;
+        problems.extend(notes.unless_failed("the cut-offs of marker purges", cutoffs));
+    }
     let pauses = pauses.into_iter().map(|pause| pause_row(config, pause, notes)).collect();
     let pushes = consumers::separate_pushes(config, store, outboxes, notes).await?;
     let (external, backlogs) = consumers::read_backlogs(config, &queues, notes).await;
@@ -168,7 +174,7 @@ async fn read_service(
     notes.has_failure |= failure.is_some_and(|error| !is_missing(&error));
     Ok(ServiceStatus {
         verification,
-        problems: problems.iter().map(problem_row).collect(),
+        problems: problems.into_iter().map(problem_row).collect(),
         pauses,
         inbox: inbox_row(inbox, &pushes),
         waiting_messages,
@@ -280,8 +286,7 @@ async fn read_problems(config: &Config, store: &Store) -> Result<Vec<Problem>, S
     }
 }
 
-fn problem_row(problem: &Problem) -> ProblemRow {
-    let finding = problem.finding();
+fn problem_row(finding: Finding) -> ProblemRow {
     ProblemRow { code: finding.code, subject: finding.subject, error: finding.text, fix: finding.fix }
 }
 

@@ -1,5 +1,6 @@
 //! The idempotent consumer's inbox, which commits a marker (deduplication record) with the business writes.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -26,7 +27,7 @@ mod apply;
 pub(crate) mod check;
 mod conflict;
 pub(crate) mod content;
-mod cutoff;
+pub(crate) mod cutoff;
 mod dead;
 pub mod demand;
 pub(crate) mod handler_error;
@@ -37,6 +38,7 @@ mod message_row;
 mod parking;
 pub(crate) mod progress;
 pub(crate) mod purge;
+pub(crate) mod push_cutoff;
 mod record;
 pub(crate) mod skip;
 pub(crate) mod trace;
@@ -50,6 +52,8 @@ pub use transaction::Transaction;
 pub struct Inbox<D = Database> {
     backend: D,
     shared: Arc<Shared>,
+    /// The consumer names whose markers a purge deletes; `None` means all.
+    purge_scope: Option<Arc<BTreeSet<String>>>,
 }
 
 #[derive(Debug)]
@@ -113,7 +117,7 @@ impl<D: Backend> Inbox<D> {
             prepared: Cached::default(),
             cutoffs: Cutoffs::default(),
         };
-        Self { backend, shared: Arc::new(shared) }
+        Self { backend, shared: Arc::new(shared), purge_scope: None }
     }
 
     pub fn database(&self) -> &D {
@@ -137,6 +141,14 @@ impl<D: Backend> Inbox<D> {
     /// Checks the marker table and consign's own tables, without using the cached schema.
     pub async fn findings(&self) -> Result<Vec<Finding>, StoreError> {
         findings::inbox(self.store(), self.mapping()).await
+    }
+
+    async fn commit_conflict(&self, draft: ConflictDraft) -> Result<(), StoreError> {
+        let shared = Arc::clone(&self.shared);
+        let unit = self.store().transact(Purpose::General, move |session| {
+            async move { record::conflict(session, &draft, shared.outbox.as_ref()).await }.boxed()
+        });
+        unit.await
     }
 
     fn store(&self) -> &Database {
@@ -177,12 +189,15 @@ impl<D: Backend> InboxStore for Inbox<D> {
         message: &Message,
         existing: &StoredMarker,
     ) -> Result<(), StoreError> {
-        let draft = ConflictDraft::new(operation, message, existing)?;
-        let shared = Arc::clone(&self.shared);
-        let unit = self.store().transact(Purpose::General, move |session| {
-            async move { record::conflict(session, &draft, shared.outbox.as_ref()).await }.boxed()
-        });
-        unit.await
+        self.commit_conflict(ConflictDraft::new(operation, message, existing)?).await
+    }
+
+    async fn record_reused_version(
+        &self,
+        operation: &Operation,
+        message: &Message,
+    ) -> Result<(), StoreError> {
+        self.commit_conflict(ConflictDraft::of_reused_version(operation, message)?).await
     }
 
     async fn record_dead(&self, dead: &DeadDelivery<'_>) -> Result<(), StoreError> {

@@ -5,11 +5,14 @@ pub use crate::driver::identity::ServerIdentity;
 pub use crate::driver::server_pool::{LoginKey, Servers};
 pub use crate::driver::version::outdated_servers;
 pub use crate::inbox::content::content_findings;
-pub use crate::inbox::purge::{find_old_marker, purge_markers_with_pauses};
+pub use crate::inbox::cutoff::future_cutoff_findings;
+pub use crate::inbox::purge::{find_old_marker, limit_purges, purge_markers_with_pauses, purge_scope_digest};
+pub use crate::inbox::push_cutoff::PushCutoff;
 pub use crate::inbox::skip::skip_parked;
 pub use crate::inbox::trace::{KeyRecords, is_provisional, read_key};
 pub use crate::inbox::unfilled::unfilled_column_findings;
 pub use crate::operators::audit::{audit_subject, note_all};
+pub use crate::operators::clock::check_clocks;
 pub use crate::operators::lookup::{FoundKey, KeyLookup};
 pub use crate::operators::source::contradictions::{
     Contradiction, ContradictionKind, contradiction_findings, find_contradictions,

@@ -19,6 +19,7 @@ use crate::driver::database::{Backend, Database, Live, Purpose};
 use crate::driver::failure::{store_error, with_migration_advice};
 use crate::driver::session::{Bind, Insertion, Query, Row, Session, query};
 use crate::driver::unit::{UnitError, run_uncancelled};
+use crate::operators::clock::check_clocks;
 use crate::outbox::settling::{count, micros};
 use crate::sql::{
     REQUEST_ANSWER, REQUEST_COUNT, REQUEST_EXPIRE, REQUEST_FORGET, REQUEST_INSERT, REQUEST_SELECT,
@@ -162,6 +163,7 @@ impl<D: Backend> Once<D> {
     /// Purges up to `rows` expired responses and up to `rows` expired markers in one short transaction.
     pub async fn forget(&self, rows: u32) -> Result<Forgotten, StoreError> {
         let Requests { database, settings, .. } = &*self.requests;
+        check_clocks(database).await?;
         let [answers, markers] =
             [(REQUEST_EXPIRE, settings.answers_kept), (REQUEST_FORGET, settings.markers_kept)].map(
                 |(file, kept)| {

@@ -1,6 +1,7 @@
 //! The records, filters and scans behind operator commands and the dashboard.
 
 pub(crate) mod audit;
+pub(crate) mod clock;
 pub mod criteria;
 pub mod destination;
 pub mod history;

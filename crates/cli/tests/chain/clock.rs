@@ -1,4 +1,4 @@
-//! Relays on hosts whose clocks are wrong.
+//! Relays and purges on hosts whose clocks are wrong.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -7,6 +7,7 @@ use std::time::Duration;
 use consign_conformance::proxy::{Direction, Flow};
 
 use crate::harness::audit::count_duplicates;
+use crate::harness::command::run_with_variables;
 use crate::harness::config::Config;
 use crate::harness::{Child, Deployment, path_text};
 
@@ -166,4 +167,31 @@ async fn relays_whose_clocks_are_an_hour_off_share_a_table_with_one_whose_clock_
     for relay in [right, ahead, behind] {
         relay.end(&deployment).await;
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL"]
+async fn purges_wait_while_the_clocks_disagree_widely() {
+    const ROWS: &str = "SELECT COUNT(*) + (SELECT COUNT(*) FROM outbox_event) FROM consumed_operation";
+    let deployment = Deployment::on_postgres_and_embedded().await;
+    deployment.insert_history(1).await;
+    deployment.append_config(
+        "\n[[outbox]]\nretention_days = 7\n[inbox]\nretention_days = 30\nbackground_purge = true\n",
+    );
+    let library = shifted_clock(&deployment);
+    let shift = deployment.write_file("shift", &(-55 * 24 * HOUR).to_string());
+    let environment = [("LD_PRELOAD", path_text(&library)), ("CLOCK_SHIFT_FILE", path_text(&shift))];
+
+    let shifted = Child::start("run", &deployment.config, &environment);
+
+    for failure in ["cannot purge old markers", "purge failed"] {
+        shifted.until_lines(DEADLINE, &[failure, "hours ahead of this host"], 1).await;
+    }
+    for rows in ["--markers", "--sent"] {
+        run_with_variables(&["purge", rows, "--yes"], &deployment.config, &environment)
+            .assert_stderr(1, &["correct the clock"]);
+    }
+    assert_eq!(deployment.number(ROWS).await, 2);
+    let _agreeing = Child::start("run", &deployment.config, &[]);
+    deployment.until(DEADLINE, ROWS, 0).await;
 }

@@ -1,6 +1,7 @@
 //! Operator commands, run next to a live relay and consumers.
 
 mod conflicts;
+mod cutoffs;
 mod dashboard;
 mod dead;
 mod direct_pushes;
@@ -22,6 +23,7 @@ mod reconcile_records;
 mod reconcile_repair;
 mod reconcile_values;
 mod replay;
+mod reused_keys;
 mod search;
 mod stalled;
 mod status;

@@ -13,7 +13,8 @@ use consign::service::assembly::{
     AnyConsumer, ConsumerSpec, InboxSpec, Monitor, RelayMode, RelayOptions, RelaySpec, ServiceSpec,
     SharedFilter,
 };
-use consign_store::Inbox;
+use consign_store::internal::PushCutoff;
+use consign_store::{Inbox, Outbox};
 
 use super::{AnyFilter, Broker, Store};
 use crate::{Config, ConsumerConfig, OnConflict, OutboxConfig, RelayConfig};
@@ -80,8 +81,12 @@ pub fn describe_relay(
     let mut destinations = broker.destinations_of(opened.table());
     for (consumer, to) in config.direct_consumers() {
         if let Some(AnyDestination::Http(calls)) = destinations.get(to).map(Arc::as_ref) {
-            let pushes = AnyDestination::Http(calls.clone().pushing(consumer, &outbox.name));
-            destinations.insert(to.clone(), Arc::new(pushes));
+            let mut pushes = calls.clone().pushing(consumer, &outbox.name);
+            consign::internal::hold_old_pushes(
+                &mut pushes,
+                push_cutoff(store, consumer, outbox, opened.table()),
+            );
+            destinations.insert(to.clone(), Arc::new(AnyDestination::Http(pushes)));
         }
     }
     let pauses = store.pauses(Some(&outbox.name));
@@ -93,6 +98,12 @@ pub fn describe_relay(
         consign::internal::mark_as_shard(&mut relay);
     }
     relay
+}
+
+/// Returns the purge cut-off for the pushes from `outbox`, whose table is `table`, to a direct consumer.
+pub fn push_cutoff(store: &Store, consumer: &str, outbox: &OutboxConfig, table: &Outbox) -> PushCutoff {
+    let shard = outbox.database.as_ref().map(|_| table.database().clone());
+    PushCutoff::new(store.home.clone(), consumer, &outbox.name, shard)
 }
 
 /// Returns the resolved settings of the relay of `outbox`.

@@ -154,10 +154,13 @@ impl Store {
         if let Some(outbox) = config.push_outbox() {
             inbox = inbox.with_pushes(self.outbox(outbox)?);
         }
-        match config.outboxes.iter().find(|outbox| outbox.database.is_none()) {
-            Some(outbox) => Ok(inbox.with_outbox(outbox_mapping(outbox)?)),
-            None => Ok(inbox),
+        if let Some(outbox) = config.outboxes.iter().find(|outbox| outbox.database.is_none()) {
+            inbox = inbox.with_outbox(outbox_mapping(outbox)?);
         }
+        if config.settings().purges_own_markers_only {
+            inbox = consign_store::internal::limit_purges(inbox, crate::internal::marker_names(config));
+        }
+        Ok(inbox)
     }
 
     /// Fails if a consumer has `push_to` and the outbox cannot store pushed messages.

@@ -32,6 +32,6 @@ fn a_variable_overrides_the_file_under_either_name() {
     }
     assert_reports(
         &format!("{LEAST}[inbox]\nstray_seconds = 5\nunhandled_seconds = 6"),
-        "4: inbox.stray_seconds: unknown key: expected one of background_purge, columns, push_outbox, replay_horizon_days, retention_days, table, unhandled_seconds",
+        "4: inbox.stray_seconds: unknown key: expected one of background_purge, columns, purge_scope, push_outbox, replay_horizon_days, retention_days, table, unhandled_seconds",
     );
 }

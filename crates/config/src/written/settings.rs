@@ -21,6 +21,8 @@ pub struct Settings {
     pub push_outbox: Option<String>,
     /// `inbox.background_purge`.
     pub purges_markers: bool,
+    /// Whether `inbox.purge_scope` is `"own"`.
+    pub purges_own_markers_only: bool,
     /// `reconcile.verify_seconds`.
     pub verify_seconds: u64,
     /// The `processing_seconds` of each consumer.
@@ -68,6 +70,7 @@ impl Settings {
                 .map_or(0, |store| store.server_connections.try_into().unwrap_or(u32::MAX)),
             push_outbox: raw.inbox.push_outbox.clone(),
             purges_markers: raw.inbox.background_purge,
+            purges_own_markers_only: raw.inbox.purge_scope == "own",
             verify_seconds: raw.reconcile.verify_seconds,
             processing_seconds: raw
                 .consumer

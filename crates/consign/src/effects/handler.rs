@@ -4,8 +4,10 @@ use std::time::Duration;
 
 use consign_core::effect::{Answer, Conversation, Reply};
 use consign_core::event::{Event, PUSHED_HEADER};
+use consign_core::inbox::cutoff::REASON;
 use consign_core::internal::push_id;
 use consign_core::outcome::Outcome;
+use consign_store::internal::PushCutoff;
 
 /// The consumer that an outbox pushes to.
 #[derive(Clone, Debug)]
@@ -28,6 +30,23 @@ impl Handler {
         event.headers.push((PUSHED_HEADER.to_owned(), self.consumer.clone()));
         event
     }
+}
+
+/// Fails with the outcome of an event that must not be pushed, because the handler's marker may have been purged.
+pub(super) async fn check_cutoff(
+    cutoff: &PushCutoff,
+    event: &Event,
+    within: Duration,
+) -> Result<(), Outcome> {
+    let error = match tokio::time::timeout(within, cutoff.holds(event)).await {
+        Ok(Ok(false)) => return Ok(()),
+        Ok(Ok(true)) => return Err(Outcome::Doubtful { reason: REASON.into(), again: None }),
+        Ok(Err(error)) => error.to_string(),
+        Err(_) => "the database did not answer in time".into(),
+    };
+    // This outcome uses up no attempt, and does not open the handler's circuit.
+    let reason = format!("not sent, because the cut-off of the handler's markers cannot be read: {error}");
+    Err(Outcome::Doubtful { reason, again: Some(Duration::from_secs(1)) })
 }
 
 impl<C: Conversation> Conversation for HandlerConversation<'_, C> {

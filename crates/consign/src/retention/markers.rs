@@ -5,7 +5,8 @@
 use std::convert::Infallible;
 use std::time::Duration;
 
-use consign_store::internal::purge_markers_with_pauses;
+use consign_core::ports::StoreError;
+use consign_store::internal::{check_clocks, purge_markers_with_pauses, purge_scope_digest};
 use consign_store::record::PurgeMarkers;
 use consign_store::{Database, Inbox};
 use tokio::time::sleep;
@@ -20,11 +21,18 @@ const LEASE_INTERVAL: Duration = Duration::from_mins(5);
 
 /// Deletes the markers in `table` that are older than `retention`. The future can be dropped at any time.
 pub async fn purge_markers(inbox: &Inbox, home: &Database, table: &str, retention: Duration) -> Infallible {
-    let subject = format!("purge {table}");
+    // Services that purge different consumers of one table must not wait for each other's lease.
+    let scope = purge_scope_digest(inbox).map(|digest| format!(" {digest}")).unwrap_or_default();
+    let subject = format!("purge {table}{scope}");
     let process = new_reporter();
     let hold = || home.hold(&subject, &process, "", INTERVAL);
     let purge = PurgeMarkers { retention, page: STEP_ROWS_MAX, limit: None };
     loop {
+        // With a wrong clock, the lease would block the other processes, or outlast the clock's correction.
+        if let Err(error) = check_clocks(home).await {
+            wait_after_failure(table, &error).await;
+            continue;
+        }
         // The lease only saves work, so the pass also runs if the lease cannot be stored.
         if hold().await == Ok(false) {
             sleep(LEASE_INTERVAL).await;
@@ -49,10 +57,12 @@ pub async fn purge_markers(inbox: &Inbox, home: &Database, table: &str, retentio
                 );
                 sleep(INTERVAL).await;
             }
-            Err(error) => {
-                tracing::warn!(table, %error, "cannot purge old markers; retrying in five minutes");
-                sleep(LEASE_INTERVAL).await;
-            }
+            Err(error) => wait_after_failure(table, &error).await,
         }
     }
+}
+
+async fn wait_after_failure(table: &str, error: &StoreError) {
+    tracing::warn!(table, %error, "cannot purge old markers; retrying in five minutes");
+    sleep(LEASE_INTERVAL).await;
 }

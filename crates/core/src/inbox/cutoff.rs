@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use crate::delivery::Message;
+use crate::due::after_delay;
 use crate::value::Timestamp;
 
 /// The dead-letter reason for a delivery older than the cut-off. Do not change it: commands match this text.
@@ -14,13 +15,15 @@ pub const REASON: &str = "the event is older than the cut-off of a marker purge,
 const RELEASED: &str = "consign-released-micros";
 
 /// Returns true if the message may be a duplicate whose marker was purged at `cutoff` (since the Unix epoch).
-/// Returns false if it has no timestamp, or if an operator released it after the cut-off.
+/// Returns false if it has no timestamp, or if an operator released it after the cut-off. A delayed event counts
+/// from its original due time.
 pub fn precedes(message: &Message, cutoff: Duration) -> bool {
     let released = || {
         let (_, micros) = message.headers.iter().find(|(name, _)| name == RELEASED)?;
         micros.parse().ok().map(Duration::from_micros)
     };
-    event_time(message).is_some_and(|time| time < cutoff) && released().is_none_or(|time| time < cutoff)
+    let due = event_time(message).map(|created| after_delay(created, &message.headers));
+    due.is_some_and(|time| time < cutoff) && released().is_none_or(|time| time < cutoff)
 }
 
 /// Marks the message as released by an operator at `now` (Unix time), in a header that survives retries.
@@ -64,6 +67,21 @@ mod tests {
             ("ce_time", "1970-01-01T00:00:00Z", false),
         ] {
             assert_eq!(precedes(&with(name, time), CUTOFF), expected, "{name}: {time}");
+        }
+    }
+
+    #[test]
+    fn a_due_time_can_only_make_an_event_younger() {
+        for (created, due, expected) in [
+            ("2025-01-01T00:00:00Z", "1767225600000000", false),
+            ("2025-01-01T00:00:00Z", "1767225599999999", true),
+            ("2025-01-01T00:00:00Z", "soon", true),
+            ("2026-01-01T00:00:00Z", "1", false),
+        ] {
+            let mut message = with("ce_time", created);
+            message.headers.push((crate::due::DUE_HEADER.into(), due.into()));
+
+            assert_eq!(precedes(&message, CUTOFF), expected, "{created}, {due}");
         }
     }
 

@@ -2,13 +2,14 @@
 
 use std::collections::{HashMap, HashSet};
 
-use consign_config::Config;
+use consign_config::internal::push_cutoff;
 use consign_config::parts::Store;
+use consign_config::{Config, OutboxConfig};
 use consign_core::event::EventId;
 use consign_store::record::Audit;
 
 use super::letter::{self, Letter, LetterId};
-use crate::effects;
+use crate::{effects, reach};
 
 /// Requeues or discards dead letters on behalf of an operator.
 pub struct Decider<'a> {
@@ -143,6 +144,9 @@ impl Decider<'_> {
             [LetterId::Event { outbox: name, .. }, ..] => {
                 let outbox = letter::outbox(self.config, name.as_deref())?;
                 let ids: Vec<EventId> = batch.iter().filter_map(event_id).collect();
+                if verb != Verb::Discard {
+                    self.release_old_pushes(outbox, &ids).await?;
+                }
                 let changed = match verb {
                     Verb::Requeue => store.outbox(outbox)?.requeue_dead(&ids, audit).await?,
                     Verb::Renew => store.outbox(outbox)?.renew_effects(&ids, audit).await?,
@@ -169,6 +173,29 @@ impl Decider<'_> {
             }
         }
         Ok(decided)
+    }
+
+    /// Lets dead events pass the purge cut-off of their handler. This precedes the requeue, after which a relay may
+    /// claim them at once.
+    async fn release_old_pushes(&self, outbox: &OutboxConfig, ids: &[EventId]) -> anyhow::Result<()> {
+        if self.config.direct_consumers().next().is_none() {
+            return Ok(());
+        }
+        let table = self.store.outbox(outbox)?;
+        let rows = table.revisit(&ids.iter().map(EventId::as_str).collect::<Vec<_>>()).await?;
+        for (consumer, destination) in self.config.direct_consumers() {
+            let cutoff = push_cutoff(self.store, consumer, outbox, &table);
+            for event in rows.iter().map(|row| &row.event) {
+                let route = reach::destination(self.config, &event.event_type, event.destination.as_deref());
+                if route.is_ok_and(|name| name.as_str() == destination.as_str())
+                    && cutoff.holds(event).await?
+                    && table.dead_event(&event.id).await?.is_some_and(|found| found.status == "DEAD")
+                {
+                    cutoff.release(event).await?;
+                }
+            }
+        }
+        Ok(())
     }
 
     /// Explains why a dead letter was not changed.

@@ -29,7 +29,7 @@ pub(super) async fn outbox_finding(config: &Config, store: &Store, outbox: &Outb
         return None;
     }
     let table = store.outbox(outbox).ok()?;
-    let before = table.before(outbox.retention.unwrap_or(config.inbox.replay_horizon) + GRACE).await.ok()?;
+    let before = table.moment(outbox.retention.unwrap_or(config.inbox.replay_horizon) + GRACE).await.ok()?;
     let oldest = table.look_at_sent(&before, None, SAMPLED_ROWS).await.ok()?.oldest?;
     let fix = if outbox.retention.is_some() {
         "start a relay, or look for \"purge failed\" in its log; `consign purge --sent --yes` deletes them at once"
@@ -51,8 +51,8 @@ pub(super) async fn marker_finding(config: &Config, store: &Store) -> Option<Fin
     let fix = if background_marker_retention(config).is_some() {
         "start consign, or look for \"cannot purge\" in its log; `consign purge --markers --yes` deletes them at once"
     } else {
-        "set retention_days in [inbox], such as 30, and background_purge = true; or set retention_days = 36500 to \
-         keep them on purpose"
+        "set retention_days = 36500 in [inbox] to keep them on purpose; or, if no operation can return after 30 days, \
+         set retention_days = 30, background_purge = true and purge_scope = \"own\""
     };
     let text = format!("the table only grows: it still has markers that were written at {oldest}");
     Some(Finding::warning("table-only-grows", &config.inbox.table, text, fix))

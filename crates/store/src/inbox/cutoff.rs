@@ -4,25 +4,29 @@
 //! that before it deletes any marker. So if an INSERT succeeds only because its marker was purged, every
 //! cache entry that is still valid already has the new cut-off.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use consign_core::delivery::Message;
 use consign_core::event::Headers;
+use consign_core::finding::Finding;
 use consign_core::inbox::cutoff::{event_time, precedes, release};
 use consign_core::ports::StoreError;
 use futures_util::FutureExt;
 
 use crate::driver::database::{Database, Purpose};
-use crate::driver::session::{Session, query};
+use crate::driver::failure::is_missing;
+use crate::driver::session::{Row, Session, query};
 use crate::driver::unit::UnitError;
 use crate::inbox::record::attempt;
+use crate::operators::clock::read_clock;
 use crate::outbox::settling::count;
-use crate::sql::{CUTOFF_RECORD, CUTOFF_SELECT, TRANSACTION_NOW};
+use crate::sql::{CUTOFF_FUTURE, CUTOFF_RECORD, CUTOFF_SELECT};
+use crate::statement::rendered::Sql;
 
 /// How long a consumer caches a cut-off. Purges of released versions rely on it, so it must never grow.
-const TRUSTED_FOR: Duration = Duration::from_millis(250);
+pub(super) const TRUSTED_FOR: Duration = Duration::from_millis(250);
 /// How long a purge waits before deleting. The margin allows for clocks that run at different rates.
 const PURGE_WAITS: Duration = Duration::from_millis(300);
 
@@ -109,11 +113,45 @@ pub(super) async fn add_release(
 ) -> Result<(), UnitError> {
     let mut message = Message { headers: headers.clone(), ..Message::default() };
     if event_time(&message).is_some()
-        && select(session, consumer).await?.is_some_and(|cutoff| precedes(&message, cutoff))
+        && let Some(cutoff) = select(session, consumer).await?
+        && precedes(&message, cutoff)
     {
-        let now = query(&session.own(TRANSACTION_NOW)).fetch_one(session).await?.get(0)?;
-        release(&mut message, Duration::from_micros(count(now)));
+        release(&mut message, release_time(session, cutoff).await?);
         *headers = message.headers;
     }
     Ok(())
+}
+
+/// Returns the time to record for an operator's release, which must also pass a cut-off that is in the future.
+pub(super) async fn release_time(session: &mut Session<'_>, cutoff: Duration) -> Result<Duration, UnitError> {
+    Ok(read_clock(session).await?.max(cutoff))
+}
+
+/// Reports those of `consumers` whose cut-off is in the future.
+pub async fn future_cutoff_findings(
+    database: &Database,
+    consumers: &BTreeSet<String>,
+) -> Result<Vec<Finding>, StoreError> {
+    let finding = |row: &Row| {
+        let now: i64 = row.get("now_micros")?;
+        let ahead = Duration::from_micros(count(row.get::<i64>("cutoff_micros")?.saturating_sub(now)));
+        Ok(Finding::error(
+            "purge-cutoff-future",
+            row.get::<String>("consumer_name")?,
+            format!(
+                "the cut-off of a marker purge is {} h in the future, so new events become dead letters",
+                ahead.as_secs().div_ceil(3600)
+            ),
+            // The purge has deleted the markers of all earlier events, so those must still wait for an operator.
+            format!(
+                "correct the database's clock if it is wrong; otherwise run `UPDATE consign_progress SET version = {now} \
+                 WHERE consumer_name = 'consign:purge-cutoff' AND version > {now}`, and then `consign dead requeue \
+                 --force` for the events that were never applied"
+            ),
+        ))
+    };
+    match database.list(query(&Sql::own(database.dialect(), CUTOFF_FUTURE)), finding).await {
+        Err(error) if is_missing(&error) => Ok(Vec::new()),
+        found => Ok(found?.into_iter().filter(|finding| consumers.contains(&finding.subject)).collect()),
+    }
 }

@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 
 use consign_core::ports::StoreError;
 use futures_util::FutureExt;
+use sha2::{Digest, Sha256};
 
 use crate::driver::database::{Backend, Purpose};
 use crate::driver::dialect::Dialect;
@@ -17,6 +18,7 @@ use crate::driver::session::{Session, query};
 use crate::driver::unit::UnitError;
 use crate::inbox::demand::Typing;
 use crate::inbox::{Inbox, cutoff};
+use crate::operators::clock::check_clocks;
 use crate::operators::record::{PurgeMarkers, PurgePlan, PurgeReport};
 use crate::outbox::settling::micros;
 use crate::sql::{MARKER_PAGE, MARKER_PURGE, MARKER_PURGE_LIMIT};
@@ -62,8 +64,8 @@ impl<D: Backend> Inbox<D> {
     /// duplicate of an older event waits for an operator. A duplicate without an event time is applied again,
     /// so the retention period must exceed every retry and replay.
     ///
-    /// Fails with [`StoreError::Schema`] unless `applied_at` is a timestamp column. After any error, earlier
-    /// pages stay deleted.
+    /// Fails with [`StoreError::Schema`] unless `applied_at` is a timestamp column, or if the clocks of the
+    /// database and the process differ by more than a day. After any error, earlier pages stay deleted.
     pub async fn purge_markers(&self, purge: &PurgeMarkers) -> Result<PurgeReport, StoreError> {
         self.purge_markers_while(purge, |_| ControlFlow::Continue(())).await
     }
@@ -84,6 +86,7 @@ impl<D: Backend> Inbox<D> {
         mut next: impl FnMut(&PurgeReport, Duration) -> ControlFlow<(), Duration> + Send,
     ) -> Result<PurgeReport, StoreError> {
         let (statements, applied_before, cutoff_micros) = self.prepare_purge(purge).await?;
+        check_clocks(self.store()).await?;
         let page_size = purge.page.clamp(1, PAGE_MAX);
         let mut report = PurgeReport::default();
         let mut announced = BTreeSet::new();
@@ -181,6 +184,7 @@ impl<D: Backend> Inbox<D> {
         remaining: u64,
     ) -> Result<Page, StoreError> {
         let text = if after.is_some() { statements.next_page.clone() } else { statements.first_page.clone() };
+        let scope = self.purge_scope.clone();
         let reading = self.store().read(move |session| {
             async move {
                 let (consumer, key) = after.unzip();
@@ -190,8 +194,9 @@ impl<D: Backend> Inbox<D> {
                 for row in &rows {
                     let key: Key = (row.get("consumer_name")?, row.get("business_key")?);
                     page.examined += 1;
-                    page.undated += u64::from(row.get::<bool>("undated")?);
-                    if row.get::<bool>("old")? {
+                    let is_in_scope = scope.as_ref().is_none_or(|names| names.contains(&key.0));
+                    page.undated += u64::from(is_in_scope && row.get::<bool>("undated")?);
+                    if is_in_scope && row.get::<bool>("old")? {
                         page.old.push(key.clone());
                         let applied_at: String = row.get("applied_at")?;
                         page.oldest = page.oldest.take().into_iter().chain([applied_at]).min();
@@ -249,6 +254,18 @@ impl<D: Backend> Inbox<D> {
         });
         unit.await
     }
+}
+
+/// Limits the inbox's purges to the markers with these consumer names. Call it after the inbox's `with_` methods.
+pub fn limit_purges(inbox: Inbox, consumers: BTreeSet<String>) -> Inbox {
+    Inbox { purge_scope: Some(Arc::new(consumers)), ..inbox }
+}
+
+/// Returns a short text that is equal for inboxes with the same [`limit_purges`]; `None` without a limit.
+pub fn purge_scope_digest(inbox: &Inbox) -> Option<String> {
+    let names = inbox.purge_scope.as_ref()?.iter().map(String::as_str).collect::<Vec<_>>().join("\0");
+    let digest = *Sha256::digest(names).first_chunk().expect("a digest has 32 bytes");
+    Some(format!("{:016x}", u64::from_be_bytes(digest)))
 }
 
 /// Like [`Inbox::purge_markers`], and pauses after each page for as long as `pause_after` says for its duration.

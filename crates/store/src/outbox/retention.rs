@@ -12,6 +12,7 @@ use futures_util::FutureExt;
 use crate::driver::database::{Backend, Purpose};
 use crate::driver::session::{Session, query};
 use crate::driver::unit::UnitError;
+use crate::operators::clock::check_clocks;
 use crate::operators::retention::{PurgeStep, Retention, SentPosition};
 use crate::outbox::Outbox;
 use crate::sql::{ATTEMPT_PAGE, ATTEMPT_PURGE, SENT_PAGE, SENT_PURGE};
@@ -20,7 +21,9 @@ use crate::statement::rendered::Sql;
 
 impl<D: Backend> Retention for Outbox<D> {
     async fn before(&self, age: Duration) -> Result<String, StoreError> {
-        self.moment(age).await
+        let before = self.moment(age).await?;
+        check_clocks(self.store()).await?;
+        Ok(before)
     }
 
     async fn look_at_sent(

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use consign_core::event::{Aggregate, Event, EventId, NewEvent};
+use consign_core::internal::set_due_time;
 use consign_core::ports::StoreError;
 use futures_util::FutureExt;
 use sha2::{Digest, Sha256};
@@ -140,10 +141,13 @@ pub(super) fn decode_outbox_row(row: &Row, prepared: &Prepared) -> Result<Outbox
     let sent = if prepared.shape.has("sent_at") { age(row, "sent_seconds")? } else { None };
     let is_sent = prepared.statuses.read(row.get("status")?) == "SENT";
     let mut garbled = Vec::new();
-    let (event, problem) = match stored.clone().event() {
+    let (mut event, problem) = match stored.clone().event() {
         Ok(event) => (event, None),
         Err(problem) => (salvage_event(stored, &mut garbled), Some(problem)),
     };
+    if prepared.optional.delay {
+        set_due_time(&mut event, Duration::from_micros(count(row.get("delay_micros")?)));
+    }
     let walked = WalkedEvent { event, is_sent, age: created, rest: sent.or(created) };
     Ok(OutboxRow { walked, problem, garbled })
 }

@@ -9,7 +9,7 @@ use crate::harness::config::base_config;
 use crate::harness::{Broker, Child, Database, Deployment, WAIT_LIMIT, assert_contains};
 use crate::init::complaints;
 
-fn pushing(handler: &Handler, rest: &str) -> Deployment {
+pub(super) fn pushing(handler: &Handler, rest: &str) -> Deployment {
     let deployment = Deployment::on_sqlite(Broker::Embedded);
     let base = base_config(&deployment.store_url());
     deployment.write_config(&format!(

@@ -19,6 +19,7 @@ on_both! {
 super::on_sqlite! {
     purge_requires_a_target_and_an_age
     markers_are_purged_in_the_background_only_on_request
+    each_service_can_purge_only_its_own_markers
     doctor_reports_tables_that_only_grow
     an_interrupted_purge_stops_between_batches_and_reports_progress
 }
@@ -187,6 +188,25 @@ async fn markers_are_purged_in_the_background_only_on_request(deployment: Deploy
     deployment.until(WAIT_LIMIT, MARKERS, 2).await;
     drain(purging).await;
     assert_eq!(deployment.number(POINTS).await, 101);
+}
+
+async fn each_service_can_purge_only_its_own_markers(deployment: Deployment) {
+    const MARKERS: &str = "SELECT COUNT(*) FROM consumed_operation";
+    for name in ["points-award", "points-award:pushed", "second", "third"] {
+        let columns = "consumed_operation (consumer_name, business_key, applied_at)";
+        deployment.run(&format!("INSERT INTO {columns} VALUES ('{name}', 'k', {{long_ago}})")).await;
+    }
+    deployment
+        .append_config("\n[inbox]\nretention_days = 30\nbackground_purge = true\npurge_scope = 'own'\n");
+    let second = deployment.copy_config("second.toml", |text| text.replace("points-award", "second"));
+
+    let _first = Child::start("run", &deployment.config, &[]);
+    deployment.until(WAIT_LIMIT, MARKERS, 2).await;
+    let _second = Child::start("run", &second, &[]);
+    deployment.until(WAIT_LIMIT, MARKERS, 1).await;
+
+    assert_eq!(run_json(&["purge", "--markers", "--yes"], &deployment.config, 0)["purged"], 0);
+    assert_eq!(deployment.lines("SELECT consumer_name FROM consumed_operation").await, ["third"]);
 }
 
 async fn doctor_reports_tables_that_only_grow(deployment: Deployment) {

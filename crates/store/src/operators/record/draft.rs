@@ -135,6 +135,15 @@ impl ConflictDraft {
             message: MessageDraft::new(message),
         })
     }
+
+    /// A guard stores only the version, so the applied event and its content are unknown.
+    pub(crate) fn of_reused_version(operation: &Operation, message: &Message) -> Result<Self, StoreError> {
+        let existing = operation.guard.as_ref().and_then(|guard| {
+            Some(format!("version {} of {} under another key", guard.version()?, guard.aggregate))
+        });
+        let existing = cut(&existing.unwrap_or_default(), TEXT_BYTES_MAX).to_owned();
+        Ok(Self { existing, ..Self::new(operation, message, &StoredMarker::default())? })
+    }
 }
 
 impl DeadDraft {

@@ -12,6 +12,7 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use consign_core::event::{Event, EventId, NewEvent};
+use consign_core::internal::DUE_HEADER;
 use consign_core::internal::source::RowKey;
 use consign_core::ports::StoreError;
 use consign_failpoint as failpoint;
@@ -116,6 +117,9 @@ pub(super) async fn insert(
         let mut event = row.event.map_err(StoreError::Data)?;
         if source.labels_publications() {
             event.set_publication(hex(publication));
+        }
+        if !retries.optional.headers {
+            event.headers.retain(|(name, _)| name != DUE_HEADER);
         }
         let Event { id, aggregate, event_type, payload, headers, route_key, business_key, .. } = event;
         let empty = NewEvent::new(event_type, "", "");

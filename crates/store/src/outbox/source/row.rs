@@ -4,6 +4,7 @@ use std::fmt;
 use std::time::Duration;
 
 use consign_core::event::{Event, REPEAT};
+use consign_core::internal::set_due_time;
 use consign_core::internal::source::{self, RowKey};
 use consign_core::json::Json;
 use sha2::{Digest, Sha256};
@@ -131,10 +132,14 @@ impl Layout {
             let created_at_micros = optional("created_at_micros", has_created_at)?;
             StoredRow { event_id, payload, created_at_micros, ..StoredRow::default() }
         };
-        let event = self.event(stored, texts, measured.is_some());
+        let mut event = self.event(stored, texts, measured.is_some());
         let unread = measured.map_or(0, |bytes| usize::try_from(bytes).unwrap_or(usize::MAX / 2));
         let age_micros = optional("age_micros", has_created_at)?.unwrap_or(0).max(0);
         let overdue_micros = optional("overdue_micros", self.table.available_at.is_some())?;
+        // As a header, the due time also reaches the row's copies in the retry table.
+        if let (Ok(event), Some(overdue @ 0..)) = (&mut event, overdue_micros) {
+            set_due_time(event, Duration::from_micros(count(age_micros - overdue)));
+        }
         let key = RowKey {
             id,
             checksum,

@@ -169,6 +169,7 @@ LIMIT :limit)
     @bytes("payload") AS payload,
     @integer("attempts") AS attempts,
     @event_columns,
+-- ? delay: @delay AS delay_micros,
     @text("status") AS status
 -- ? sent_at: , @seconds_between("sent_at", @now) AS sent_seconds
 

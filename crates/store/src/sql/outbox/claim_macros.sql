@@ -56,6 +56,7 @@ due."event_id" AS event_id,
 
 -- @define mark_sent
 "status" = 'SENT',
+    @keep_long_delay
 -- ? inline: consign_sent_by = :relay, consign_claimed_at = @before("locked_until", :lease),
 -- ? room: consign_room = NULL,
     "lease_token" = NULL,

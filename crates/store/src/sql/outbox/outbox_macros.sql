@@ -22,6 +22,13 @@ COALESCE({row}consign_delay, CASE WHEN {row}"last_outcome" IS NULL
 -- @define save_delay
 -- ? delay: consign_delay = @delay,
 
+-- Like @save_delay, for a row that becomes SENT or DEAD: a replay or requeue must still know its due time (core/src/due.rs).
+-- Only a delay of an hour or more is saved, so that other rows do not grow. An event that was made due early counts from now.
+
+-- @define keep_long_delay
+-- ? delay: consign_delay = CASE WHEN "available_at" > "created_at" AND @delay >= 3600000000
+-- ? delay:     THEN @least(@delay, @micros_between("created_at", @now)) ELSE consign_delay END,
+
 -- Whether a pending row was sent before, and someone has reset it by hand and cleared `sent_at`. A relay never returns a row to
 -- NEW without a `last_outcome` of its own.
 

@@ -4,6 +4,7 @@
 -- Guards: `status` and `lease_token`, so that only rows that this claim still holds are changed.
 UPDATE "outbox_event"
 SET "status" = 'DEAD',
+    @keep_long_delay
     "lease_token" = NULL,
     "locked_until" = NULL
 -- ? last_outcome: , "last_outcome" = 'dead'

@@ -4,6 +4,7 @@
 -- Guards: `status`. The caller checks the number of affected rows.
 UPDATE "outbox_event"
 SET "status" = 'DEAD',
+    @keep_long_delay
     "lease_token" = NULL,
     "locked_until" = NULL
 -- ? last_outcome: , "last_outcome" = 'swept'

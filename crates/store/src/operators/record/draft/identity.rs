@@ -9,12 +9,13 @@ use std::collections::BTreeMap;
 
 use consign_core::delivery::{Message, OFFSET_HEADER, PARTITION_HEADER};
 use consign_core::event::{Headers, PUBLICATION, REPEAT};
-use consign_core::internal::{OUTBOX_HEADER, REPROCESSED_HEADER};
+use consign_core::internal::{DUE_HEADER, OUTBOX_HEADER, REPROCESSED_HEADER};
 
 use super::{digest, joined_headers, truncated_name};
 
 /// The starts of the headers that a relay, a broker or an operator's command changes between deliveries of one message.
-const DELIVERY_HEADERS: [&str; 13] = [
+const DELIVERY_HEADERS: [&str; 14] = [
+    DUE_HEADER,
     REPEAT,
     PUBLICATION,
     PARTITION_HEADER,

@@ -1,0 +1,133 @@
+//! The purge [cut-off](super::cutoff) of a handler that gets its events straight from an outbox. The handler does not
+//! check it, so the relay does before each push.
+
+use std::time::{Duration, Instant};
+
+use consign_core::event::Event;
+use consign_core::internal::{due_time, push_id};
+use consign_core::ports::StoreError;
+use futures_util::FutureExt;
+use tokio::sync::Mutex;
+
+use crate::driver::database::{Database, Purpose};
+use crate::driver::failure::is_missing;
+use crate::driver::session::query;
+use crate::inbox::cutoff::{TRUSTED_FOR, release_time};
+use crate::operators::clock::read_clock;
+use crate::outbox::settling::{count, micros};
+use crate::sql::{CUTOFF_SELECT, PUSH_RELEASE_RECORD, PUSH_RELEASE_SELECT};
+use crate::statement::rendered::Sql;
+
+/// How long to remember a shard's time, or that the table of cut-offs cannot be read.
+const RECHECK_AFTER: Duration = Duration::from_mins(1);
+/// A shard pushes younger events without a check, so that it keeps working while the markers' database is down.
+const SHARD_AGE_MIN: Duration = Duration::from_hours(1);
+
+/// Decides which events of one outbox are too old for one handler.
+#[derive(Debug)]
+pub struct PushCutoff {
+    /// The database of the markers.
+    home: Database,
+    marker_name: String,
+    outbox: String,
+    /// The outbox's database, if that is not `home`.
+    shard: Option<Database>,
+    /// Concurrent pushes wait for these locks, and so share one query.
+    cutoff: Mutex<Option<Reading<Option<Duration>>>>,
+    shard_time: Mutex<Option<Reading<Duration>>>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Reading<T> {
+    value: T,
+    expires: Instant,
+}
+
+impl PushCutoff {
+    pub fn new(home: Database, consumer: &str, outbox: &str, shard: Option<Database>) -> Self {
+        Self {
+            home,
+            marker_name: format!("{consumer}:pushed"),
+            outbox: outbox.into(),
+            shard,
+            cutoff: Mutex::default(),
+            shard_time: Mutex::default(),
+        }
+    }
+
+    /// Returns whether the handler's marker of this event may have been purged, and no operator has released the event.
+    pub async fn holds(&self, event: &Event) -> Result<bool, StoreError> {
+        let Some(cutoff) = self.cutoff_after(event).await? else { return Ok(false) };
+        let select = query(&Sql::own(self.home.dialect(), PUSH_RELEASE_SELECT))
+            .set("key", push_id(&self.outbox, event.id.as_str()))
+            .set("cutoff", micros(cutoff));
+        Ok(self.home.list(select, |_| Ok(())).await?.is_empty())
+    }
+
+    /// Lets the event pass the current cut-off.
+    pub async fn release(&self, event: &Event) -> Result<(), StoreError> {
+        let Some(cutoff) = self.cutoff_after(event).await? else { return Ok(()) };
+        let record = query(&Sql::own(self.home.dialect(), PUSH_RELEASE_RECORD))
+            .set("key", push_id(&self.outbox, event.id.as_str()));
+        let unit = self.home.transact(Purpose::General, move |session| {
+            async move {
+                let released = release_time(session, cutoff).await?;
+                record.set("cutoff", micros(released)).execute(session).await?;
+                Ok(())
+            }
+            .boxed()
+        });
+        unit.await
+    }
+
+    /// Returns the cut-off if the event is older.
+    async fn cutoff_after(&self, event: &Event) -> Result<Option<Duration>, StoreError> {
+        let Some(due) = due_time(event) else { return Ok(None) };
+        if let Some(shard) = &self.shard
+            && self.read_shard_time(shard).await?.saturating_sub(due) < SHARD_AGE_MIN
+        {
+            return Ok(None);
+        }
+        Ok(self.read_cutoff().await?.filter(|cutoff| due < *cutoff))
+    }
+
+    async fn read_cutoff(&self) -> Result<Option<Duration>, StoreError> {
+        // The time is taken before the lock, so that the result of a slow query still serves the pushes that waited.
+        let asked = Instant::now();
+        let mut cached = self.cutoff.lock().await;
+        if let Some(reading) = cached.filter(|reading| asked < reading.expires) {
+            return Ok(reading.value);
+        }
+        let began = Instant::now();
+        let select = query(&Sql::own(self.home.dialect(), CUTOFF_SELECT)).set("consumer", &self.marker_name);
+        let reading = match self.home.list(select, |row| row.get::<Option<i64>>(0)).await {
+            Ok(mut rows) => Reading {
+                value: rows.pop().flatten().map(|micros| Duration::from_micros(count(micros))),
+                expires: began + TRUSTED_FOR,
+            },
+            // The relays of earlier releases needed neither the table nor the privilege.
+            Err(error @ StoreError::Schema(_)) => {
+                if cached.is_none() && !is_missing(&error) {
+                    tracing::warn!(
+                        consumer = self.marker_name,
+                        %error,
+                        "cannot read the purge cut-off, so events are pushed even if their markers were purged: grant \
+                         SELECT on consign_progress"
+                    );
+                }
+                Reading { value: cached.and_then(|last| last.value), expires: began + RECHECK_AFTER }
+            }
+            Err(error) => return Err(error),
+        };
+        Ok(cached.insert(reading).value)
+    }
+
+    async fn read_shard_time(&self, shard: &Database) -> Result<Duration, StoreError> {
+        let mut cached = self.shard_time.lock().await;
+        if let Some(reading) = cached.filter(|reading| Instant::now() < reading.expires) {
+            return Ok(reading.value);
+        }
+        let value = shard.read(|session| read_clock(session).boxed()).await?;
+        Ok(cached.insert(Reading { value, expires: Instant::now() + RECHECK_AFTER }).value)
+    }
+}

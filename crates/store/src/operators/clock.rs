@@ -1,0 +1,38 @@
+//! Keeps a wrong clock from deleting rows early. The database's clock decides which rows are old, and the process's
+//! clock can only postpone a purge.
+
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+use consign_core::ports::StoreError;
+use futures_util::FutureExt;
+
+use crate::driver::database::Database;
+use crate::driver::session::{Session, query};
+use crate::driver::unit::UnitError;
+use crate::outbox::settling::count;
+use crate::sql::TRANSACTION_NOW;
+
+/// More than the error of a host that takes its local time for UTC.
+const DIFFERENCE_MAX: Duration = Duration::from_hours(24);
+
+/// Returns the database's time since the Unix epoch.
+pub(crate) async fn read_clock(session: &mut Session<'_>) -> Result<Duration, UnitError> {
+    let micros = query(&session.own(TRANSACTION_NOW)).fetch_one(session).await?.get(0)?;
+    Ok(Duration::from_micros(count(micros)))
+}
+
+/// Fails if the clocks of the database and of this process disagree widely.
+#[expect(clippy::disallowed_methods, reason = "the process's clock only postpones a purge")]
+pub async fn check_clocks(database: &Database) -> Result<(), StoreError> {
+    let of_database = database.read(|session| read_clock(session).boxed()).await?;
+    let of_process = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+    let difference = of_database.abs_diff(of_process);
+    if difference <= DIFFERENCE_MAX {
+        return Ok(());
+    }
+    Err(StoreError::Schema(format!(
+        "its clock is {} hours {} this host's, so a purge could delete rows early: correct the clock that is wrong",
+        difference.as_secs() / 3600,
+        if of_database > of_process { "ahead of" } else { "behind" }
+    )))
+}
