@@ -116,7 +116,6 @@ pub struct RabbitMqDestination {
     window: Vec<watch::Receiver<Option<Publisher>>>,
     /// One turn for each channel. Its queue is fair, so messages that wait for the channel keep their order.
     turns: [Semaphore; CHANNELS_MAX as usize],
-    next: AtomicUsize,
     quarantine: Quarantine,
     bindings: Arc<OwnBindings>,
     denied_keys: DeniedKeys,
@@ -144,7 +143,6 @@ impl RabbitMqDestination {
             has_default_size_limit: message_bytes_max.is_none(),
             window: Vec::new(),
             turns: std::array::from_fn(|_| Semaphore::new(1)),
-            next: AtomicUsize::new(0),
             quarantine: Quarantine::new(connect),
             bindings,
             denied_keys: DeniedKeys::default(),
@@ -182,12 +180,13 @@ impl RabbitMqDestination {
     }
 
     /// Returns the channel of an aggregate, because RabbitMQ keeps the order only within one channel. Events without
-    /// an aggregate id use the channels in rotation.
+    /// an aggregate id share the first channel, because a source table's sequence may order them.
     fn channel_of(&self, event: &Event) -> usize {
         let number = match &event.aggregate.id {
-            _ if self.window.len() == 1 => 0,
-            Some(id) => BuildHasherDefault::<DefaultHasher>::default().hash_one(id).to_le_bytes()[0].into(),
-            None => self.next.fetch_add(1, Ordering::Relaxed),
+            Some(id) if self.window.len() > 1 => {
+                BuildHasherDefault::<DefaultHasher>::default().hash_one(id).to_le_bytes()[0].into()
+            }
+            Some(_) | None => 0,
         };
         number % self.window.len()
     }

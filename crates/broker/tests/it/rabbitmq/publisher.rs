@@ -93,22 +93,24 @@ async fn classic_quorum_and_stream_queues_confirm() {
 
 #[tokio::test]
 #[ignore = "needs RabbitMQ"]
-async fn an_aggregate_stays_on_one_of_two_channels_and_other_events_use_both() {
+async fn only_events_of_different_aggregates_use_different_channels() {
     let fixture = Fixture::new(Server::V4, "classic").await;
     let options = DestinationOptions { channels: 2, ..fixture.destination_options() };
     let destination = fixture.destination_with(options).await;
 
-    for (aggregate_id, expected) in [(Some("42"), 1), (None, 2)] {
+    let different = (0..20).map(|id| Some(id.to_string())).collect();
+    for (aggregate_ids, expected) in [(vec![Some("42".to_owned()); 2], 1), (vec![None; 2], 1), (different, 2)]
+    {
         let mut numbers = HashSet::new();
-        for id in ["a", "b"] {
-            let mut event = event(id, "{}");
-            event.aggregate.id = aggregate_id.map(Into::into);
+        for (id, aggregate_id) in aggregate_ids.iter().enumerate() {
+            let mut event = event(id.to_string(), "{}");
+            event.aggregate.id.clone_from(aggregate_id);
             match fixture.publish(&destination, event).await {
                 Outcome::Confirmed(Proof::PublisherConfirm { channel, .. }) => numbers.insert(channel.number),
                 other => panic!("{other:?}"),
             };
         }
-        assert_eq!(numbers.len(), expected, "{aggregate_id:?}");
+        assert_eq!(numbers.len(), expected, "{aggregate_ids:?}");
     }
 }
 

@@ -26,7 +26,8 @@ sections! {
         /// The [content type](tables.md#content-type) of events without a `content-type` header, up to 255
         /// bytes; `""` sends none. Default: `application/json` for JSON payloads, and none for others.
         pub content_type: Option<String>,
-        /// The number of channels that publish in parallel, 1 to 4.
+        /// The number of channels that publish in parallel, 1 to 4. To keep their order, the events of one
+        /// aggregate share a channel, and so do all events without an aggregate id.
         pub channels: u64 = 1,
         /// `true` omits [the properties and headers](../guides/rabbitmq.md#lean-properties) that describe an event, which
         /// makes RabbitMQ faster. Only external consumers can read from such a destination.
