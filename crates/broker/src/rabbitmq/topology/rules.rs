@@ -152,10 +152,14 @@ fn judge_replication(queue: &Queue, server: &Server, findings: &mut Vec<Finding>
             if server.is_at_least(4, 0) {
                 "it is stored on one node, so it is unavailable when that node is down and lost if its disk \
                  fails; mirroring no longer exists"
-            } else {
+            } else if server.is_at_least(3, 11) {
                 "it is stored on one node unless a policy mirrors it, and mirroring is removed in version 4"
+            } else {
+                "it is stored on one node unless a policy mirrors it; while that node is down, a cluster before \
+                 version 3.11 confirms messages that reach only other queues, so this queue misses SENT events"
             },
-            "use a quorum queue if messages must not be lost",
+            "use a quorum queue if messages must not be lost; with any queue type, a broker crash can undo a binding \
+             that is seconds old, so declare new bindings again after a crash",
         ),
     });
 }
