@@ -105,7 +105,7 @@ enum Command {
     Dashboard(command::dashboard::Arguments),
     /// Publish sent events again, selected by id, type, aggregate or time.
     Replay(command::replay::Arguments),
-    /// Dead-letter a message that holds up its consumer, or move a Kafka group past lost records.
+    /// Dead-letter messages that hold up their consumer, or move a Kafka group past lost records.
     Skip(command::skip::Arguments),
     /// Delete old sent events and deduplication records in small batches.
     Purge(command::purge::Arguments),

@@ -211,9 +211,11 @@ async fn read_inbox(config: &Config, store: &Store, notes: &mut Notes) -> anyhow
 
 /// Describes messages that failed while no other message succeeded. Their errors appear in a separate table.
 fn held_note(held: &HeldDeliveries) -> String {
+    let selector = if held.deliveries == 1 { "--message ID" } else { "--error TEXT" };
     format!(
-        "consumer {:?}: {} failed in the last {} s while the same process applied no other message; it retries \
-         every few seconds, so fixing the cause is enough",
+        "consumer {0:?}: {1} failed in the last {2} s while the same process applied no other message; it retries \
+         by itself, so fixing the cause is enough; if the data is at fault, make dead letters with \
+         `consign skip --consumer {0} {selector} --reason TEXT`",
         held.consumer,
         counted(held.deliveries, "message"),
         held.age.as_secs(),

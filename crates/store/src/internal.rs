@@ -8,7 +8,7 @@ pub use crate::inbox::content::content_findings;
 pub use crate::inbox::cutoff::future_cutoff_findings;
 pub use crate::inbox::purge::{find_old_marker, limit_purges, purge_markers_with_pauses, purge_scope_digest};
 pub use crate::inbox::push_cutoff::PushCutoff;
-pub use crate::inbox::skip::skip_parked;
+pub use crate::inbox::skip::{ErrorFilter, Matches, Skipped, skip_parked};
 pub use crate::inbox::trace::{KeyRecords, is_provisional, read_key};
 pub use crate::inbox::unfilled::unfilled_column_findings;
 pub use crate::operators::audit::{audit_subject, note_all};

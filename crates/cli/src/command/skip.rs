@@ -1,6 +1,7 @@
 //! `consign skip`: stores a message that holds up its consumer as a dead letter. `record` does so on Kafka, where it
-//! also moves the group's offset.
+//! also moves the group's offset. `by_error` skips many messages at once.
 
+mod by_error;
 #[cfg(feature = "kafka")]
 mod record;
 
@@ -8,18 +9,21 @@ use anyhow::Context;
 use consign_config::{Config, ConfigArguments, parts};
 use consign_operations::output::{self, Decisions, Exit, Form};
 use consign_store::internal::skip_parked;
+use consign_store::record::Audit;
 
 use crate::actor::ActorArguments;
 
 #[derive(Debug, clap::Args)]
 #[command(
     after_help = "Examples:\n  consign skip --consumer points --message order-42-paid --reason TICKET-811\n  \
+         consign skip --consumer points --error \"foreign key\" --reason TICKET-811 --yes\n  \
          consign skip --consumer points --partition 3 --offset 1207 --reason \"out of memory\" --dry-run\n  \
          consign skip --consumer points --partition 3 --lost --reason TICKET-812\n\nThe message is stored as a dead \
          letter, which `consign dead` can show, requeue and discard. The command is safe to repeat.\n\nWith \
-         --message, the consumers keep running. With --partition, stop all consumers of the group first; `consign \
+         --message or --error, the consumers keep running. With --partition, stop all consumers of the group first; `consign \
          status` shows each partition's next offset."
 )]
+#[expect(clippy::struct_excessive_bools, reason = "each is a flag of the command line")]
 pub struct Arguments {
     #[command(flatten)]
     config: ConfigArguments,
@@ -29,17 +33,23 @@ pub struct Arguments {
     /// The id of a message that keeps failing, as `consign status` shows it.
     #[arg(long, value_name = "ID", conflicts_with_all = ["partition", "offset", "lost"])]
     message: Option<String>,
+    /// Select the messages that are parked now and whose last error contains this text, with the same case.
+    #[arg(long, value_name = "TEXT", value_parser = parse_text, conflicts_with_all = ["message", "partition", "offset", "lost"])]
+    error: Option<String>,
+    /// Confirm --error. Without this flag, --error only prints the count and some of the errors.
+    #[arg(long, conflicts_with_all = ["dry_run", "message", "partition"])]
+    yes: bool,
     /// Kafka: the partition of the group's topic.
-    #[arg(long, value_name = "P", required_unless_present = "message", value_parser = clap::value_parser!(i32).range(0..))]
+    #[arg(long, value_name = "P", required_unless_present_any = ["message", "error"], value_parser = clap::value_parser!(i32).range(0..))]
     partition: Option<i32>,
     /// Kafka: the offset of a record that kills the consumer. It must be the group's next record in the partition.
-    #[arg(long, value_name = "O", required_unless_present_any = ["lost", "message"], value_parser = clap::value_parser!(i64).range(0..))]
+    #[arg(long, value_name = "O", required_unless_present_any = ["lost", "message", "error"], value_parser = clap::value_parser!(i64).range(0..))]
     offset: Option<i64>,
     /// Kafka: accept that unread records were deleted, and continue at the partition's oldest record.
     #[arg(long, conflicts_with = "offset")]
     lost: bool,
     /// The reason to record in the audit log, of at most 500 bytes.
-    #[arg(long, value_name = "TEXT", value_parser = parse_reason)]
+    #[arg(long, value_name = "TEXT", value_parser = parse_text)]
     reason: String,
     /// Print what would be skipped, and change nothing.
     #[arg(long)]
@@ -51,7 +61,16 @@ pub struct Arguments {
     json: bool,
 }
 
-fn parse_reason(text: &str) -> Result<String, &'static str> {
+impl Arguments {
+    fn audit(&self) -> Audit {
+        let mut audit = self.actor.audit();
+        let note = audit.detail.map(|note| format!("; {note}")).unwrap_or_default();
+        audit.detail = Some(format!("{}{note}", self.reason));
+        audit
+    }
+}
+
+fn parse_text(text: &str) -> Result<String, &'static str> {
     (text.len() <= 500 && !text.trim().is_empty()).then(|| text.to_owned()).ok_or("use 1 to 500 bytes")
 }
 
@@ -61,10 +80,6 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
     if let Some(partition) = arguments.partition {
         return record::run(&config, partition, &arguments).await;
     }
-    let Some(name) = &arguments.message else {
-        output::print_error("--partition needs a build with the feature kafka");
-        return Ok(Exit::Usage);
-    };
     let consumers: Vec<&str> = config.own_consumers().map(|it| it.consumer.name()).collect();
     if !consumers.contains(&arguments.consumer.as_str()) {
         output::print_error(format_args!(
@@ -72,6 +87,13 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
         ));
         return Ok(Exit::Usage);
     }
+    if let Some(text) = &arguments.error {
+        return by_error::run(&config, text, &arguments).await;
+    }
+    let Some(name) = &arguments.message else {
+        output::print_error("--partition needs a build with the feature kafka");
+        return Ok(Exit::Usage);
+    };
     let mut decisions = Decisions::new(Form::of(arguments.json));
     match skip_message(&config, name, &arguments).await {
         Ok((word, text)) => decisions.done(name.as_str(), word, &text)?,
@@ -87,9 +109,7 @@ async fn skip_message(
     arguments: &Arguments,
 ) -> anyhow::Result<(&'static str, String)> {
     let consumer = &arguments.consumer;
-    let mut audit = arguments.actor.audit();
-    let note = audit.detail.map(|note| format!("; {note}")).unwrap_or_default();
-    audit.detail = Some(format!("{}{note}", arguments.reason));
+    let audit = arguments.audit();
     let inbox = parts::open_store(config).await?.inbox(config)?;
     let error = skip_parked(&inbox, consumer, name, (!arguments.dry_run).then_some(&audit)).await?.context(
         "the consumer has no waiting message with this id: check it with `consign trace`, and see `consign status` \

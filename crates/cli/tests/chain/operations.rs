@@ -1,5 +1,6 @@
 //! Operator commands, run next to a live relay and consumers.
 
+mod bad_data;
 mod conflicts;
 mod cutoffs;
 mod dashboard;

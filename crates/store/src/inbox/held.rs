@@ -87,8 +87,11 @@ pub(crate) fn finding(held: &HeldDeliveries) -> Finding {
             format!(
                 "{messages} has failed for {seconds} s, and the same process has applied no other message: {reason}"
             ),
-            "fix the cause that the error names, and the message is applied within seconds; if the message itself is at \
-             fault, it becomes a dead letter after another message is applied",
+            format!(
+                "fix the cause that the error names, and the message is applied within seconds; if the message itself is at \
+             fault, it becomes a dead letter after another message is applied, or with \
+             `consign skip --consumer {consumer} --message ID --reason TEXT`"
+            ),
         );
     }
     Finding::error(
@@ -98,7 +101,10 @@ pub(crate) fn finding(held: &HeldDeliveries) -> Finding {
             "{messages} have failed for up to {seconds} s, and the same process has applied no other message; one of \
              the errors is: {reason}"
         ),
-        "fix the causes that `consign status` lists (a migration, a privilege, the handler, a new payload format); the \
-         consumer retries every few seconds, so nothing has to be requeued or restarted",
+        format!(
+            "fix the causes that `consign status` lists (a migration, a privilege, the handler, a new payload format); the \
+         consumer retries by itself, so nothing has to be requeued or restarted; if the messages' data is at \
+         fault, run `consign skip --consumer {consumer} --error TEXT --reason TEXT`"
+        ),
     )
 }
