@@ -47,6 +47,9 @@ pub use self::DuplicateFilter as RepeatFilter;
 #[doc(hidden)]
 pub use self::UnhandledPolicy as Strays;
 
+/// While retries are paced, at most this many are in progress, so that a new message waits behind few of them.
+const PACED_RETRIES: usize = 10;
+
 /// Converts a message into an operation (its business key and content) and the handler that applies it.
 pub trait Interpret<Tx>: Send + Sync {
     /// The business change for one message.
@@ -217,6 +220,7 @@ where
             working: FuturesUnordered::new(),
             totals: ConsumerTotals::default(),
             partial_since: None,
+            retries: 0,
             source_stopped,
             rest,
         };
@@ -239,9 +243,15 @@ async fn report_problems<S: InboxStore>(consumer: String, progress: Progress, st
 /// The deliveries that wait for a worker. Each came from the broker or from the table of parked messages.
 type Held<Q, S, H> = WorkerQueues<AnyReceipt<<Q as Source>::Receipt, S>, H>;
 
-/// The result of a worker task: its lane, its report and its duration. A message that could not be parsed has
-/// no lane.
-type Finished = (Option<usize>, Report, Duration);
+/// The result of a worker task.
+struct Finished {
+    /// `None` for a message that could not be parsed.
+    lane: Option<usize>,
+    /// How many of its deliveries came from the parked messages.
+    retries: usize,
+    report: Report,
+    took: Duration,
+}
 
 /// The state of a consumer's main loop.
 struct Running<Q: Source, S: InboxStore, C: Interpret<S::Transaction>, D, F> {
@@ -254,6 +264,8 @@ struct Running<Q: Source, S: InboxStore, C: Interpret<S::Transaction>, D, F> {
     totals: ConsumerTotals,
     /// When an idle worker began waiting for its partial batch to fill.
     partial_since: Option<Instant>,
+    /// The parked deliveries that are queued or in progress.
+    retries: usize,
     /// Notifies the workers that the source has stopped.
     source_stopped: ShutdownTrigger,
     /// True while the consumer must not take new deliveries.
@@ -291,8 +303,8 @@ where
             let idle = self.working.is_empty() && self.lanes.idle();
             // Whether the consumer wants another delivery now.
             let wanted = !full && probe_at.is_none_or(|moment| idle && moment <= Instant::now());
-            let limit = if probe_at.is_some() { 1 } else { self.worker.settings.batch };
             let retry_at = self.worker.next_retry_at();
+            let limit = if probe_at.is_some() { 1 } else { self.retries_to_lease(retry_at.is_some()) };
             // Not biased: a parked delivery may stay due while it waits for a message still at the broker.
             tokio::select! {
                 Some(finished) = self.working.next(), if !self.working.is_empty() => self.finished(finished),
@@ -311,7 +323,7 @@ where
                     None => ended = true,
                 },
                 // Take leased deliveries even while paused, to park them again for other processes.
-                (delivery, until) = parked.next(limit, retry_at), if !stopping && (wanted || !full && parked.holds_some()) => {
+                (delivery, until) = parked.next(limit, retry_at), if !stopping && (wanted && limit > 0 || !full && parked.holds_some()) => {
                     self.accept_parked(delivery, until);
                 }
                 // These three branches only wake the loop, so that it evaluates its conditions again.
@@ -350,6 +362,18 @@ where
         ConsumerEnd { totals: self.totals, halted }
     }
 
+    /// Returns how many parked deliveries to lease now. Without a limit, thousands could queue ahead of new messages.
+    fn retries_to_lease(&self, is_paced: bool) -> usize {
+        let ConsumerSettings { batch, workers, .. } = self.worker.settings;
+        if is_paced {
+            if self.retries == 0 { batch.min(PACED_RETRIES) } else { 0 }
+        } else if self.retries <= batch.max(workers) {
+            batch
+        } else {
+            0
+        }
+    }
+
     /// Returns when a partial batch must start, or `None` if there is no partial batch.
     fn linger_until(&mut self) -> Option<Instant> {
         if !self.lanes.partial() {
@@ -373,9 +397,14 @@ where
         let worker = Arc::clone(&self.worker);
         self.working.push(tokio::spawn(async move {
             let lane = batch.lane;
+            let retries = batch
+                .units
+                .iter()
+                .filter(|unit| matches!(unit.delivery.receipt, AnyReceipt::Parked(_)))
+                .count();
             let begun = Instant::now();
             let report = BEGUN.scope(begun.into_std(), worker.process(batch)).await;
-            (Some(lane), report, begun.elapsed())
+            Finished { lane: Some(lane), retries, report, took: begun.elapsed() }
         }));
     }
 
@@ -390,6 +419,7 @@ where
     /// Queues a parked delivery whose lease ends at `until`.
     fn accept_parked(&mut self, parked: ParkedDelivery, until: Monotonic) {
         let (delivery, wait) = AnyReceipt::from_parked(Arc::clone(&self.store), parked, until);
+        self.retries += 1;
         self.interpret(delivery, Some(wait));
     }
 
@@ -410,14 +440,15 @@ where
                 self.working.push(tokio::spawn(async move {
                     let begun = Instant::now();
                     let report = worker.refuse(delivery, reason).await;
-                    (None, report, begun.elapsed())
+                    Finished { lane: None, retries: wait.is_some().into(), report, took: begun.elapsed() }
                 }));
             }
         }
     }
 
     fn finished(&mut self, finished: Result<Finished, tokio::task::JoinError>) {
-        let (lane, report, took) = finished.expect("a consumer worker panicked");
+        let Finished { lane, retries, report, took } = finished.expect("a consumer worker panicked");
+        self.retries -= retries;
         self.totals += report.totals;
         let ConsumerTotals { applied, duplicates, conflicts, stale, dead, .. } = report.totals;
         let completed = applied + duplicates + conflicts + stale + dead > 0;

@@ -21,10 +21,6 @@ const IDLE_MIN: Duration = Duration::from_millis(50);
 const IDLE_MAX: Duration = Duration::from_secs(1);
 /// Polling interval while the table of parked deliveries is missing.
 const IDLE_WITHOUT_TABLE: Duration = Duration::from_secs(30);
-/// While retries are paced, a poll leases at most this many, so that a new message waits behind few of them.
-const PACED_ROWS: usize = 10;
-/// Minimum polling interval while retries are paced.
-const PACED_INTERVAL: Duration = Duration::from_millis(100);
 
 /// A query for due deliveries, spawned so that it cannot be cancelled.
 type Query = JoinHandle<Result<Vec<ParkedDelivery>, StoreError>>;
@@ -59,8 +55,6 @@ pub(super) struct ParkedSource<S> {
     /// The current polling interval.
     idle: Duration,
     next_at: Instant,
-    /// When the latest poll began.
-    polled_at: Instant,
     wake: Arc<Wake>,
     clock: ProcessClock,
     /// The query in progress. Stored here so that dropping the future of `next` loses no leased row.
@@ -78,7 +72,6 @@ impl<S: Parking + 'static> ParkedSource<S> {
             ready: VecDeque::new(),
             idle: IDLE_MIN,
             next_at: Instant::now(),
-            polled_at: Instant::now(),
             wake,
             clock,
             query: None,
@@ -108,14 +101,12 @@ impl<S: Parking + 'static> ParkedSource<S> {
         limit: usize,
         retry_at: Option<Monotonic>,
     ) -> (ParkedDelivery, Monotonic) {
-        let limit = if retry_at.is_some() { limit.min(PACED_ROWS) } else { limit };
         loop {
             if let Some(parked) = self.ready.pop_front() {
                 return parked;
             }
             let Some((query, until)) = &mut self.query else {
-                let paced_until =
-                    retry_at.map(|at| self.clock.instant(at).max(self.polled_at + PACED_INTERVAL));
+                let paced_until = retry_at.map(|at| self.clock.instant(at));
                 // Even an elapsed timer may wait for the next tick, and a busy consumer would cancel it each time.
                 if let Some(until) = paced_until.filter(|until| *until > Instant::now()) {
                     sleep_until(until).await;
@@ -126,7 +117,6 @@ impl<S: Parking + 'static> ParkedSource<S> {
                 }
                 // Measured from before the query, so that the lease in the database never expires first.
                 let until = self.clock.now().plus(LEASE);
-                self.polled_at = Instant::now();
                 self.query = Some((self.poll(limit), until));
                 continue;
             };

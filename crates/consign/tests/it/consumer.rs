@@ -216,11 +216,11 @@ async fn a_database_without_the_table_of_parked_deliveries_still_retries() {
     consumer.drain().await;
 }
 
-/// Starts a consumer that has paused itself because twelve deliveries fail. They are parked, and always due.
+/// Starts a consumer that has paused itself because twelve deliveries panic. They are parked, and always due.
 async fn paused_with_due_deliveries() -> (World, Started) {
     let world = World::new().await;
     for order in 0..12 {
-        world.publish(&Paid { user: 8, ..paid(order, 5) }).await;
+        world.publish(&paid(order, PANICS)).await;
     }
     let consumer = world.consume(|settings| settings.attempts_max = 1000).await;
     world.until(PARKED, 12).await;

@@ -19,12 +19,10 @@ const SPREAD_MAX: Duration = Duration::from_mins(10);
 /// A failed retry costs at least this much, which allows 100 a second.
 const RETRY_COST_MIN: Duration = Duration::from_millis(10);
 /// A single slow retry must not delay the others.
-const RETRY_COST_MAX: Duration = Duration::from_millis(100);
-/// Retries are paced while their debt exceeds this.
-const DEBT_TO_PACE: Duration = Duration::from_secs(2);
+const RETRY_COST_MAX: Duration = Duration::from_secs(1);
 /// Retries wait while their debt exceeds this.
 const DEBT_TO_WAIT: Duration = Duration::from_secs(3);
-const DEBT_MAX: Duration = Duration::from_secs(5);
+const DEBT_MAX: Duration = Duration::from_secs(8);
 
 /// An estimate of a consumer's parked messages, kept while a circuit is open.
 #[derive(Debug)]
@@ -62,22 +60,27 @@ impl ParkedCount {
     }
 }
 
-/// Keeps the failing retries of parked messages to about one worker's time. Each adds its duration to a *debt*,
-/// which passing time repays. A retry that succeeds costs nothing, so a recovery runs at full speed.
+/// Keeps the failing retries of parked messages to about half of one worker's time. Each adds twice its duration
+/// to a *debt*, which passing time repays. A retry that succeeds costs nothing, so a recovery runs at full speed.
 #[derive(Debug, Default)]
 pub(super) struct RetryBudget {
     repaid_at: Monotonic,
+    /// Once retries had to wait, they stay paced until that debt is repaid.
+    paced_until: Monotonic,
 }
 
 impl RetryBudget {
     pub(super) fn charge(&mut self, failures: u32, took: Duration, now: Monotonic) {
-        let cost = took.clamp(RETRY_COST_MIN * failures, RETRY_COST_MAX * failures);
+        let cost = took.saturating_mul(2).clamp(RETRY_COST_MIN * failures, RETRY_COST_MAX * failures);
         self.repaid_at = now.plus((self.repaid_at.since(now) + cost).min(DEBT_MAX));
+        if self.repaid_at.since(now) > DEBT_TO_WAIT {
+            self.paced_until = self.repaid_at;
+        }
     }
 
     /// Returns when the next retries may start, or `None` if they are not paced.
     pub(super) fn retry_at(&self, now: Monotonic) -> Option<Monotonic> {
         let debt = self.repaid_at.since(now);
-        (debt > DEBT_TO_PACE).then(|| now.plus(debt.saturating_sub(DEBT_TO_WAIT)))
+        (now < self.paced_until).then(|| now.plus(debt.saturating_sub(DEBT_TO_WAIT)))
     }
 }

@@ -103,6 +103,6 @@ fn only_failing_retries_are_paced() {
     assert_eq!(retry(0..400, || Award(Ok(()))), None);
     assert_eq!(retry(400..500, refused), None, "a short burst is allowed");
     assert_eq!(retry(500..800, refused), Some(START.plus(seconds(1))));
-    consumer.pass(seconds(2));
+    consumer.pass(seconds(4));
     assert_eq!(consumer.worker.next_retry_at(), None);
 }

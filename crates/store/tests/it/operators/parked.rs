@@ -21,6 +21,8 @@ on_every_database!(
     an_expired_lease_allows_a_new_claim,
     the_oldest_are_returned_first_up_to_the_limit,
     an_early_version_is_due_when_its_predecessor_was_applied,
+    a_backlog_of_due_messages_leaves_room_for_the_next_version,
+    one_consumers_messages_are_counted_up_to_the_limit,
     missing_tables_name_the_fix,
     invalid_headers_make_the_message_undecodable,
 );
@@ -212,4 +214,33 @@ async fn invalid_headers_make_the_message_undecodable(place: Place) {
     let due = only_due(&inbox).await;
 
     assert!(due.message.undecodable.as_ref().is_some_and(|why| why.starts_with("headers: ")));
+}
+
+async fn a_backlog_of_due_messages_leaves_room_for_the_next_version(place: Place) {
+    let site = Site::migrated(place).await;
+    let inbox = site.inbox().await;
+    for id in ["a", "b"] {
+        inbox.park(&parked(&message(id))).await.unwrap();
+    }
+    let early = message("early");
+    let delay = Duration::from_hours(1);
+    let gap = ParkDelivery { reason: ParkReason::Gap, step: Some(("order:1", 2)), delay, ..parked(&early) };
+    inbox.park(&gap).await.unwrap();
+    advance(&inbox, 1, true).await;
+
+    let due = inbox.due("points-award", 2, LEASE).await.unwrap();
+
+    assert_eq!(due.iter().map(|it| it.reason).collect::<Vec<_>>(), [ParkReason::Retry, ParkReason::Gap]);
+}
+
+async fn one_consumers_messages_are_counted_up_to_the_limit(place: Place) {
+    let site = Site::migrated(place).await;
+    let inbox = site.inbox().await;
+    for id in ["a", "b", "c"] {
+        inbox.park(&parked(&message(id))).await.unwrap();
+    }
+
+    for (consumer, limit, count) in [("points-award", 9, 3), ("points-award", 2, 2), ("sms", 9, 0)] {
+        assert_eq!(inbox.count_parked(consumer, limit).await, Ok(Some(count)));
+    }
 }
