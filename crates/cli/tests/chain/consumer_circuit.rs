@@ -31,7 +31,8 @@ fn sms_config(deployment: &Deployment, key: &str, statement: &str) -> String {
          [[destination.main.queue]]\nname = \"{name}\"\ntype = \"quorum\"\nbindings = [\"OrderPaid\"]\n\n\
          [[route]]\nevent_type = \"*\"\ndestination = \"main\"\n\n\
          [[consumer]]\nname = \"sms\"\nsource = \"main\"\nqueue = \"{name}\"\nkey = \"order:{{order}}\"\n\
-         compare = [\"user_id\"]\nattempts_max = 2\nbind.order = {{ pointer = \"/{key}\", type = \"integer\" }}\n\
+         compare = [\"user_id\"]\nattempts_max = 2\nprefetch = 40\n\
+         bind.order = {{ pointer = \"/{key}\", type = \"integer\" }}\n\
          bind.user_id = {{ pointer = \"/userId\", type = \"integer\" }}\n\
          [[consumer.statement]]\nsql = \"{statement}\"\n",
         base_config(&deployment.store_url())
@@ -91,6 +92,7 @@ async fn deliveries_wait_for_a_missing_column() {
     send_all_orders(&deployment, &rabbitmq, "orderId").await;
 
     let consumers = run_failing_consumers(&deployment).await;
+    consumers[1].until_logged(WAIT_LIMIT, "circuit opened because messages").await;
     let held = held_deliveries(&deployment);
     let doctor = run_command(&["doctor"], &deployment.config);
     deployment.run("ALTER TABLE sms_message ADD COLUMN sender VARCHAR(16) NULL").await;
@@ -101,9 +103,6 @@ async fn deliveries_wait_for_a_missing_column() {
     assert!(doctor.stdout.contains("deliveries-held") && doctor.code == 1, "{}", doctor.stdout);
     assert_eq!(held_deliveries(&deployment).as_array().map(Vec::len), Some(0));
     assert!(!run_command(&["doctor"], &deployment.config).stdout.contains("deliveries-held"));
-    // A process that received only a few messages may not have paused.
-    let paused = |consumer: &Child| consumer.log().contains("circuit opened because messages");
-    assert!(consumers.iter().any(paused), "{}", consumers[1].log());
 }
 
 /// The statement succeeds but changes no row, because a data migration has not run yet.
