@@ -7,6 +7,7 @@ use std::sync::OnceLock;
 use crate::driver::dialect::{Definition, Dialect};
 use crate::inbox::demand::Typing;
 
+mod abandoned;
 pub(crate) mod connection;
 pub(crate) mod each;
 pub(crate) mod failure;

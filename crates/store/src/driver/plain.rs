@@ -5,7 +5,7 @@
 ///
 /// The arguments are sqlx's connection type, its row type, the method of its query result that returns the
 /// last inserted id, and any further methods for `Cells`. The driver's module must provide `DIALECT` and
-/// `value::add`.
+/// `value::add`, and the calling module `write`, which runs a statement that returns no rows.
 macro_rules! statements {
     ($connection:ty, $row:ty, $inserted_id:ident $(, $cell:item)*) => {
         use futures_util::future::BoxFuture;
@@ -36,7 +36,7 @@ macro_rules! statements {
 
             fn execute<'a>(&'a mut self, bound: Bound<'a>) -> BoxFuture<'a, sqlx::Result<Done>> {
                 async move {
-                    let done = query(bound).execute(&mut *self.0).await?;
+                    let done = write(bound, self.0).await?;
                     Ok(Done { rows: done.rows_affected(), inserted_id: done.$inserted_id().into() })
                 }
                 .boxed()

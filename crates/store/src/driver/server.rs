@@ -53,6 +53,11 @@ pub(super) trait Server: Send + Sync + 'static {
     /// Wraps a connection for running statements. `reading` means that the work only reads ([`Pools::read`]).
     fn session<'c>(&'c self, connection: &'c mut Link<Self>, reading: bool) -> Session<'c>;
 
+    /// Like [`Self::session`], for work that [`Self::begin`] has prepared for `purpose`.
+    fn session_for<'c>(&'c self, connection: &'c mut Link<Self>, purpose: Option<Purpose>) -> Session<'c> {
+        self.session(connection, purpose.is_none())
+    }
+
     /// Configures a new connection. `fast` is set for the pools of claims and settles, where all work ends
     /// with COMMIT or ROLLBACK, so that a driver may turn autocommit off and skip BEGIN.
     fn prepare<'c>(&'c self, connection: &'c mut Link<Self>, fast: bool) -> BoxFuture<'c, sqlx::Result<()>>;
@@ -348,7 +353,7 @@ impl<S: Server> Pools<S> {
                 let begun = self.connector.run(connection.link(), begin).await;
                 begun.map_err(|error| self.connect_error(&error))?;
             }
-            work(&mut self.server().session(connection.link(), purpose.is_none())).await
+            work(&mut self.server().session_for(connection.link(), purpose)).await
         };
         match timeout(self.unit_timeout, body).await {
             Ok(Ok(())) => Ok(connection),

@@ -50,6 +50,7 @@ macro_rules! on_both_servers {
     };
 }
 
+mod abandoned_statements;
 mod advice;
 mod append_only;
 mod applying;

@@ -14,7 +14,7 @@ use sqlx::mysql::{MySqlConnectOptions, MySqlPool, MySqlSslMode};
 use sqlx::{AssertSqlSafe, MySql, MySqlConnection, Row, raw_sql};
 
 use super::statements::Link;
-use super::{DIALECT, failure};
+use super::{DIALECT, abandoned, failure};
 use crate::driver::database::Purpose;
 use crate::driver::dialect::Dialect;
 use crate::driver::encryption::{Encryption, Transport};
@@ -251,6 +251,9 @@ impl Server for Sessions {
         async move {
             check_version(connection).await?;
             prepare_session(connection).await?;
+if let Err(error) = abandoned::end_writes(connection).await {
+ tracing::warn!(%error, "cannot end the statements that timed out; look for them with SHOW PROCESSLIST");
+}
             let set = match self.wait_timeout {
                 Some(seconds) => format!("SET SESSION autocommit = 0, wait_timeout = {seconds}"),
                 // A transaction then begins with its first statement, which saves a round trip.

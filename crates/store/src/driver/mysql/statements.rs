@@ -11,3 +11,13 @@ crate::driver::plain::statements!(
         self.try_get_unchecked(column)
     }
 );
+
+async fn write(
+    mut bound: Bound<'_>,
+    connection: &mut sqlx::MySqlConnection,
+) -> sqlx::Result<sqlx::mysql::MySqlQueryResult> {
+    let running = super::abandoned::RunningWrite::tag(&mut bound.sql);
+    let result = query(bound).execute(connection).await;
+    running.finish();
+    result
+}

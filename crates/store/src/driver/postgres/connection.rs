@@ -29,11 +29,13 @@ use crate::driver::{Driver, SqlxBackend};
 
 const MINIMUM: Minimum = Minimum { product: "PostgreSQL", version: "14" };
 
-/// The timeouts bound work on the server even if the client is gone. There is no READ WRITE, because
-/// operators fence an old primary with `default_transaction_read_only`. Every statement is short, so JIT
-/// compilation would cost more than it saves.
-const BEGIN: &str = "BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL lock_timeout = '2s'; \
-    SET LOCAL statement_timeout = '10s'; SET LOCAL jit = off";
+/// There is no READ WRITE, because operators fence an old primary with `default_transaction_read_only`. Every statement
+/// is short, so JIT compilation would cost more than it saves.
+const BEGIN: &str = "BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL jit = off";
+
+/// Bounds work on the server, which does not notice during a statement that its client has gone. The settings are local,
+/// because a pooler would pass those of a session on to other clients.
+pub(super) const TIMEOUTS: &str = "SET LOCAL lock_timeout = '2s'; SET LOCAL statement_timeout = '10s'";
 
 /// Keeps consign's own statements on their indexes. Its tables are often new or empty when they are analyzed,
 /// and the planner would then scan a whole backlog or all markers. The statements of handlers are not affected.
@@ -149,7 +151,9 @@ impl Database {
             address = address.statement_cache_capacity(0);
         }
         let Options { connections_max, connect_timeout, unit_timeout, .. } = options;
-        let base = settings.iter().fold(BEGIN.to_owned(), |begin, setting| begin + "; SET LOCAL " + setting);
+        let base = settings
+            .iter()
+            .fold(format!("{BEGIN}; {TIMEOUTS}"), |begin, setting| begin + "; SET LOCAL " + setting);
         let begin = format!("{base}; {NO_SCANS}; {}", idle_limit(unit_timeout));
         let password = options.password.clone();
         let sessions = Sessions {
@@ -217,7 +221,12 @@ impl Server for Sessions {
     }
 
     fn session<'c>(&'c self, connection: &'c mut PgConnection, reading: bool) -> Session<'c> {
-        Session::new(Link { connection, sessions: self, reading })
+        Session::new(Link { connection, sessions: self, reading, needs_timeouts: false })
+    }
+
+    fn session_for<'c>(&'c self, connection: &'c mut PgConnection, purpose: Option<Purpose>) -> Session<'c> {
+        let needs_timeouts = self.begin(purpose).is_none();
+        Session::new(Link { connection, sessions: self, reading: purpose.is_none(), needs_timeouts })
     }
 
     /// Refuses the connection while commits wait for a standby. Each abandoned commit keeps a session, so replacing

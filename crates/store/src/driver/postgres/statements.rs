@@ -13,7 +13,7 @@ use sqlx::{
 };
 
 use super::DIALECT;
-use super::connection::Sessions;
+use super::connection::{Sessions, TIMEOUTS};
 use crate::driver::dialect::Dialect;
 use crate::driver::failure::store_error;
 use crate::driver::row::{Cells, Row, find_column};
@@ -25,6 +25,8 @@ pub(super) struct Link<'c> {
     pub(super) sessions: &'c Sessions,
     /// Whether the transaction only reads, so that it can begin again after an error.
     pub(super) reading: bool,
+    /// Whether no transaction has set [`TIMEOUTS`]. Queries then have no parameters, and return their values as text.
+    pub(super) needs_timeouts: bool,
 }
 
 impl Link<'_> {
@@ -71,7 +73,12 @@ impl Statements for Link<'_> {
     fn fetch<'a>(&'a mut self, bound: Bound<'a>, take: Take<'a>) -> BoxFuture<'a, sqlx::Result<()>> {
         async move {
             let fetching = async {
-                let mut rows = self.query(&bound).await?.fetch(&mut *self.connection);
+                let mut rows = if self.needs_timeouts {
+                    // The statements of one message share an implicit transaction, and take one round trip.
+                    raw_sql(AssertSqlSafe(format!("{TIMEOUTS}; {}", bound.sql))).fetch(&mut *self.connection)
+                } else {
+                    self.query(&bound).await?.fetch(&mut *self.connection)
+                };
                 while let Some(row) = rows.try_next().await? {
                     take(Row(Box::new(row)))?;
                 }

@@ -3,3 +3,10 @@
 //! The macro, which MySQL's driver also uses, defines `Link`: a borrowed connection that runs statements.
 
 crate::driver::plain::statements!(sqlx::SqliteConnection, sqlx::sqlite::SqliteRow, last_insert_rowid);
+
+async fn write(
+    bound: Bound<'_>,
+    connection: &mut sqlx::SqliteConnection,
+) -> sqlx::Result<sqlx::sqlite::SqliteQueryResult> {
+    query(bound).execute(connection).await
+}

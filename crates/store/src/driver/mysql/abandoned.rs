@@ -1,0 +1,73 @@
+//! Ends the writes that this process has stopped waiting for.
+//!
+//! MySQL's statement timeout covers only SELECT, and a running statement does not notice that its client has gone. So each
+//! new connection first ends such writes, and their sessions cannot accumulate. It recognizes them by a comment, the
+//! *tag*, because after a failover or behind a proxy, a remembered session id may belong to another client.
+
+use std::collections::BTreeSet;
+use std::hash::{BuildHasher, RandomState};
+use std::sync::{LazyLock, Mutex, MutexGuard, PoisonError};
+
+use sqlx::{AssertSqlSafe, MySqlConnection, Row, raw_sql};
+
+/// The statement timeout of `session.sql`. A younger statement with the same tag is probably still awaited.
+const RUNNING_SECONDS_MAX: i64 = 10;
+/// Bounds the memory for tags.
+const TAGS_MAX: usize = 1024;
+
+/// Gives each process its own tags. A statement keeps its tag, so that it is prepared only once.
+static HASHER: LazyLock<RandomState> = LazyLock::new(RandomState::new);
+
+fn abandoned_tags() -> MutexGuard<'static, BTreeSet<String>> {
+    static TAGS: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
+    TAGS.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// A write that counts as abandoned if this value is dropped before [`Self::finish`].
+pub(super) struct RunningWrite {
+    tag: Option<String>,
+}
+
+impl RunningWrite {
+    /// Puts the tag at the start of `sql`, because the process list shows only 100 characters.
+    pub(super) fn tag(sql: &mut String) -> Self {
+        let tag = format!("/* consign {:016x} */ ", HASHER.hash_one(&*sql));
+        sql.insert_str(0, &tag);
+        Self { tag: Some(tag) }
+    }
+
+    pub(super) fn finish(mut self) {
+        self.tag = None;
+    }
+}
+
+impl Drop for RunningWrite {
+    fn drop(&mut self) {
+        let Some(tag) = self.tag.take() else { return };
+        let mut tags = abandoned_tags();
+        if tags.len() == TAGS_MAX {
+            tags.pop_first();
+        }
+        tags.insert(tag);
+    }
+}
+
+/// Ends the abandoned writes that still run. An account needs no privilege to list and end its own statements.
+pub(super) async fn end_writes(connection: &mut MySqlConnection) -> sqlx::Result<()> {
+    if abandoned_tags().is_empty() {
+        return Ok(());
+    }
+    for session in raw_sql("SHOW PROCESSLIST").fetch_all(&mut *connection).await? {
+        let statement = session.try_get_unchecked::<Option<Vec<u8>>, _>("Info")?.unwrap_or_default();
+        let is_tagged = abandoned_tags().iter().any(|tag| statement.starts_with(tag.as_bytes()));
+        if is_tagged && session.try_get_unchecked::<i64, _>("Time")? >= RUNNING_SECONDS_MAX {
+            let id: u64 = session.try_get_unchecked("Id")?;
+            // A proxy may take the id in an unprepared KILL for that of one of its own sessions.
+            sqlx::query(AssertSqlSafe(format!("KILL QUERY {id}")))
+                .persistent(false)
+                .execute(&mut *connection)
+                .await?;
+        }
+    }
+    Ok(())
+}
