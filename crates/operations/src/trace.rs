@@ -17,8 +17,10 @@ use consign_core::delivery::Position;
 use consign_core::event::{Event, EventId};
 use consign_core::internal::REPROCESSED_HEADER;
 use consign_core::operation::Operation;
+use consign_core::relay::Order;
 use consign_core::route::Route;
 use consign_store::Outbox;
+use consign_store::internal::find_scheduled_blockers;
 use consign_store::trace::TracedEvent;
 use futures_util::future::join_all;
 
@@ -120,6 +122,11 @@ impl Tracer<'_> {
         // `copies` says whether the event has reached the broker: certainly, perhaps, or not at all.
         let mut copies = judge::broker(&mut lines, destination, traced, &attempts);
         let destination = destination.name();
+        if config.relay.settings.order != Order::Competing && traced.status == "NEW" {
+            let source = sender.outbox.append_only.as_ref();
+            let blockers = query(find_scheduled_blockers(store, source, Some(event_id))).await;
+            judge::scheduled_blocker(&mut lines, destination, &blockers);
+        }
         if config.has_leader(&sender.outbox) && traced.status == "NEW" {
             let why = "in exclusive mode, the leader updates a row only after the publish has ended";
             lines.gap("whether the event is being published", Reason::NotQueryable, why);

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use crate::harness::audit::AuditedMessage;
-use crate::harness::command::run_command;
+use crate::harness::command::{run_command, run_with_variables};
 use crate::harness::config::Config;
 use crate::harness::{Child, Deployment};
 
@@ -250,4 +250,28 @@ async fn an_alter_table_in_the_middle_loses_nothing() {
     deployment.until_sent(DEADLINE, ROWS).await;
     assert!(relay.is_running());
     deployment.assert_sent(ROWS).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_scheduled_blocker_is_named_and_its_follower_resumes_after_a_discard() {
+    let deployment = Deployment::on_sqlite_and_embedded().await;
+    let config = &deployment.config;
+    let environment = [("CONSIGN__RELAY__MODE", "ordered")];
+    let run = |arguments: &[&str]| run_with_variables(arguments, config, &environment);
+    run(&["migrate"]).assert_success();
+    run(&["topology", "apply"]).assert_success();
+    deployment.insert_payment("reminder", 1, 7, 1).await;
+    deployment.run("UPDATE outbox_event SET available_at = '2099-01-01 00:00:00.000000'").await;
+    deployment.insert_payment("paid", 1, 7, 1).await;
+    let _relay = Child::start("relay", config, &environment);
+    deployment
+        .until(DEADLINE, "SELECT COUNT(*) FROM outbox_event WHERE available_at > '2098-01-01'", 2)
+        .await;
+
+    assert!(run(&["status"]).mentions("event \"reminder\" is scheduled for 2099-01-01"));
+    assert_eq!(run(&["status", "--json"]).json()["order"][0]["scheduled"][0]["waiting"], 1);
+    assert!(run(&["trace", "paid"]).mentions("held back by the earlier event reminder"));
+
+    run(&["dead", "discard", "outbox:reminder"]).assert_success();
+    deployment.until(DEADLINE, "SELECT COUNT(*) FROM outbox_event WHERE status = 'SENT'", 1).await;
 }

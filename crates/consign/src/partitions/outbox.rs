@@ -247,7 +247,10 @@ impl<D: Backend> OutboxStore for RelayOutbox<D> {
     }
 
     async fn sweep(&self, request: SweepRequest) -> Result<Swept, StoreError> {
-        self.table().sweep(request).await
+        match self.ordered_claims() {
+            Some(ordered) => ordered.sweep(request).await,
+            None => self.table().sweep(request).await,
+        }
     }
 
     async fn share_trouble(&self, notes: &[SystemicFailureNote]) -> Result<Vec<SystemicFailure>, StoreError> {

@@ -4,7 +4,7 @@
 //! ```text
 //! claimed A1 A2 A3 B1 ──► A1 and B1 are published; A2 and A3 wait
 //! A1 is SENT          ──► A2 is published
-//! A2 must be retried  ──► A3 is released with the same delay
+//! A2 must be retried  ──► A3 is released with the same delay, up to 30 s
 //! ```
 //!
 //! Chains hold only this relay's rows. The store's claim guarantees that no earlier event is unfinished
@@ -25,7 +25,8 @@ use crate::time::{Monotonic, RandomSource};
 use super::Relay;
 use super::settings::{DeadHead, Order};
 
-/// Delay for the events behind a DEAD event.
+/// Delay for the events behind a DEAD event, and the longest behind any other. The head may be discarded at any time,
+/// and only the store can postpone its followers in a way that it can undo.
 const BLOCKED_DELAY: Duration = Duration::from_secs(30);
 /// Delay for the events behind one that another relay took over.
 const LOST_DELAY: Duration = Duration::from_secs(1);
@@ -157,7 +158,9 @@ impl Chains {
                 (BLOCKED_DELAY, BEHIND_DEAD)
             }
             _ if !is_enabled(Safeguard::ChainGoesBack) => return Vec::new(),
-            (Transition::Retry { delay, .. } | Transition::Release { delay, .. }, _) => (*delay, BEHIND),
+            (Transition::Retry { delay, .. } | Transition::Release { delay, .. }, _) => {
+                (BLOCKED_DELAY.min(*delay), BEHIND)
+            }
         };
         self.cut_chain(settlement, delay, why)
     }

@@ -1,5 +1,6 @@
 //! The part of a status about outboxes.
 
+use std::cmp::Reverse;
 use std::time::Duration;
 
 use consign_config::internal::for_each_outbox;
@@ -7,7 +8,9 @@ use consign_config::parts::{self, Store};
 use consign_config::{Config, OutboxConfig};
 use consign_core::internal::SPACE_IN_ROUTE_KEY;
 use consign_core::ports::StoreError;
-use consign_store::order::OrderStatus;
+use consign_store::diagnostic::counted;
+use consign_store::internal::find_scheduled_blockers;
+use consign_store::order::{BLOCKED_MAX, OrderStatus};
 use consign_store::status::{Stuck, UntakenRows};
 use serde::Serialize;
 
@@ -75,13 +78,24 @@ pub struct SourceRow {
     pub deleted_by_others: u64,
 }
 
-/// How relays share an ordered outbox, and which aggregates are blocked by a dead event.
+/// How relays share an ordered outbox, and which aggregates are blocked by a dead or a scheduled event.
 #[derive(Debug, Serialize)]
 pub struct OrderRow {
     pub name: String,
     pub relays: Vec<RelayRow>,
     pub free_partitions: u64,
     pub blocked: Vec<BlockedRow>,
+    pub scheduled: Vec<ScheduledRow>,
+}
+
+/// A scheduled event that holds back later events of its aggregate.
+#[derive(Debug, Serialize)]
+pub struct ScheduledRow {
+    pub event_id: String,
+    pub aggregate_type: Option<String>,
+    pub aggregate_id: String,
+    pub due_at: Option<String>,
+    pub waiting: usize,
 }
 
 #[derive(Debug, Serialize)]
@@ -219,12 +233,48 @@ async fn read_one(
                     order.free
                 ));
             }
-            found.order.push(order_row(&outbox.name, order));
+            let scheduled = read_scheduled(store, outbox, &mut notes).await?;
+            found.order.push(order_row(&outbox.name, order, scheduled));
         }
         Err(error) if is_contended(&error) => notes.timed_out(&subject, &["order"]),
         Err(error) => return Err(error),
     }
     Ok((found, notes))
+}
+
+/// Lists the scheduled events that hold back the most events, and adds a note about each of the first few.
+async fn read_scheduled(
+    store: &Store,
+    outbox: &OutboxConfig,
+    notes: &mut Notes,
+) -> anyhow::Result<Vec<ScheduledRow>> {
+    const NOTES_MAX: usize = 5;
+    let subject = subject(outbox);
+    let found = find_scheduled_blockers(&store.outbox(outbox)?, outbox.append_only.as_ref(), None).await;
+    let mut blockers = notes.unless_failed(&format!("{subject}: the scheduled events"), found);
+    blockers.sort_by_key(|blocker| Reverse(blocker.followers.len()));
+    for blocker in blockers.iter().take(NOTES_MAX) {
+        notes.warn(format!(
+            "{subject}: event {:?} is scheduled for {} and holds back {} of aggregate {:?}; to end the wait, \
+             cancel it or make it due",
+            blocker.event_id,
+            blocker.due_at.as_deref().unwrap_or("no valid time"),
+            counted(blocker.followers.len(), "later event"),
+            blocker.aggregate_id,
+        ));
+    }
+    if blockers.len() > NOTES_MAX {
+        let others = counted(blockers.len() - NOTES_MAX, "more aggregate");
+        notes.warn(format!("{subject}: scheduled events hold back {others}; see `consign status --json`"));
+    }
+    let rows = blockers.into_iter().take(BLOCKED_MAX as usize).map(|it| ScheduledRow {
+        event_id: it.event_id,
+        aggregate_type: it.aggregate_type,
+        aggregate_id: it.aggregate_id,
+        due_at: it.due_at,
+        waiting: it.followers.len(),
+    });
+    Ok(rows.collect())
 }
 
 fn is_contended(error: &anyhow::Error) -> bool {
@@ -314,7 +364,7 @@ fn failing_route(outbox: &str, stuck: Stuck) -> FailingRoute {
     }
 }
 
-fn order_row(outbox: &str, order: OrderStatus) -> OrderRow {
+fn order_row(outbox: &str, order: OrderStatus, scheduled: Vec<ScheduledRow>) -> OrderRow {
     let relays = order.relays.into_iter().map(|it| RelayRow { relay: it.relay, partitions: it.partitions });
     let blocked = order.blocked.into_iter().map(|it| BlockedRow {
         aggregate_type: it.aggregate_type,
@@ -327,5 +377,6 @@ fn order_row(outbox: &str, order: OrderStatus) -> OrderRow {
         relays: relays.collect(),
         free_partitions: order.free,
         blocked: blocked.collect(),
+        scheduled,
     }
 }

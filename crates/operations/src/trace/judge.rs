@@ -15,7 +15,7 @@ use consign_core::guard::Verdict;
 use consign_core::operation::Operation;
 use consign_core::value::Timestamp;
 use consign_store::diagnostic::counted;
-use consign_store::internal::is_provisional;
+use consign_store::internal::{ScheduledBlocker, is_provisional};
 use consign_store::trace::{TracedAttempt, TracedDelivery, TracedEvent, TracedRecord};
 
 use super::Contents;
@@ -154,6 +154,18 @@ pub fn broker(
         "SENDING" if copies == Copies::None => Copies::Perhaps,
         _ if copies == Copies::None && known.is_empty() && traced.attempts > 0 => Copies::Perhaps,
         _ => copies,
+    }
+}
+
+/// Reports the scheduled event for which the traced event waits in ordered mode.
+pub fn scheduled_blocker(lines: &mut Lines<'_>, destination: &str, answer: &Answer<Vec<ScheduledBlocker>>) {
+    if let Err(failure) = answer {
+        lines.gap("whether a scheduled event holds this one back", failure.reason, &failure.text);
+    }
+    for ScheduledBlocker { event_id, due_at, .. } in answer.iter().flatten() {
+        let text =
+            format!("held back by the earlier event {event_id}, which is scheduled for the time shown");
+        lines.fact((Handoff::Broker, destination), Evidence::Missing, due_at.as_ref(), text);
     }
 }
 

@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Instant;
 
+use bytes::Bytes;
 use consign_core::lease::ClaimRequest;
 use consign_core::ports::{Claimed, OutboxStore, StoreError};
 use consign_core::relay::DeadHead;
@@ -19,8 +20,8 @@ use crate::outbox::Outbox;
 use crate::outbox::order::{OrderSettings, index_columns};
 use crate::outbox::prepared::Prepared;
 use crate::sql::{
-    ORDERED_CHAIN, ORDERED_CHAINS, ORDERED_DEFER, ORDERED_DEFER_LOCK, ORDERED_LOCK, ORDERED_PAGE,
-    ORDERED_SCAN, ORDERED_SCAN_CHAINS,
+    FOLLOWER_PAGE, FOLLOWER_WAKE, ORDERED_CHAIN, ORDERED_CHAINS, ORDERED_DEFER, ORDERED_DEFER_LOCK,
+    ORDERED_LOCK, ORDERED_PAGE, ORDERED_SCAN, ORDERED_SCAN_CHAINS,
 };
 use crate::statement::flag::Flag;
 use crate::statement::rendered::Sql;
@@ -31,8 +32,15 @@ use crate::table::mapping::{Identifier, OutboxMapping};
 
 mod claim;
 mod findings;
+mod followers;
 mod partition;
+pub(crate) mod scheduled;
 mod status;
+
+use followers::{FollowerTexts, Scan, can_mark};
+
+/// From this payload size, measuring the spare rows of a page is a large part of a claim's cost.
+const LARGE_ROW_BYTES: usize = 128 << 10;
 
 /// An outbox that keeps the events of each aggregate in order; see [`crate::outbox::order`]. Clones share all state.
 ///
@@ -50,6 +58,9 @@ struct Shared {
     settings: OrderSettings,
     texts: Cached<Texts>,
     held: Mutex<Held>,
+    scan: Mutex<Scan>,
+    /// Whether every row of the last claim had at least [`LARGE_ROW_BYTES`].
+    has_large_rows: AtomicBool,
     /// Whether this relay gives up its partitions to one that has a route which this one lacks.
     standing_by: AtomicBool,
 }
@@ -78,6 +89,8 @@ struct Texts {
     defer_lock: Sql,
     /// Postpones blocked rows.
     defer: Sql,
+    /// `None` if the table allows only short postponements.
+    followers: Option<FollowerTexts>,
 }
 
 /// The statement that reads *chains*: the earliest NEW rows of some aggregates, in order.
@@ -96,8 +109,14 @@ impl<D: Backend> Outbox<D> {
     pub fn ordered(&self, settings: OrderSettings) -> OrderedOutbox<D> {
         let partitions = if self.dialect().locks_all { 0 } else { settings.partitions };
         let settings = OrderSettings { partitions, ..settings };
-        let shared =
-            Shared { settings, texts: Cached::default(), held: Mutex::default(), standing_by: false.into() };
+        let shared = Shared {
+            settings,
+            texts: Cached::default(),
+            held: Mutex::default(),
+            scan: Mutex::default(),
+            has_large_rows: false.into(),
+            standing_by: false.into(),
+        };
         OrderedOutbox { outbox: self.clone(), shared: Arc::new(shared) }
     }
 }
@@ -134,8 +153,12 @@ impl<D: Backend> OrderedOutbox<D> {
         let prepared = self.outbox.prepared().await?;
         let poll = prepared.idle_poll.clone();
         let texts = self.texts().await?;
-        let claiming = claim::Claiming { prepared, texts, settings, fence, leader_token };
+        let has_large_rows = self.shared.has_large_rows.load(Ordering::Relaxed);
+        let claiming = claim::Claiming { prepared, texts, settings, fence, leader_token, has_large_rows };
         let result = self.outbox.unless_idle(&poll, claiming.run(self.outbox.store(), request)).await;
+        let claims = result.iter().flat_map(|claimed| &claimed.claims);
+        let smallest = claims.map(|claim| claim.event().payload.as_ref().map_or(0, Bytes::len)).min();
+        self.shared.has_large_rows.store(smallest >= Some(LARGE_ROW_BYTES), Ordering::Relaxed);
         self.shared.texts.reset_if_stale(self.outbox.reset_if_stale(result))
     }
 
@@ -164,7 +187,12 @@ impl<D: Backend> OutboxStore for OrderedOutbox<D> {
     }
 
     async fn sweep(&self, request: SweepRequest) -> Result<Swept, StoreError> {
-        self.outbox.sweep(request).await
+        let swept = self.outbox.sweep(request).await?;
+        if let Err(error) = self.shared.texts.reset_if_stale(self.wake_followers().await) {
+            let table = self.outbox.mapping().table();
+            tracing::warn!(%table, %error, "cannot resume the events that waited for an earlier one; retrying");
+        }
+        Ok(swept)
     }
 
     async fn share_trouble(&self, notes: &[SystemicFailureNote]) -> Result<Vec<SystemicFailure>, StoreError> {
@@ -195,18 +223,15 @@ impl Texts {
         if let Some(index) = index {
             names.insert("idx_aggregate", index);
         }
-        let render = |file, shared| {
-            let flags = [
-                (Flag::BLOCK, settings.dead == DeadHead::Block),
-                (Flag::SHARED, shared),
-                (Flag::REPEATS, repeats),
-            ];
+        let render = |file, option: Option<Flag>| {
+            let flags = [(Flag::BLOCK, settings.dead == DeadHead::Block), (Flag::REPEATS, repeats)];
+            let flags = flags.into_iter().chain(option.map(|flag| (flag, true)));
             Sql::with_flags(dialect, file, &names, shape, prepared.table_flags().chain(flags))
         };
-        let text = |file| render(file, false);
+        let text = |file| render(file, None);
         Ok(Self {
             page: text(page),
-            page_shared: render(page, true),
+            page_shared: render(page, Some(Flag::SHARED)),
             chains: if !indexed {
                 ChainTexts::Scanned(text(ORDERED_SCAN_CHAINS))
             } else if !repeats && has_lateral(session).await? {
@@ -218,6 +243,12 @@ impl Texts {
             lock: text(ORDERED_LOCK),
             defer_lock: text(ORDERED_DEFER_LOCK),
             defer: text(ORDERED_DEFER),
+            followers: (indexed && !repeats && can_mark(shape)).then(|| FollowerTexts {
+                defer: render(ORDERED_DEFER, Some(Flag::WAKEABLE)),
+                first_page: text(FOLLOWER_PAGE),
+                next_page: render(FOLLOWER_PAGE, Some(Flag::BEHIND)),
+                wake: text(FOLLOWER_WAKE),
+            }),
         })
     }
 }

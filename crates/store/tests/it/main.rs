@@ -63,6 +63,7 @@ mod duplicate_ids;
 mod effects;
 mod exclusive;
 mod findings;
+mod followers;
 mod foreign_schemas;
 mod handlers;
 mod idempotent_requests;

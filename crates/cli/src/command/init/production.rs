@@ -32,7 +32,7 @@ pub fn sections(draft: &mut Draft, arguments: &Arguments) -> anyhow::Result<()> 
 
 fn ask_about_order(draft: &Draft, arguments: &Arguments) -> anyhow::Result<bool> {
     const QUESTION: &str = "Must the events of one aggregate, such as an order, arrive in the order of their INSERTs? \
-         A failed event then holds back the later ones (yes or no)";
+         A failed or delayed event then holds back the later ones (yes or no)";
     // A script does not get a mode that it has not asked for.
     let given = arguments.ordered.as_deref().or_else(|| (!draft.can_ask()).then_some("no"));
     loop {

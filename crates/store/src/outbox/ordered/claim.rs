@@ -12,6 +12,7 @@ use consign_failpoint as failpoint;
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 
+use super::followers::SHORT_DELAY_MAX;
 use super::partition::Fence;
 use super::{ChainTexts, Texts};
 use crate::driver::database::{Database, Purpose};
@@ -39,6 +40,8 @@ pub(super) struct Claiming {
     pub(super) fence: Option<Fence>,
     /// The leader's lease, if the outbox is the retry table of a source table.
     pub(super) leader_token: Option<u128>,
+    /// Whether the page has no spare rows, because the database would read their payloads in vain.
+    pub(super) has_large_rows: bool,
 }
 
 impl Claiming {
@@ -78,7 +81,10 @@ impl Claiming {
             },
         };
         // Without locks, read a page of due rows and the chains of their aggregates, and choose the rows.
-        let limits = Limits::new(request.limit, request.bytes_max);
+        let mut limits = Limits::new(request.limit, request.bytes_max);
+        if self.has_large_rows {
+            limits.page = limits.rows;
+        }
         let mut page = self.page(session, partitions.as_deref(), limits.page + skipped.len()).await?;
         page.retain(|row| !skipped.contains(&row.head));
         page.truncate(limits.page);
@@ -237,7 +243,11 @@ impl Claiming {
         let select = query(&self.texts.defer_lock).list("ids", ids.iter().map(|id| id_column.bind(id)));
         let rows = select.fetch_all(session).await?;
         let free: Vec<String> = rows.iter().map(|row| id_column.read(row, 0)).collect::<Result<_, _>>()?;
-        let update = query(&self.texts.defer).list("ids", free.iter().map(|id| id_column.bind(id)));
+        let (text, delay_micros) = match &self.texts.followers {
+            Some(followers) if delay_micros > micros(SHORT_DELAY_MAX) => (&followers.defer, delay_micros),
+            Some(_) | None => (&self.texts.defer, delay_micros.min(micros(DEAD_DELAY))),
+        };
+        let update = query(text).list("ids", free.iter().map(|id| id_column.bind(id)));
         update.set("delay", delay_micros).execute(session).await?;
         Ok(free.len())
     }

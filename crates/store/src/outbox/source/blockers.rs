@@ -13,6 +13,7 @@ use super::state::Intake;
 use super::writes::Leased;
 use crate::driver::database::Purpose;
 use crate::driver::session::Row;
+use crate::outbox::ordered::scheduled::SampledRow;
 use crate::sql;
 use crate::statement::flag::Flag;
 
@@ -75,6 +76,16 @@ impl Leased {
 }
 
 impl Intake {
+    /// Reads the first pending rows in their order, if the table can schedule rows.
+    pub(in crate::outbox) async fn sample_schedule(&self, limit: u32) -> Result<Vec<SampledRow>, StoreError> {
+        if self.table.available_at.is_none() {
+            return Ok(Vec::new());
+        }
+        let layout = self.layout().await?;
+        let select = layout.query(sql::SOURCE_SCHEDULED, &[]).set("limit", limit);
+        self.list(select, |row| SampledRow::read(layout.key.read_id(row)?, row)).await
+    }
+
     /// Returns the id of the pending row that directly precedes each of these rows in its aggregate, if there is one.
     pub(super) async fn find_predecessors(
         &self,

@@ -39,6 +39,13 @@ EXISTS (SELECT 1 FROM "outbox_event" AS dead @force_index("idx_aggregate")
 -- @define is_any_dead
 EXISTS (SELECT 1 FROM "outbox_event" AS any_dead WHERE any_dead."status" = 'DEAD')
 
+-- Whether a NEW row was due, and a claim has postponed it behind an earlier event. Any other change of the due time, by a relay or
+-- by the application, ends the equality.
+
+-- @define is_wakeable(row)
+-- ? delay: COALESCE({row}."locked_until" = {row}."available_at" AND {row}.consign_delay IS NOT NULL, FALSE)
+-- ? !delay: FALSE
+
 -- The last columns of a waiting row: its attempts, and whether a sweep ended the latest one.
 
 -- @define attempt_history(row)

@@ -5,6 +5,7 @@ use std::time::Duration;
 use consign_conformance::store::settlement::sent;
 use consign_core::relay::{DeadHead, Order};
 use consign_store::SourceOutbox;
+use consign_store::internal::find_scheduled_blockers;
 
 use super::{HOUR, assert_idle, insert, relay_of, site, states, table};
 use crate::append_only::{end_lease, names, send, settle, take};
@@ -13,6 +14,7 @@ use crate::site::{Place, Site};
 on_every_database!(
     a_failed_event_holds_back_its_aggregate_across_a_takeover,
     a_row_that_cannot_be_read_holds_back_its_aggregate,
+    a_scheduled_row_is_named_and_blocks_until_it_is_deleted,
     a_corrected_dead_letter_keeps_its_place,
     rows_behind_a_dead_letter_get_no_copy_and_are_counted,
     rows_that_are_reset_behind_a_dead_letter_follow_their_sequence,
@@ -62,6 +64,20 @@ async fn a_row_that_cannot_be_read_holds_back_its_aggregate(place: Place) {
     assert_eq!(send(&relay, 9).await, "b2");
     site.run("UPDATE jobs SET kind = 'T'; UPDATE consign_passed_by SET retry_at = '2020-01-01'").await;
     assert_eq!(send(&relay, 9).await, "a2*a3a4");
+}
+
+async fn a_scheduled_row_is_named_and_blocks_until_it_is_deleted(place: Place) {
+    let site = site(place).await;
+    let relay = relay(&site).await;
+    insert(&site, "a1 a2 b1").await;
+    site.run("UPDATE jobs SET due_at = '2037-01-01' WHERE id = 'a1'").await;
+    assert_eq!(send(&relay, 9).await, "b1");
+
+    let found = find_scheduled_blockers(relay.outbox(), Some(&table()), Some("a2")).await.unwrap();
+    assert_eq!(found[0].event_id, "a1");
+
+    site.run("DELETE FROM jobs WHERE id = 'a1'").await;
+    assert_eq!(send(&relay, 9).await, "a2");
 }
 
 async fn a_corrected_dead_letter_keeps_its_place(place: Place) {

@@ -1,0 +1,117 @@
+//! Wakes *followers*, the events that a claim has postponed behind an earlier event, once that event no longer waits.
+//!
+//! Plain SQL can delete or reschedule the earlier event, so no command can do this reliably. Instead, a claim marks its
+//! long postponements, and sweeps scan the events that are not due, one page each. A follower that still has to wait is not
+//! written. A table that cannot hold the mark gets only short postponements.
+//!
+//! A claim postpones only due events, so waking a follower cuts short neither its own schedule, nor a backoff or a pause.
+
+use std::collections::BTreeSet;
+use std::sync::{MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+
+use consign_core::ports::StoreError;
+use futures_util::FutureExt;
+
+use super::OrderedOutbox;
+use crate::driver::database::{Backend, Purpose};
+use crate::driver::session::{Row, query};
+use crate::statement::rendered::Sql;
+use crate::table::introspection::TableShape;
+
+/// The longest postponement without a mark. It covers the delay behind a DEAD event, which a plan rounds up.
+pub(super) const SHORT_DELAY_MAX: Duration = Duration::from_secs(32);
+/// The pause between two scans.
+const SCAN_INTERVAL: Duration = Duration::from_secs(15);
+const PAGE_ROWS: u32 = 2_000;
+
+/// The statements for marked postponements.
+#[derive(Debug)]
+pub(super) struct FollowerTexts {
+    pub(super) defer: Sql,
+    pub(super) first_page: Sql,
+    pub(super) next_page: Sql,
+    pub(super) wake: Sql,
+}
+
+/// The progress of the scan.
+#[derive(Clone, Debug, Default)]
+pub(super) enum Scan {
+    #[default]
+    Due,
+    /// The last row that was read.
+    After {
+        due_at: String,
+        id: String,
+    },
+    Ended(Instant),
+}
+
+/// Returns whether the table can hold the mark, which is a `locked_until` that equals the due time.
+pub(super) fn can_mark(shape: &TableShape) -> bool {
+    let declared = |name| shape.column(name).map(|column| &column.declared);
+    shape.saves_delays() && declared("locked_until") == declared("available_at")
+}
+
+impl<D: Backend> OrderedOutbox<D> {
+    fn scan(&self) -> MutexGuard<'_, Scan> {
+        self.shared.scan.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Scans the next page if a scan is due, and wakes the followers in it that are free.
+    pub(super) async fn wake_followers(&self) -> Result<(), StoreError> {
+        let scan = self.scan().clone();
+        if matches!(scan, Scan::Ended(at) if at.elapsed() < SCAN_INTERVAL) {
+            return Ok(());
+        }
+        // A failed read ends the scan too.
+        *self.scan() = Scan::Ended(Instant::now());
+        let prepared = self.outbox.prepared().await?;
+        let texts = self.texts().await?;
+        let Some(followers) = &texts.followers else { return Ok(()) };
+        let ids = &prepared.ids;
+        let select = match &scan {
+            Scan::After { due_at, id } => {
+                query(&followers.next_page).set("due_at", due_at).set("id", ids.bind(id))
+            }
+            Scan::Due | Scan::Ended(_) => query(&followers.first_page),
+        };
+        let select = select.set("limit", PAGE_ROWS);
+        // PostgreSQL needs the plan settings of a sweep's transaction. SQLite must not lock its file.
+        let purpose = if self.outbox.dialect().locks_all { Purpose::Poll } else { Purpose::Settle };
+        let store = self.outbox.store();
+        let rows =
+            store.transact(purpose, |session| async { Ok(select.fetch_all(session).await?) }.boxed()).await?;
+        let read =
+            |row: &Row| Ok((ids.find(row, "event_id")?, row.get("due_at")?, ids.find(row, "free_head")?));
+        let mut free = BTreeSet::new();
+        for row in &rows {
+            let (Some(id), Some(due_at), head) = read(row).map_err(|error| store.classify_sql(&error))?
+            else {
+                continue;
+            };
+            // The head may be in another page, and a claim would postpone its followers again.
+            free.extend(head.into_iter().flat_map(|head| [head, id.clone()]));
+            if rows.len() == PAGE_ROWS as usize {
+                *self.scan() = Scan::After { due_at, id };
+            }
+        }
+        if free.is_empty() {
+            return Ok(());
+        }
+        let lock = query(&texts.defer_lock).list("ids", free.iter().map(|id| ids.bind(id)));
+        let wake = query(&followers.wake);
+        let waking = store.transact(Purpose::Settle, move |session| {
+            async move {
+                let ids = &prepared.ids;
+                let rows = lock.fetch_all(session).await?;
+                let locked: Vec<String> =
+                    rows.iter().map(|row| ids.read(row, 0)).collect::<Result<_, _>>()?;
+                wake.list("ids", locked.iter().map(|id| ids.bind(id))).execute(session).await?;
+                Ok(())
+            }
+            .boxed()
+        });
+        waking.await
+    }
+}

@@ -1,0 +1,12 @@
+-- Purpose: makes events due that were postponed behind an earlier event. A claim still checks their order.
+-- Locks: the rows, which ordered_defer_lock.sql has already locked.
+-- Index: the key on event_id.
+-- Guards: `status` and the mark of ordered_defer.sql, so that an event keeps any due time that it has been given since.
+UPDATE "outbox_event"
+SET "available_at" = @least("available_at", @now),
+    "locked_until" = NULL
+    @keep(created_at)
+    @keep(sent_at)
+WHERE "event_id" IN (:ids)
+    AND @recheck("status" = 'NEW')
+    AND "locked_until" = "available_at";

@@ -1,0 +1,27 @@
+-- Purpose: lists NEW events in their order, so that `status` and `trace` can name a scheduled event that holds back later ones.
+-- Locks: none.
+-- Index: at most LIMIT entries of `idx_pending`, or `idx_aggregate` for one aggregate.
+-- Why: an event that is due :within a short time counts as ready, because short postponements leave no mark.
+SELECT sampled."event_id" AS event_id,
+    @text(sampled."aggregate_id") AS aggregate_id,
+-- ? aggregate_type: @text(sampled."aggregate_type") AS aggregate_type,
+-- ? !aggregate_type: NULL AS aggregate_type,
+    sampled.consign_due_at AS due_at,
+    sampled.consign_ready AS is_ready,
+    sampled.consign_postponed AS is_postponed
+FROM (
+    SELECT "event_id", "aggregate_id", "created_at",
+-- ? aggregate_type: "aggregate_type",
+-- ? sequence: "sequence",
+        @printed("available_at") AS consign_due_at,
+        COALESCE("available_at" <= @after(@now, :within) OR @is_wakeable(listed), FALSE) AS consign_ready,
+        COALESCE("attempts" > 0
+-- ? last_outcome: OR "last_outcome" IS NOT NULL
+            , FALSE) AS consign_postponed
+    FROM "outbox_event" AS listed
+    WHERE "status" = 'NEW'
+-- ? by_key: AND "aggregate_id" = (SELECT traced."aggregate_id" FROM "outbox_event" AS traced WHERE traced."event_id" = :id LIMIT 1)
+    ORDER BY listed."available_at", listed."event_id"
+    LIMIT :limit
+) AS sampled
+ORDER BY @aggregate_order(sampled);
