@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use consign_core::failure::FailureReason;
-use consign_core::internal::{SPACE_IN_ROUTE_KEY, is_denial};
+use consign_core::internal::{SPACE_IN_ROUTE_KEY, finish_recall, is_denial};
 use consign_core::outcome::without_body;
 use consign_core::ports::Readiness;
 use consign_core::relay::{Command, Input, Relay, Report};
@@ -23,6 +23,7 @@ use tokio::time::{Instant, timeout_at};
 
 use self::pausing::Paused;
 use self::publishing::Publishing;
+use self::recalls::Recalls;
 use crate::clock::ProcessClock;
 use crate::draw::SystemDraw;
 use crate::pause::Pauses;
@@ -32,6 +33,7 @@ use crate::wakeup::Wakeup;
 
 mod pausing;
 mod publishing;
+mod recalls;
 
 pub use consign_core::lease::PublishLimits;
 pub use consign_core::ports::{Destination, OutboxStore};
@@ -76,7 +78,7 @@ where
     pub async fn run(self, shutdown: Shutdown) -> Totals {
         // A closed channel means that nothing is ever paused.
         let (_, pauses) = mpsc::channel(1);
-        self.drive(shutdown, pauses, &Notify::new()).await
+        self.drive(shutdown, pauses, &Notify::new(), Recalls::default()).await
     }
 
     /// Like [`run`](Self::run), but obeys the `pauses` of the database of `table`, which is the table of
@@ -90,12 +92,13 @@ where
         let (sender, changes) = mpsc::channel(1);
         let postponed_after_resume = Notify::new();
         let names = self.destinations.keys().cloned().collect();
+        let recalls = Recalls::new(&table);
         let following =
             pausing::follow(pauses, table, names, self.settings.order, sender, &postponed_after_resume);
         // The relay's loop is polled for every message, and this set polls `following` only when it was woken.
         let mut following = FuturesUnordered::from_iter([following]);
         tokio::select! {
-            totals = self.drive(shutdown, changes, &postponed_after_resume) => totals,
+            totals = self.drive(shutdown, changes, &postponed_after_resume, recalls) => totals,
             _ = following.next() => unreachable!("pauses are followed for as long as the relay runs"),
         }
     }
@@ -107,6 +110,7 @@ where
         mut shutdown: Shutdown,
         mut pauses: mpsc::Receiver<Paused>,
         postponed_after_resume: &Notify,
+        mut recalls: Recalls,
     ) -> Totals {
         let mut paused = tokio::select! {
             biased;
@@ -140,6 +144,7 @@ where
                     Command::Stopped => return relay.totals(),
                 }
             }
+            recalls.start(&mut relay);
             if relay.standing_by_for().is_some() != standing_by {
                 standing_by = !standing_by;
                 self.stand_by(relay.standing_by_for());
@@ -171,6 +176,10 @@ where
                         postponed_after_resume.notify_one();
                     }
                     relay.handle(self.clock.now(), input);
+                }
+                Some((recall, rows)) = recalls.finished() => {
+                    finish_recall(&mut relay, &recall, rows);
+                    relay.handle(self.clock.now(), Input::Wakeup);
                 }
                 Some(changed) = pauses.recv() => {
                     paused = changed;

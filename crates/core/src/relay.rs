@@ -35,6 +35,7 @@ mod sizing;
 mod stagger;
 mod stall;
 mod sweeper;
+pub(crate) mod throughput;
 mod unreadable;
 
 use std::collections::{BTreeMap, VecDeque};
@@ -60,8 +61,9 @@ use handover::Handover;
 use log_limiter::LogLimiter;
 use rewind::Rewind;
 use route_circuits::RouteCircuits;
-use sizing::{Load, Sizes, Sizing};
+use sizing::{ClaimLimit, Load, Sizes, Sizing};
 use stagger::Stagger;
+use throughput::RecallState;
 use unreadable::Unreadable;
 
 /// A result or notification that the caller passes to the engine.
@@ -154,6 +156,8 @@ pub struct Relay<D> {
     /// Whether the last claim left due rows behind.
     backlog: bool,
     sizing: Sizing,
+    claim_limit: ClaimLimit,
+    recall: RecallState,
     claim_due: Monotonic,
     claim_backoff: Backoff,
     poll: Duration,
@@ -205,6 +209,8 @@ impl<D: RandomSource> Relay<D> {
             claiming: false,
             backlog: false,
             sizing: Sizing::default(),
+            claim_limit: ClaimLimit::default(),
+            recall: RecallState::Impossible,
             claim_due: now,
             claim_backoff: Backoff::default(),
             poll,
@@ -348,6 +354,9 @@ impl<D: RandomSource> Relay<D> {
     fn advance(&mut self, now: Monotonic) {
         let load = Load { has_backlog: self.backlog, held_rows: self.held(), sent_rows: self.totals.sent };
         self.sizing.update(now, load, &self.settings);
+        for destination in self.destinations.values_mut() {
+            destination.throughput.expire(now);
+        }
         self.abandon_drain(now);
         self.start_publishes(now);
         self.rewind(now);

@@ -60,6 +60,7 @@ mod settle;
 pub mod settling;
 pub(crate) mod source;
 pub(crate) mod status;
+pub(crate) mod surplus;
 mod sweep;
 pub(crate) mod systemic_failures;
 mod trace;
@@ -283,7 +284,7 @@ impl<D: Backend> Outbox<D> {
         claim: impl Future<Output = Result<Claimed, StoreError>>,
     ) -> Result<Claimed, StoreError> {
         let Shared { empty_claims, bookmark, .. } = &*self.shared;
-        // After an error the count stays at zero, because only a claim limits its waits on the server.
+        // After an error the count stays at zero, so that the outbox does not count as idle.
         let mut empty = empty_claims.swap(0, Ordering::Relaxed);
         let began = Instant::now();
         // `locks_all` is SQLite. A poll starts at the oldest row, so it is as costly as a claim's full scan,

@@ -95,6 +95,11 @@ impl<'a> FailureReason<'a> {
             .unwrap_or(Self::Other(text))
     }
 
+    /// Returns the text of [`FailureReason::DestinationSlow`] with the destination's name, by which a recall finds rows.
+    pub(crate) fn surplus_of(destination: &str) -> String {
+        format!("{}: {destination}", Self::DestinationSlow)
+    }
+
     /// Returns the failure behind a reason that only quotes one.
     #[must_use]
     pub fn root_cause(mut self) -> Self {

@@ -16,6 +16,7 @@ use super::circuit::Admission;
 use super::destination::DestinationState;
 use super::rewind::behind;
 use super::settings::{DeadHead, Order, RelaySettings};
+use super::throughput::RecallState;
 use super::{Command, Phase, Relay, Report};
 
 /// Maximum delay of an event that has no route.
@@ -73,10 +74,11 @@ impl<D: RandomSource> Relay<D> {
         let probe = admissions.clone().any(|admission| admission == Admission::Probe);
         let may_skip_rows = self.destinations.len() > 1
             || self.destinations.values().any(|destination| destination.stall.has_stalled_lanes());
+        let rows = self.sizes().batch_rows.min(self.claim_limit.rows);
         if admissions.any(|admission| admission == Admission::Full) || self.destinations.is_empty() {
-            Some(self.sizes().batch_rows)
+            Some(self.room_of_only_provider().map_or(rows, |room| room.min(rows))).filter(|rows| *rows > 0)
         } else {
-            probe.then_some(if may_skip_rows { self.sizes().batch_rows } else { 1 })
+            probe.then_some(if may_skip_rows { rows } else { 1 })
         }
     }
 
@@ -92,6 +94,7 @@ impl<D: RandomSource> Relay<D> {
         request.stalled_types = self.stalled_types();
         request.held_bytes = self.held_bytes();
         self.claiming = true;
+        self.claim_limit.record_request(now, limit);
         self.commands.push_back(Command::Claim(request));
     }
 
@@ -100,6 +103,10 @@ impl<D: RandomSource> Relay<D> {
     pub(super) fn handle_claimed(&mut self, now: Monotonic, claimed: Claimed) {
         self.claiming = false;
         self.backlog = claimed.more;
+        if self.recall == RecallState::Unclaimed {
+            self.recall = RecallState::Ready;
+        }
+        self.claim_limit.record_rows(&claimed, self.settings.batch_bytes);
         self.claim_backoff.record_success();
         let rows = claimed.claims.len() + claimed.malformed.len();
         self.totals.claimed += rows as u64;
@@ -185,19 +192,28 @@ impl<D: RandomSource> Relay<D> {
         const SURPLUS_DELAY: Duration = Duration::from_secs(1);
         let may_release = self.destinations.len() > 1
             && (!claim.lease.is_in_sequence || self.is_provider(&route.destination));
-        let rows = self.sizes().batch_rows as usize;
-        let bytes = self.settings.batch_bytes;
-        let destination = self.destination(&route.destination);
-        if may_release && destination.is_crowded(rows, bytes) {
-            let delay = destination.return_delay(now, SURPLUS_DELAY);
-            self.push_settlement(now, claim.release(delay, FailureReason::DestinationSlow));
+        let name = &route.destination;
+        let is_surplus = may_release && {
+            let rows = self.queue_capacity(name).unwrap_or(usize::MAX).min(self.sizes().batch_rows as usize);
+            self.destinations[name].is_crowded(rows, self.settings.batch_bytes)
+        };
+        if is_surplus {
+            let settlement = match self.surplus_delay(now, name) {
+                Some(delay) => claim.release(delay, FailureReason::surplus_of(name.as_str())),
+                None => claim.release(
+                    self.destination(name).return_delay(now, SURPLUS_DELAY),
+                    FailureReason::DestinationSlow,
+                ),
+            };
+            self.push_settlement(now, settlement);
         } else {
-            destination.queue(claim, route);
+            self.destination(name).queue(claim, route);
         }
     }
 
     pub(super) fn claim_failed(&mut self, now: Monotonic, error: StoreError) {
         self.claiming = false;
+        self.claim_limit.record_failure(now);
         self.claim_due = now.plus(self.claim_backoff.record_failure(&error, &mut self.draw));
         self.report(Report::Store("claim", error));
     }

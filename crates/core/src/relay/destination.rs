@@ -14,6 +14,7 @@ use super::circuit::Circuit;
 use super::provider_state::{Call, Group, ProviderState};
 use super::stagger::Stagger;
 use super::stall::Stall;
+use super::throughput::Throughput;
 
 const UNAVAILABLE: &str = "the destination is unavailable";
 
@@ -21,6 +22,7 @@ const UNAVAILABLE: &str = "the destination is unavailable";
 pub(super) struct DestinationState {
     pub(super) circuit: Circuit,
     pub(super) provider: ProviderState,
+    pub(super) throughput: Throughput,
     /// The `last_error` of rows that are released because of the destination, with the latest cause.
     pub(super) unavailable_reason: String,
     /// Claimed rows that wait for a place in the window.
@@ -57,6 +59,7 @@ impl DestinationState {
         Self {
             circuit: Circuit::new(now),
             provider: ProviderState::new(now),
+            throughput: Throughput::default(),
             unavailable_reason: UNAVAILABLE.into(),
             waiting: VecDeque::new(),
             waiting_weight: 0,

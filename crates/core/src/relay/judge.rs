@@ -62,6 +62,7 @@ impl<D: RandomSource> Relay<D> {
     fn judge_outcome(&mut self, now: Monotonic, publish: InFlight, name: &DestinationName, outcome: Outcome) {
         match outcome {
             Outcome::Confirmed(proof) => {
+                self.measure_call(now, name, publish.started);
                 self.record_response(now, name);
                 let destination = self.destination(name);
                 destination.provider.evidence.record_success(now, &publish.pending.event.id, publish.started);

@@ -171,13 +171,17 @@ impl<D: RandomSource> Relay<D> {
     }
 
     /// Returns true if the lease would shorten an HTTP call's timeout, which risks a needless in-doubt call.
-    /// A row may always start in the first fifth of its lease; otherwise a short lease would allow no calls.
     pub(super) fn would_be_cut_short(&self, now: Monotonic, claim: &Claim, name: &DestinationName) -> bool {
+        self.routes
+            .limits(name)
+            .is_some_and(|provider| now.plus(self.lease_needed(provider.deadline)) > claim.lease.ends)
+    }
+
+    /// Returns how much of a lease must remain when an HTTP call starts. A row may always start in the first fifth of its
+    /// lease; otherwise a short lease would allow no calls.
+    pub(super) fn lease_needed(&self, deadline: Duration) -> Duration {
         let margin = self.settings.publish.margin;
-        self.routes.limits(name).is_some_and(|provider| {
-            let needed = provider.deadline.min(self.settings.lease.saturating_sub(margin) * 4 / 5);
-            now.plus(needed + margin) > claim.lease.ends
-        })
+        deadline.min(self.settings.lease.saturating_sub(margin) * 4 / 5) + margin
     }
 
     /// Returns true if the route's circuit is closed, or if this event is its probe.

@@ -4,6 +4,10 @@
 //! the relay holds, and rows that wait for a slow destination use up their lease. So the sizes grow by one step only
 //! after the relay has sent as many rows as it may hold, in a small part of a lease. Limits in bytes always apply.
 
+use std::time::Duration;
+
+use crate::lease::Claim;
+use crate::ports::Claimed;
 use crate::time::Monotonic;
 
 use super::settings::{Order, RelaySettings};
@@ -109,5 +113,49 @@ impl Sizing {
         }
         self.measured_since = now;
         self.sent_before = load.sent_rows + uncounted_rows;
+    }
+}
+
+/// Lowers a claim's row limit while payloads are large. The database measures every row up to that limit, also those that
+/// exceed the limit in bytes, and to measure JSON it must read all of it.
+#[derive(Debug)]
+pub(super) struct ClaimLimit {
+    pub(super) rows: u32,
+    /// When the last claim began, and its row limit.
+    began: Monotonic,
+    requested: u32,
+}
+
+impl Default for ClaimLimit {
+    fn default() -> Self {
+        Self { rows: u32::MAX, began: Monotonic::default(), requested: u32::MAX }
+    }
+}
+
+impl ClaimLimit {
+    /// The factor by which the limit shrinks after a timeout, and grows at most. Large rows may follow a few small ones.
+    const FACTOR: u32 = 4;
+    /// A claim that fails after this long may have timed out. A wait for a row lock ends earlier.
+    const SLOW_FAILURE: Duration = Duration::from_secs(8);
+
+    pub(super) const fn record_request(&mut self, now: Monotonic, rows: u32) {
+        self.began = now;
+        self.requested = rows;
+    }
+
+    /// Expects the next rows to be as large as these.
+    pub(super) fn record_rows(&mut self, claimed: &Claimed, bytes_max: usize) {
+        let narrow = |rows: usize| u32::try_from(rows).unwrap_or(u32::MAX);
+        let bytes: usize = claimed.claims.iter().map(Claim::weight).sum();
+        let fitting =
+            bytes_max.saturating_mul(claimed.claims.len()).checked_div(bytes).map_or(u32::MAX, narrow);
+        let handled = narrow(claimed.claims.len() + claimed.malformed.len() + claimed.deferred);
+        self.rows = self.rows.max(handled.saturating_mul(Self::FACTOR)).min(fitting).max(1);
+    }
+
+    pub(super) fn record_failure(&mut self, now: Monotonic) {
+        if now.since(self.began) >= Self::SLOW_FAILURE {
+            self.rows = (self.requested / Self::FACTOR).max(1);
+        }
     }
 }

@@ -16,4 +16,5 @@ mod route_circuit;
 mod settling;
 mod sizing;
 mod sweeping;
+mod throughput;
 mod unknown_outcomes;

@@ -2,16 +2,18 @@
 
 use std::time::Duration;
 
-use consign_conformance::store::request::{claim, settle, sweeping};
+use consign_conformance::store::request::{claim, ids, settle, sweeping};
 use consign_conformance::store::settlement::retry;
 use consign_core::ports::OutboxStore;
+use consign_store::internal::Surplus;
 
 use crate::ordered::BLOCK;
 use crate::site::{Place, Site};
 
 on_every_database!(
     the_age_starts_when_the_event_first_became_due,
-    waiting_behind_another_event_is_not_a_delay
+    waiting_behind_another_event_is_not_a_delay,
+    a_recall_takes_the_last_events_of_one_destination,
 );
 
 const HOUR: Duration = Duration::from_hours(1);
@@ -68,4 +70,22 @@ async fn waiting_behind_another_event_is_not_a_delay(place: Place) {
     site.update(&format!("available_at = {}", site.at(-1000))).await;
 
     assert_eq!(outbox.oldest_pending().await.unwrap().map(hours), Some(1));
+}
+
+async fn a_recall_takes_the_last_events_of_one_destination(place: Place) {
+    let site = Site::migrated(place).await;
+    for (id, reason, seconds) in
+        [("early", "slow: a", 270), ("late", "slow: a", 280), ("other", "slow: b", 290)]
+    {
+        site.insert(id).await;
+        let due = site.at(seconds * 1000);
+        site.update(&format!("available_at = {due}, last_error = '{reason}' WHERE event_id = '{id}'")).await;
+    }
+    let outbox = site.outbox().await;
+
+    for (limit, id) in [(1, "late"), (9, "early")] {
+        assert_eq!(Surplus::of(&outbox).recall("slow: a", limit).await, Ok(1));
+        assert_eq!(ids(&claim(&outbox, 9).await), [id]);
+    }
+    assert_eq!(Surplus::of(&outbox).recall("slow: a", 9).await, Ok(0));
 }

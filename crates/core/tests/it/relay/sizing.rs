@@ -5,7 +5,7 @@ use std::time::Duration;
 use consign_core::relay::{DeadHead, Input, RelaySettings};
 use consign_core::settle::Settled;
 
-use crate::harness::{Harness, confirmed, millis, rows};
+use crate::harness::{Harness, confirmed, down, millis, rows, seconds};
 
 /// A relay with an endless backlog.
 struct Backlog {
@@ -85,5 +85,28 @@ fn the_limits_that_a_user_has_set_are_obeyed() {
     ] {
         assert_eq!(settings.held_max(), sizes.1);
         assert_eq!(Backlog::new(settings).rounds(12, millis(10)), sizes);
+    }
+}
+
+#[test]
+fn a_claim_asks_for_as_many_rows_as_fit_and_grows_again_with_small_ones() {
+    let mut harness = Harness::with_defaults();
+    harness.claimed_of_more(rows("large", 4, "a").into_iter().map(|row| row.payload(1_000_000)));
+
+    for limit in [4, 16, 64, 256, 500] {
+        assert_eq!(harness.claims[0].limit, limit);
+        harness.claimed_of_more(rows(&format!("small{limit}-"), limit as usize, "a"));
+    }
+}
+
+#[test]
+fn a_claim_shrinks_after_a_timeout_but_not_after_a_quick_failure() {
+    let mut harness = Harness::with_defaults();
+
+    for (took, limit) in [(2, 500), (10, 125), (10, 31)] {
+        harness.pass(seconds(took));
+        harness.claim_failed(down());
+        harness.wait_for_claim();
+        assert_eq!(harness.claims[0].limit, limit);
     }
 }

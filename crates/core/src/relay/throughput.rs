@@ -1,0 +1,198 @@
+//! Measures how fast an HTTP provider answers, so that its backlog is not claimed and released again and again.
+//!
+//! The relay queues only as many rows as it can start within their lease. With one destination, it claims no more than
+//! that. With several, it must claim on to find the rows of the others, and it postpones the *surplus* until the provider
+//! will have time for it. If the provider runs out of rows earlier, the relay *recalls* the end of that schedule: its caller
+//! makes those rows due. A provider that fails or hangs has no measurement, and `provider_queue.rs` alone handles its rows.
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use crate::failure::FailureReason;
+use crate::route::DestinationName;
+use crate::time::{Monotonic, RandomSource};
+
+use super::{Phase, Relay};
+
+/// The number of successful calls whose durations are averaged.
+const SAMPLES: usize = 64;
+/// A measurement expires if no call succeeds for this long plus twice the average call.
+const SILENCE: Duration = Duration::from_secs(1);
+/// How long claims wait for a crowded provider's first answer.
+const FIRST_ANSWER_WAIT: Duration = Duration::from_secs(1);
+/// The longest postponement, and so the range of due times that a recall searches.
+pub const SURPLUS_DELAY_MAX: Duration = Duration::from_mins(5);
+
+/// The recent calls of one provider, and the schedule of its surplus.
+#[derive(Debug, Default)]
+pub(super) struct Throughput {
+    durations: VecDeque<Duration>,
+    total: Duration,
+    last_success: Monotonic,
+    /// Until when claims wait for the first answer of this measurement.
+    awaited_until: Option<Monotonic>,
+    /// When the provider will have time for the next surplus row.
+    next_turn: Monotonic,
+    /// The due time of the latest surplus rows. Rows share it, so that one statement can update them all.
+    step: Monotonic,
+    /// The interval between two calls that the end of the schedule assumes.
+    assumed_interval: Duration,
+    /// Whether a recall has found the last surplus row. At first, the table may have those of an earlier relay.
+    is_all_recalled: bool,
+}
+
+/// A request to make the rows due that were postponed the longest for one provider.
+#[derive(Debug)]
+pub struct Recall {
+    destination: DestinationName,
+    /// The `last_error` of these rows.
+    pub reason: String,
+    /// The maximum number of rows.
+    pub rows: u32,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum RecallState {
+    /// The relay's caller has not offered recalls.
+    Impossible,
+    Ready,
+    Running,
+    /// The rows are due, and no claim has ended since.
+    Unclaimed,
+}
+
+impl Throughput {
+    fn average(&self) -> Option<Duration> {
+        self.total.checked_div(u32::try_from(self.durations.len()).ok()?)
+    }
+
+    fn record(&mut self, now: Monotonic, duration: Duration) {
+        if self.durations.len() == SAMPLES {
+            self.total -= self.durations.pop_front().unwrap_or_default();
+        }
+        self.durations.push_back(duration);
+        self.total += duration;
+        self.last_success = now;
+    }
+
+    pub(super) fn expire(&mut self, now: Monotonic) {
+        if self.average().is_some_and(|average| now.since(self.last_success) > SILENCE + 2 * average) {
+            self.durations.clear();
+            self.total = Duration::ZERO;
+        }
+    }
+
+    /// Returns the delay of the next surplus row. The rows in the relay's queue last for the time `queued`.
+    fn schedule(&mut self, now: Monotonic, interval: Duration, queued: Duration) -> Duration {
+        self.assumed_interval = interval;
+        self.is_all_recalled = false;
+        let turn = self.next_turn.max(now.plus(queued / 2)).min(now.plus(SURPLUS_DELAY_MAX));
+        if turn.since(self.step) >= queued / 4 {
+            self.step = turn;
+        }
+        self.next_turn = turn.plus(interval);
+        self.step.since(now)
+    }
+}
+
+impl<D: RandomSource> Relay<D> {
+    /// Records a successful publish, if its destination is a provider.
+    pub(super) fn measure_call(&mut self, now: Monotonic, name: &DestinationName, started: Monotonic) {
+        if self.is_provider(name) {
+            let throughput = &mut self.destination(name).throughput;
+            throughput.record(now, now.since(started));
+            if throughput.awaited_until.take().is_some() {
+                self.wake(now);
+            }
+        }
+    }
+
+    /// Returns the time between two calls of a working provider whose window is full.
+    fn call_interval(&self, name: &DestinationName) -> Option<Duration> {
+        let destination = &self.destinations[name];
+        let average = destination.throughput.average()?;
+        let interval = average.checked_div(u32::try_from(self.routes.limits(name)?.window).ok()?)?;
+        let is_working =
+            destination.circuit.is_healthy() && destination.provider.backlog_circuit.is_healthy();
+        (is_working && !interval.is_zero()).then_some(interval)
+    }
+
+    /// Returns how many rows may wait for a provider, so that each starts well before its lease is too short.
+    pub(super) fn queue_capacity(&self, name: &DestinationName) -> Option<usize> {
+        let interval = self.call_interval(name)?;
+        let provider = self.routes.limits(name)?;
+        let wait = self.settings.lease.saturating_sub(self.lease_needed(provider.deadline)) * 3 / 4;
+        Some(usize::try_from(wait.as_nanos() / interval.as_nanos()).ok()?.max(provider.window))
+    }
+
+    /// Returns how many rows a claim may add, if the only destination is a measured provider. Its queue is refilled
+    /// once it is half empty.
+    pub(super) fn room_of_only_provider(&self) -> Option<u32> {
+        let (name, destination) =
+            self.destinations.first_key_value().filter(|_| self.destinations.len() == 1)?;
+        let capacity = self.queue_capacity(name)?;
+        let waiting = destination.waiting.len();
+        u32::try_from(if waiting > capacity / 2 { 0 } else { capacity - waiting }).ok()
+    }
+
+    /// Returns the delay of a surplus row. `None` if the destination has no measurement, or a recall is impossible.
+    pub(super) fn surplus_delay(&mut self, now: Monotonic, name: &DestinationName) -> Option<Duration> {
+        if self.recall == RecallState::Impossible || !self.is_provider(name) {
+            return None;
+        }
+        let interval = self.call_interval(name);
+        let destination = self.destination(name);
+        if destination.throughput.durations.is_empty() {
+            // Otherwise claims would pass through the whole backlog before its schedule is known.
+            let until = *destination.throughput.awaited_until.get_or_insert(now.plus(FIRST_ANSWER_WAIT));
+            self.claim_due = self.claim_due.max(until);
+            return None;
+        }
+        let interval = interval?;
+        let queued = interval.saturating_mul(u32::try_from(destination.waiting.len()).ok()?);
+        Some(destination.throughput.schedule(now, interval, queued))
+    }
+
+    /// Returns a recall that fills half of a provider's queue, if that queue is nearly empty.
+    fn needed_recall(&self, name: &DestinationName) -> Option<Recall> {
+        let destination = &self.destinations[name];
+        if destination.throughput.is_all_recalled || !destination.takes_rows() {
+            return None;
+        }
+        let batch_rows = self.sizes().batch_rows.min(self.claim_limit.rows);
+        let capacity = self.queue_capacity(name)?.min(batch_rows as usize);
+        let rows = u32::try_from(capacity.div_ceil(2)).ok()?;
+        (destination.waiting.len() <= capacity / 4).then(|| Recall {
+            destination: name.clone(),
+            reason: FailureReason::surplus_of(name.as_str()),
+            rows,
+        })
+    }
+}
+
+/// Returns the recall that the caller should run now, and then pass to [`finish_recall`]. A relay postpones rows by a
+/// provider's speed only after the first call of this function.
+pub fn poll_recall<D: RandomSource>(relay: &mut Relay<D>) -> Option<Recall> {
+    match relay.recall {
+        RecallState::Impossible | RecallState::Ready => relay.recall = RecallState::Ready,
+        RecallState::Running | RecallState::Unclaimed => return None,
+    }
+    // Recalled rows would only wait behind those that are already due.
+    if relay.backlog || relay.destinations.len() == 1 || relay.phase != Phase::Running {
+        return None;
+    }
+    let recall = relay.destinations.keys().find_map(|name| relay.needed_recall(name))?;
+    relay.recall = RecallState::Running;
+    Some(recall)
+}
+
+/// Records that a recall has made `rows` rows due. Pass [`Input::Wakeup`](super::Input::Wakeup) next.
+pub fn finish_recall<D: RandomSource>(relay: &mut Relay<D>, recall: &Recall, rows: u32) {
+    relay.recall = RecallState::Unclaimed;
+    let throughput = &mut relay.destination(&recall.destination).throughput;
+    throughput.is_all_recalled = rows < recall.rows;
+    let freed =
+        if throughput.is_all_recalled { SURPLUS_DELAY_MAX } else { throughput.assumed_interval * rows };
+    throughput.next_turn = throughput.next_turn.minus(freed);
+    throughput.step = throughput.step.min(throughput.next_turn);
+}

@@ -1,0 +1,128 @@
+//! The backlog of a slow HTTP provider drains at the provider's speed, with few row updates.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use consign_core::internal::{finish_recall, poll_recall};
+use consign_core::relay::{Input, RelaySettings};
+use consign_core::route::{DestinationName, Limits};
+use consign_core::settle::{Settled, Transition};
+use consign_core::time::Monotonic;
+
+use crate::harness::{Harness, confirmed, millis, routes, row, seconds};
+
+const EVENTS: usize = 6000;
+const LIMITS: Limits = Limits { window: 8, deadline: Duration::from_secs(15) };
+/// The id of an event for the destination `b`. It sorts behind the backlog.
+const URGENT: &str = "urgent";
+
+/// A relay, and a table with a backlog for the provider `a`.
+struct Backlog {
+    harness: Harness,
+    /// The due time and id of each NEW row.
+    table: BTreeSet<(Monotonic, String)>,
+    sent: BTreeSet<String>,
+    updates: usize,
+}
+
+impl Backlog {
+    fn new(destinations: &[&str]) -> Self {
+        let mut harness = Harness::new(RelaySettings::default(), destinations);
+        let routes = routes(destinations).with_limits(DestinationName::new("a"), LIMITS);
+        harness.feed(Input::Reconfigure(Box::default(), routes));
+        let table = (0..EVENTS).map(|number| (harness.now, format!("e{number}"))).collect();
+        Self { harness, table, sent: BTreeSet::new(), updates: 0 }
+    }
+
+    /// Runs for `span`, during which each call takes `latency`.
+    fn run(&mut self, span: Duration, latency: Duration) {
+        let until = self.harness.now.plus(span);
+        while self.harness.now < until {
+            self.answer_as_store();
+            let harness = &mut self.harness;
+            harness.pass(millis(10));
+            let latest = harness.now.plus(LIMITS.deadline).minus(latency);
+            let ended: Vec<_> = harness
+                .in_flight
+                .extract_if(.., |call| call.publish.deadline <= latest || call.event() == URGENT)
+                .collect();
+            for call in ended {
+                harness.feed(Input::Outcome(call.id, confirmed()));
+            }
+        }
+    }
+
+    fn answer_as_store(&mut self) {
+        let Self { harness, table, sent, updates } = self;
+        let now = harness.now;
+        if let Some(recall) = poll_recall(&mut harness.relay) {
+            let rows =
+                table.iter().rev().take(recall.rows as usize).take_while(|(due, _)| *due > now).count();
+            for _ in 0..rows {
+                let (_, id) = table.pop_last().unwrap();
+                table.insert((now, id));
+            }
+            *updates += rows;
+            finish_recall(&mut harness.relay, &recall, rows.try_into().unwrap());
+            harness.feed(Input::Wakeup);
+        }
+        if let Some(limit) = harness.claims.front().map(|request| request.limit as usize) {
+            let due = table.iter().take(limit).take_while(|(due, _)| *due <= now).count();
+            *updates += due;
+            let ids = (0..due).map(|_| table.pop_first().unwrap().1);
+            let rows = ids.map(|id| row(&id, if id == URGENT { "b" } else { "a" }));
+            if due == limit {
+                harness.claimed_of_more(rows);
+            } else {
+                harness.claimed(rows);
+            }
+        }
+        while !harness.settles.is_empty() {
+            for (id, to) in harness.settling() {
+                *updates += 1;
+                if let Transition::Release { delay, .. } = to {
+                    table.insert((now.plus(delay), id));
+                } else {
+                    sent.insert(id);
+                }
+            }
+            harness.settled(Settled::Applied);
+        }
+    }
+}
+
+#[test]
+fn a_slow_provider_stays_busy_and_its_rows_are_rarely_rewritten() {
+    for (destinations, updates_max) in [(&["a"][..], 3), (&["a", "b"], 5)] {
+        let mut backlog = Backlog::new(destinations);
+
+        // The provider takes 40 events a second.
+        backlog.run(seconds(151), millis(200));
+
+        assert_eq!(backlog.sent.len(), EVENTS, "{destinations:?}");
+        assert!(backlog.updates <= updates_max * EVENTS, "{destinations:?}: {}", backlog.updates);
+    }
+}
+
+#[test]
+fn the_surplus_is_recalled_when_the_provider_becomes_faster() {
+    let mut backlog = Backlog::new(&["a", "b"]);
+    backlog.run(seconds(20), millis(500));
+
+    backlog.run(seconds(20), millis(20));
+
+    assert_eq!(backlog.sent.len(), EVENTS);
+    assert!(backlog.updates <= 5 * EVENTS, "{}", backlog.updates);
+}
+
+#[test]
+fn an_event_for_another_destination_overtakes_the_backlog() {
+    for latency in [millis(200), seconds(14)] {
+        let mut backlog = Backlog::new(&["a", "b"]);
+        backlog.table.insert((backlog.harness.now, URGENT.into()));
+
+        backlog.run(seconds(2), latency);
+
+        assert!(backlog.sent.contains(URGENT), "{latency:?}");
+    }
+}
