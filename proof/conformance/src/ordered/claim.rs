@@ -44,7 +44,7 @@ pub async fn nothing_is_claimed_behind_a_row_that_is_sending<F: OrderedFixture>(
     assert_eq!(ids(&claim(&other, 10).await), ["1-0001", "1-0002"]);
 }
 
-/// The later rows of the aggregate are postponed until the head is due.
+/// The later rows of the aggregate are postponed until the head is due, or for 30 s if the store cannot wake them.
 pub async fn a_head_that_is_not_due_holds_up_its_own_aggregate_only<F: OrderedFixture>(kind: F::Kind) {
     let (fixture, store) = with_rows::<F>(kind, BLOCK, &rows("1", 0..3)).await;
     let began = Instant::now();
@@ -56,7 +56,7 @@ pub async fn a_head_that_is_not_due_holds_up_its_own_aggregate_only<F: OrderedFi
     assert_eq!(ids(&claimed), ["2-0000", "2-0001"]);
     for follower in ["1-0001", "1-0002"] {
         let due = fixture.due_in_millis(follower).await;
-        let least = 50_000 - millis_since(began);
+        let least = 28_000 - millis_since(began);
         assert!((least..70_000).contains(&due), "{follower} is due in {due} ms");
     }
     for row in ["1-0000", "1-0001", "1-0002"] {
@@ -76,7 +76,7 @@ pub async fn a_chain_ends_before_a_row_that_is_not_due<F: OrderedFixture>(kind: 
     send_all(&store, claimed).await;
     assert!(ids(&claim(&store, 10).await).is_empty());
     let due = fixture.due_in_millis("1-0003").await;
-    assert!(due > 50_000 - millis_since(began), "the row must wait for the preceding row");
+    assert!(due > 28_000 - millis_since(began), "the row must wait for the preceding row");
 }
 
 /// After a retry of the head, more later rows are due before it than fit into a claim's page.

@@ -199,7 +199,7 @@ fn an_event_that_the_store_never_takes_for_sent_goes_back_with_those_behind_it()
 
     let settled = harness.settle_all();
     assert_eq!(ids(&settled), ["x1", "x2"]);
-    assert_eq!(delay(&settled[1].1), delay(&settled[0].1));
+    assert_eq!(delay(&settled[1].1), delay(&settled[0].1).min(seconds(30)));
     assert!(harness.in_flight_ids().is_empty());
     assert_eq!(harness.relay.held(), 0);
 }

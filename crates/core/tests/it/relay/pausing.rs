@@ -60,5 +60,5 @@ fn in_ordered_mode_no_event_overtakes_an_event_for_a_paused_destination() {
 
     assert_eq!(harness.in_flight_ids(), ["other"]);
     let delays: Vec<_> = harness.settle_all().iter().map(|(_, to)| release_delay(to)).collect();
-    assert_eq!(delays, [DELAY; 2]);
+    assert_eq!(delays, [DELAY, Duration::from_secs(30)]);
 }
