@@ -302,9 +302,8 @@ where
                 outbox,
                 way = route_name(route).replace(SPACE_IN_ROUTE_KEY, " "),
                 why = without_body(why),
-                "route paused because events of many aggregates are failing; one event at a time is retried, \
-                 and publishing resumes automatically once you fix the destination or the route; see \
-                 `consign status`"
+                "route paused because {}; see `consign status`",
+                pause_explanation(why)
             ),
             Report::Unreadable(id, why) => tracing::error!(
                 outbox,
@@ -362,6 +361,16 @@ where
                 tracing::warn!(outbox, unit = what, %error, "database operation failed; retrying");
             }
         }
+    }
+}
+
+fn pause_explanation(why: &str) -> &'static str {
+    if matches!(FailureReason::parse(why), FailureReason::RouteRefused(_)) {
+        "the broker refuses its events; they are sent as fast as the queues of this route key accept them, so check \
+         those queues and their consumers"
+    } else {
+        "events of many aggregates are failing; one event at a time is retried, and publishing resumes automatically \
+         once you fix the destination or the route"
     }
 }
 

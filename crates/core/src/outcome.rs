@@ -57,6 +57,14 @@ pub enum Outcome {
     },
 }
 
+impl Outcome {
+    /// Returns the reason if only the event's route has refused it. A requested delay concerns the whole destination.
+    pub(crate) fn route_refusal(&self) -> Option<&str> {
+        let Self::Refused { reason, retry_after: None } = self else { return None };
+        matches!(FailureReason::parse(reason), FailureReason::RouteRefused(_)).then_some(reason)
+    }
+}
+
 /// Evidence that a destination accepted a message. Each variant needs data that only a confirmation carries.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Proof {

@@ -35,6 +35,7 @@ mod sizing;
 mod stagger;
 mod stall;
 mod sweeper;
+mod throttle;
 pub(crate) mod throughput;
 mod unreadable;
 

@@ -32,7 +32,9 @@ pub(super) fn outcome(
             tag: DeliveryTag(tag),
         }),
         Verdict::Returned { code, text } => Outcome::Unroutable { code, text },
-        Verdict::Nacked => refused("the broker rejected the message (basic.nack)".to_owned()),
+        Verdict::Nacked => {
+            refused(FailureReason::RouteRefused("a queue is full or unavailable (basic.nack)").into())
+        }
         Verdict::NotSent { reason: NotSent::Invalid(reason) } => Outcome::Rejected { reason },
         Verdict::NotSent { reason: NotSent::Unavailable(reason) } => refused(reason),
         Verdict::TimedOut { .. } => Outcome::Unknown(UnknownReason::ConfirmTimedOut),

@@ -76,16 +76,19 @@ async fn relays_with_different_pending_settings_are_reported_until_they_agree() 
     );
 }
 
-/// Writes a config that publishes the table of [`deploy`] in order, to a queue with room for one message.
+/// Writes a config that publishes the table of [`deploy`] in order. Events of the type `T` go to a queue with room for
+/// one message, and those of the type `Other` to a queue without a limit.
 fn write_rabbitmq_config(deployment: &Deployment, url: &str) -> PathBuf {
     let queue = deployment.queue_name("audit");
+    let other = deployment.queue_name("points");
     let text = format!(
         "{}[destination.main]\ntype = 'rabbitmq'\nurl = '{url}'\nexchange = {{ name = '{}' }}\n\
-         queue = [{{ name = '{queue}', type = 'classic', bindings = ['#'], max_length = 1, overflow = 'reject-publish' }}]\n\
+         queue = [{{ name = '{queue}', type = 'classic', bindings = ['T'], max_length = 1, overflow = 'reject-publish' }},\n\
+         {{ name = '{other}', type = 'classic', bindings = ['Other'] }}]\n\
          [[route]]\nevent_type = '*'\ndestination = 'main'\n\
          [[outbox]]\nid_prefix = 'e-'\ntable = 'retry'\n\
          [outbox.source]\ntable = 'outbox'\npending.sent_at = 'NULL'\nsent.sent_at = 'NOW'\n\
-         columns = {{ event_id = 'id', event_type = 'type', sequence = 'id' }}\n",
+         columns = {{ event_id = 'id', event_type = 'type', aggregate_id = 'service', sequence = 'id' }}\n",
         base_config(&deployment.store_url()),
         deployment.name
     );
@@ -104,7 +107,10 @@ async fn rows_that_a_full_queue_refuses_wait_in_their_table_and_are_reported() {
 
     let relay = Child::start("relay", &config, &[]);
 
-    assert_contains(&until_problem(&config, "source-rows-waiting").await, &["e-2", "nack"]);
+    assert_contains(
+        &until_problem(&config, "source-rows-waiting").await,
+        &["e-2", "nack", r#"route key "T""#],
+    );
     assert_eq!(deployment.number("SELECT COUNT(*) FROM retry").await, 0);
     let client = RabbitMqClient::open(Broker::RabbitMq).await;
     assert_eq!(client.take(&queue).await.unwrap().id, "e-1");
@@ -112,6 +118,27 @@ async fn rows_that_a_full_queue_refuses_wait_in_their_table_and_are_reported() {
     assert_eq!(client.take(&queue).await.unwrap().id, "e-2");
     until_no_problem(&config).await;
     drain(relay).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL and RabbitMQ"]
+async fn a_backlog_for_a_full_queue_does_not_hold_up_another_queue() {
+    let deployment = deploy(Database::Postgres).await.with_broker(Broker::RabbitMq);
+    let config = write_rabbitmq_config(&deployment, &Broker::RabbitMq.url());
+    deployment
+        .run(
+            "INSERT INTO outbox (id, service, type, payload)
+             SELECT n, n, CASE n WHEN 1001 THEN 'Other' ELSE 'T' END, '{}' FROM generate_series(1, 1001) n",
+        )
+        .await;
+
+    let relay = Child::start("relay", &config, &[]);
+
+    deployment.until(WAIT_LIMIT, "SELECT COUNT(sent_at) FROM outbox WHERE type = 'Other'", 1).await;
+    drain(relay).await;
+    let client = RabbitMqClient::open(Broker::RabbitMq).await;
+    assert_eq!(client.take(&deployment.queue_name("points")).await.unwrap().id, "e-1001");
+    assert_eq!(deployment.number("SELECT COUNT(sent_at) FROM outbox WHERE type = 'T'").await, 1);
 }
 
 #[tokio::test(flavor = "multi_thread")]

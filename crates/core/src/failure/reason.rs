@@ -8,6 +8,7 @@ const PAUSED: &str = "paused by an operator: ";
 const ANSWERED: &str = "the provider answered ";
 const HANDLER_FAILED: &str = "the handler failed with status ";
 const PARTITION_UNAVAILABLE: &str = "a partition is unavailable: ";
+const ROUTE_REFUSED: &str = "the route refuses events: ";
 const UNROUTABLE: &str = "unroutable: ";
 const UNKNOWN: &str = "unknown: ";
 const ROUTE_OPEN: &str = "the route's circuit breaker is open because events of many aggregates failed: ";
@@ -66,6 +67,9 @@ pub enum FailureReason<'a> {
     },
     /// Any other text.
     Other(&'a str),
+    /// The queue behind the event's route key takes no events for now. If a destination refuses an event with this
+    /// reason, the relay slows down only that route.
+    RouteRefused(&'a str),
 }
 
 impl<'a> FailureReason<'a> {
@@ -87,6 +91,7 @@ impl<'a> FailureReason<'a> {
             .or_else(|| after(ANSWERED).map(Self::Answered))
             .or_else(|| after(HANDLER_FAILED).map(Self::HandlerFailed))
             .or_else(|| after(PARTITION_UNAVAILABLE).map(Self::PartitionUnavailable))
+            .or_else(|| after(ROUTE_REFUSED).map(Self::RouteRefused))
             .or_else(|| after(UNROUTABLE).map(Self::Unroutable))
             .or_else(|| after(UNKNOWN).map(Self::Unknown))
             .or_else(|| after(ROUTE_OPEN).map(Self::RouteOpen))
@@ -155,6 +160,7 @@ impl fmt::Display for FailureReason<'_> {
             Self::Answered(answer) => write!(formatter, "{ANSWERED}{answer}"),
             Self::HandlerFailed(answer) => write!(formatter, "{HANDLER_FAILED}{answer}"),
             Self::PartitionUnavailable(cause) => write!(formatter, "{PARTITION_UNAVAILABLE}{cause}"),
+            Self::RouteRefused(cause) => write!(formatter, "{ROUTE_REFUSED}{cause}"),
             Self::Unroutable(cause) => write!(formatter, "{UNROUTABLE}{cause}"),
             Self::Unknown(cause) => write!(formatter, "{UNKNOWN}{cause}"),
             Self::RouteOpen(cause) => write!(formatter, "{ROUTE_OPEN}{cause}"),
@@ -191,6 +197,7 @@ mod tests {
             Answered,
             HandlerFailed,
             PartitionUnavailable,
+            RouteRefused,
             Unroutable,
             Unknown,
             RouteOpen,

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use crate::failure::FailureReason;
 use crate::lease::{Claim, Pending, PublishId};
+use crate::outcome::Outcome;
 use crate::ports::PublishMode;
 use crate::route::Route;
 use crate::settle::Settlement;
@@ -14,6 +15,7 @@ use super::circuit::Circuit;
 use super::provider_state::{Call, Group, ProviderState};
 use super::stagger::Stagger;
 use super::stall::Stall;
+use super::throttle::{Flow, Throttle};
 use super::throughput::Throughput;
 
 const UNAVAILABLE: &str = "the destination is unavailable";
@@ -36,6 +38,8 @@ pub(super) struct DestinationState {
     pub(super) paused: Option<Duration>,
     /// The rows that wait for this destination in a source table.
     pub(super) stall: Stall,
+    /// Set while some route has recently refused an event.
+    pub(super) throttle: Option<Throttle>,
     quarantined: usize,
     stagger: Stagger,
 }
@@ -68,6 +72,7 @@ impl DestinationState {
             in_flight_weight: 0,
             paused: None,
             stall: Stall::default(),
+            throttle: None,
             quarantined: 0,
             stagger: Stagger::default(),
         }
@@ -114,6 +119,36 @@ impl DestinationState {
             }
         }
         held_back
+    }
+
+    /// Returns whether the row's route takes it now.
+    pub(super) fn flow(&self, now: Monotonic, claim: &Claim, route: &Route) -> Flow {
+        let Some(throttle) = &self.throttle else { return Flow::Publish };
+        // The probe belongs to the rows that have waited in the source table, or later rows would take every free place.
+        let waiting_since = self.stall.awaits_route_since().filter(|_| claim.lease.is_in_sequence);
+        if waiting_since.is_some_and(|since| throttle.probe_became_due(since, now, claim.event(), route)) {
+            return Flow::PausedUntil(now);
+        }
+        throttle.flow(now, claim.event(), route, self.in_flight.values())
+    }
+
+    /// Adapts the flow on the route of a publish to its outcome.
+    pub(super) fn update_throttle(&mut self, now: Monotonic, publish: &InFlight, outcome: &Outcome) {
+        self.throttle.take_if(|throttle| throttle.is_outdated(now));
+        if let Some(cause) = outcome.route_refusal() {
+            self.throttle.get_or_insert_with(|| Throttle::new(now)).record_refusal(now, publish, cause);
+        } else if let Some(throttle) = &mut self.throttle {
+            if matches!(outcome, Outcome::Confirmed(_)) {
+                throttle.record_success(now, publish);
+            } else {
+                throttle.record_other_failure(publish);
+            }
+        }
+    }
+
+    /// Returns the `last_error` of a row whose route refuses events.
+    pub(super) fn refusal_reason(&self, route: &Route) -> String {
+        self.throttle.as_ref().map(|throttle| throttle.reason(route)).unwrap_or_default()
     }
 
     pub(super) fn circuit_of(&mut self, group: Group) -> &mut Circuit {
@@ -170,6 +205,9 @@ impl DestinationState {
             for publish in self.in_flight.values_mut() {
                 publish.overlapped = true;
             }
+        }
+        if let Some(throttle) = &mut self.throttle {
+            throttle.record_start(&pending.event, &route);
         }
         self.in_flight_weight += weight;
         self.quarantined += usize::from(mode == PublishMode::Quarantine);

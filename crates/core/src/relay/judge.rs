@@ -2,7 +2,7 @@
 //!
 //! A failure counts only if the destination was healthy at the time, so even a long outage dead-letters
 //! nothing. A row is dead-lettered only if it fails again after another event succeeded on the same route
-//! (`route_circuit.rs`). `provider_judge.rs` handles failed HTTP calls.
+//! (`route_circuit.rs`). `provider_judge.rs` handles failed HTTP calls, and `throttle.rs` slows down a route that refuses.
 
 use std::time::Duration;
 
@@ -16,11 +16,13 @@ use crate::retry::{RetryPolicy, UnroutablePolicy, exhausted_reason};
 use crate::route::DestinationName;
 use crate::safeguard::{Safeguard, is_enabled};
 use crate::settle::Transition;
+use crate::source::SourceSafeguard;
 use crate::time::{Monotonic, RandomSource};
 
 use super::circuit::granted;
 use super::destination::InFlight;
 use super::provider_judge::{Failure, IN_DOUBT_POLL, is_explicit, is_final};
+use super::route_circuits::route_scope;
 use super::{Phase, Relay, Report};
 
 /// Delay before retrying an event that was rejected for the first time.
@@ -60,6 +62,7 @@ impl<D: RandomSource> Relay<D> {
     }
 
     fn judge_outcome(&mut self, now: Monotonic, publish: InFlight, name: &DestinationName, outcome: Outcome) {
+        self.destination(name).update_throttle(now, &publish, &outcome);
         match outcome {
             Outcome::Confirmed(proof) => {
                 self.measure_call(now, name, publish.started);
@@ -117,6 +120,11 @@ impl<D: RandomSource> Relay<D> {
             Outcome::Refused { reason, .. } if is_partition_failure(&reason) => {
                 self.totals.refused += 1;
                 self.wait_for_partition(now, publish, name, reason);
+            }
+            Outcome::Refused { .. }
+                if outcome.route_refusal().is_some() && SourceSafeguard::RefusalIsPerRoute.is_enabled() =>
+            {
+                self.wait_for_route(now, publish, name);
             }
             Outcome::Refused { reason, retry_after } => {
                 self.totals.refused += 1;
@@ -242,6 +250,19 @@ impl<D: RandomSource> Relay<D> {
         // Whole seconds, because the store updates rows with equal delays in one statement.
         let delay = Duration::from_secs(destination.return_delay(now, PARTITION_RETRY).as_secs())
             .max(PARTITION_RETRY);
+        self.push_settlement(now, publish.pending.settle(Transition::Release { delay, why }));
+    }
+
+    /// Releases a row that its route has refused. The destination has answered, so its other routes go on.
+    fn wait_for_route(&mut self, now: Monotonic, publish: InFlight, name: &DestinationName) {
+        self.totals.refused += 1;
+        self.record_response(now, name);
+        let why = self.destination(name).refusal_reason(&publish.route);
+        let event_type = &publish.pending.event.event_type;
+        if self.log_limiter.should_log(now, Some(name), event_type) {
+            self.report(Report::Paused(route_scope(name, event_type, &publish.route.key), why.clone()));
+        }
+        let delay = self.refused_delay(&publish.pending, name);
         self.push_settlement(now, publish.pending.settle(Transition::Release { delay, why }));
     }
 

@@ -2,7 +2,8 @@
 //!
 //! A publish starts only if the destination's *window* (its limit on publishes in flight) has room, the
 //! circuit breakers of the destination and the route allow it, and enough of the lease remains. A full window
-//! makes the row wait. In the other cases it is released, so that it can be claimed again later.
+//! makes the row wait. In the other cases it is released, so that it can be claimed again later. A route that has
+//! refused events also has a window and pauses of its own (`throttle.rs`).
 //!
 //! A suspected poison message is published in *quarantine*: alone, so that a failure can be attributed to it.
 
@@ -20,6 +21,7 @@ use super::circuit::Admission;
 use super::provider_state::{Call, Group};
 use super::rewind::behind;
 use super::route_circuit::ROW_WAIT;
+use super::throttle::{Flow, row_delay};
 use super::{Command, Relay, Report};
 
 impl<D: RandomSource> Relay<D> {
@@ -76,7 +78,7 @@ impl<D: RandomSource> Relay<D> {
             let window = self.settings.window;
             let window_bytes = self.settings.window_bytes;
             let destination = self.destination(name);
-            let Some((claim, _)) = destination.waiting.front() else { return };
+            let Some((claim, route)) = destination.waiting.front() else { return };
             let too_many = destination.in_flight.len() >= window && is_enabled(Safeguard::Window);
             let too_large = !destination.in_flight.is_empty()
                 && destination.in_flight_weight + claim.weight() > window_bytes;
@@ -90,9 +92,19 @@ impl<D: RandomSource> Relay<D> {
             if held_back || (full && admission == Admission::Full) {
                 return;
             }
+            let is_admitted = !matches!(admission, Admission::Wait(_));
+            let is_behind = is_admitted && destination.holds_back(claim, route);
+            let flow = (is_admitted && !is_behind).then(|| destination.flow(now, claim, route));
+            if flow == Some(Flow::AwaitOutcome) {
+                return;
+            }
             let Some((claim, route)) = destination.dequeue() else { return };
-            if destination.holds_back(&claim, &route) && !matches!(admission, Admission::Wait(_)) {
+            if is_behind {
                 self.push_settlement(now, behind(claim));
+            } else if let Some(Flow::PausedUntil(until)) = flow {
+                let why = destination.refusal_reason(&route);
+                let delay = self.stagger(now, row_delay(until.since(now)));
+                self.push_settlement(now, claim.release(delay, why));
             } else {
                 self.start(now, claim, route, PublishMode::Window);
             }

@@ -16,7 +16,8 @@ pub enum Report {
     /// A destination did not accept an event, and the event may be the cause. It is retried, and becomes a dead letter if it
     /// keeps failing while others succeed. Reported once a minute for each destination and event type.
     Accused(EventId, DestinationName, String),
-    /// The named route's circuit is open, because many aggregates failed on it. Reported once a minute.
+    /// The named route's circuit is open, because many aggregates failed on it, or the route refuses events.
+    /// Reported once a minute.
     Paused(String, String),
     /// The named route's circuit closed.
     Resumed(String),

@@ -92,7 +92,7 @@ impl<D: RandomSource> Relay<D> {
         settlement.is_returned = match route.filter(stalls) {
             _ if matches!(reason, FailureReason::RouteOpen(_)) => false,
             Some(route) if is_unstarted || self.keeps_place(now, &route.destination) => {
-                self.stall_behind(now, &event, &route, settlement.trial(), is_behind);
+                self.stall_behind(now, &event, &route, settlement.trial(), reason);
                 true
             }
             Some(route) => {
@@ -123,14 +123,29 @@ impl<D: RandomSource> Relay<D> {
         }
     }
 
-    fn stall_behind(&mut self, now: Monotonic, event: &Event, route: &Route, trial: Trial, is_behind: bool) {
+    fn stall_behind(
+        &mut self,
+        now: Monotonic,
+        event: &Event,
+        route: &Route,
+        trial: Trial,
+        reason: FailureReason<'_>,
+    ) {
         self.rewind.returned_rows += 1;
         // The leader lists the returned rows in each read, unless it can leave out their types.
         let starves_others = self.rewind.returned_rows > LISTED_MAX && self.destinations.len() > 1;
-        let DestinationState { stall, circuit, .. } = self.destination(&route.destination);
+        let DestinationState { stall, circuit, throttle, .. } = self.destination(&route.destination);
+        let is_refused =
+            matches!(reason, FailureReason::RouteRefused(_)) && SourceSafeguard::PauseStallsLane.is_enabled();
+        if is_refused {
+            let until = throttle.as_ref().and_then(|throttle| throttle.paused_until(now, event, route));
+            stall.await_route(now, event, route, trial, until.unwrap_or(now));
+        }
         match trial {
             Trial::Tried => stall.stall_lane(now, event, route, circuit.probe_at()),
-            Trial::Untried if is_behind => stall.record_waiting(now, event),
+            Trial::Untried if is_refused || reason == FailureReason::BehindEarlierEvent => {
+                stall.record_waiting(now, event);
+            }
             Trial::Untried => stall.stall_all(now, event),
         }
         if starves_others && stall.is_total() {
@@ -140,6 +155,10 @@ impl<D: RandomSource> Relay<D> {
 
     /// Rewinds if stalled rows are due, as soon as the leader knows all rows that must wait.
     pub(super) fn rewind(&mut self, now: Monotonic) {
+        let can_read_on = self.backlog && self.rewind.returned_rows <= LISTED_MAX;
+        for DestinationState { stall, circuit, .. } in self.destinations.values_mut() {
+            stall.record_reading(now, can_read_on && circuit.is_healthy());
+        }
         self.rewind.is_pending |= self.chains.has_stalled_aggregates()
             || self.destinations.values().any(|destination| destination.is_stall_due(now));
         if !self.rewind.is_pending || self.claiming {

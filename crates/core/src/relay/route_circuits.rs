@@ -55,6 +55,11 @@ fn may_seem_open(failure: &SystemicFailure) -> bool {
     failure.succeeded.is_none_or(|ago| ago + CLOSE > failure.since)
 }
 
+/// Returns a route's name for the table of systemic failures and for the log.
+pub(super) fn route_scope(destination: &DestinationName, event_type: &str, key: &str) -> String {
+    scope(&format!("{destination} {event_type} {}", key.replace(' ', crate::internal::SPACE_IN_ROUTE_KEY)))
+}
+
 impl RouteCircuits {
     pub(super) fn new(now: Monotonic) -> Self {
         Self {
@@ -89,11 +94,8 @@ impl RouteCircuits {
             if circuits.len() >= ROUTES_MAX {
                 circuits.retain(|_, circuit| circuit.open.is_some());
             }
-            let mut circuit = RouteCircuit::new(scope(&format!(
-                "{destination} {} {}",
-                event.event_type,
-                routes.address(event).replace(' ', crate::internal::SPACE_IN_ROUTE_KEY)
-            )));
+            let mut circuit =
+                RouteCircuit::new(route_scope(destination, &event.event_type, &routes.address(event)));
             let (asked_at, shared) = &self.shared;
             if let Some(failure) = shared.get(&circuit.scope) {
                 circuit.merge(*asked_at, *asked_at, Some(failure));

@@ -1,7 +1,7 @@
 //! The rows of a source table that wait for one destination, in the default mode. `rewind.rs` has the overview.
 //!
 //! A failed publish stalls its *lane*: the events with its aggregate id, or without one, those with its route key. An
-//! unavailable or paused destination stalls all lanes.
+//! unavailable or paused destination stalls all lanes. A row of a route that `throttle.rs` has paused stalls its lane too.
 //!
 //! An event that keeps failing while others succeed is the cause of its own failure, and must not hold its lane for
 //! ever. The stall then *yields*: failed rows go to the retry table, as those of a table without an order do.
@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use crate::event::{Event, EventId};
 use crate::route::Route;
+use crate::settle::Trial;
 use crate::source::SourceSafeguard;
 use crate::time::Monotonic;
 
@@ -22,6 +23,11 @@ const PAUSE_MIN: Duration = Duration::from_millis(100);
 const PAUSE_MAX: Duration = Duration::from_secs(5);
 /// How long the other lanes get to provide the probe of an open circuit, once the first ones have failed for long.
 const PROBE_HEAD_START: Duration = Duration::from_secs(1);
+/// Rewinds may keep the leader from the end of the table for this long. The next one then waits for that end, for at
+/// most [`PAUSE_MAX`], because healthy rows may lie behind the stalled ones.
+const UNREAD_MAX: Duration = Duration::from_secs(2);
+/// The shortest pause between rewinds for refusing routes grows up to this, however many such routes there are.
+const ROUTE_PAUSE_FLOOR_MAX: Duration = Duration::from_secs(1);
 /// Maximum number of event types that reads leave out.
 const TYPES_MAX: usize = 1024;
 
@@ -50,6 +56,12 @@ pub(super) struct Stall {
     lanes: HashSet<String>,
     /// When `lanes` are tried again.
     lanes_until: Monotonic,
+    /// When the first of `lanes` began to wait for a paused route.
+    awaits_route_since: Option<Monotonic>,
+    /// The key of that route, unless the lanes wait for several.
+    awaited_key: Option<String>,
+    /// Since when lanes have stalled without the leader reaching the end of the table.
+    unread_since: Option<Monotonic>,
     series: Option<Series>,
     yields_until: Monotonic,
 }
@@ -102,6 +114,52 @@ impl Stall {
         }
         if let Some(series) = self.series.as_mut().filter(|series| series.first == event.id) {
             series.last_seen = now;
+        }
+    }
+
+    /// Stalls the lane of a row whose route is paused `until` then. The rewind at that time makes the first row the probe.
+    pub(super) fn await_route(
+        &mut self,
+        now: Monotonic,
+        event: &Event,
+        route: &Route,
+        trial: Trial,
+        until: Monotonic,
+    ) {
+        let age = self.series.as_ref().map_or(Duration::ZERO, |series| now.since(series.began));
+        let floor = (age / 4).clamp(PAUSE_MIN, ROUTE_PAUSE_FLOOR_MAX);
+        let until = now.plus(until.since(now).clamp(floor, PAUSE_MAX));
+        self.awaits_route_since.get_or_insert(now);
+        self.awaited_key.take_if(|key| *key != route.key);
+        if self.lanes.is_empty() {
+            self.awaited_key = Some(route.key.clone());
+            self.lanes_until = until;
+        } else if trial == Trial::Tried && self.awaited_key.is_some() && now < self.lanes_until {
+            // This refusal may have paused the route, so that an earlier rewind would publish nothing.
+            self.lanes_until = until;
+        } else {
+            self.lanes_until = self.lanes_until.min(until);
+        }
+        self.lanes.insert(lane(event, route).to_owned());
+    }
+
+    pub(super) const fn awaits_route_since(&self) -> Option<Monotonic> {
+        self.awaits_route_since
+    }
+
+    /// Records whether the leader has further rows to read, which the destination could take.
+    pub(super) fn record_reading(&mut self, now: Monotonic, has_unread_rows: bool) {
+        if !has_unread_rows {
+            self.unread_since = None;
+        } else if self.has_stalled_lanes() {
+            self.unread_since.get_or_insert(now);
+        }
+    }
+
+    fn lanes_due_at(&self) -> Monotonic {
+        match self.unread_since.map(|since| since.plus(UNREAD_MAX)) {
+            Some(overdue) if overdue <= self.lanes_until => self.lanes_until.max(overdue.plus(PAUSE_MAX)),
+            Some(_) | None => self.lanes_until,
         }
     }
 
@@ -161,7 +219,7 @@ impl Stall {
         if self.types.is_some() {
             Some(Monotonic::default())
         } else {
-            self.has_stalled_lanes().then_some(self.lanes_until)
+            self.has_stalled_lanes().then(|| self.lanes_due_at())
         }
     }
 
@@ -170,6 +228,9 @@ impl Stall {
         self.types = None;
         if now >= self.lanes_until || self.yields(now) {
             self.lanes.clear();
+            self.awaits_route_since = None;
+            self.awaited_key = None;
+            self.unread_since.take_if(|since| now.since(*since) >= UNREAD_MAX + PAUSE_MAX);
         }
     }
 }

@@ -1,9 +1,9 @@
-//! The safety checks for source tables, which mutation tests disable one at a time. They are not variants of
-//! [`Safeguard`](crate::safeguard::Safeguard), because that enum is exhaustive.
+//! The safety checks for source tables and refusing routes, which mutation tests disable one at a time. They are not
+//! variants of [`Safeguard`](crate::safeguard::Safeguard), because that enum is exhaustive.
 
 macro_rules! source_safeguards {
     ($($safeguard:ident $name:literal $meaning:literal,)+) => {
-        /// A safety check in the leader of a source table, or in the relay engine's part in its order.
+        /// A safety check in the leader of a source table, or in the relay engine's part in its order and progress.
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
         pub enum SourceSafeguard {
             $(#[doc = $meaning] $safeguard,)+
@@ -36,6 +36,11 @@ source_safeguards! {
     ReceiptsBeforePass "source-receipts-before-pass" "A pass begins only after all receipts are cleared.",
     ReturnedRowFlag "source-returned-row-flag" "A returned row that may have been published is flagged as a duplicate.",
     CrashRecovery "source-crash-recovery" "A row that keeps crashing the leader goes to the retry table.",
+    RefusalIsPerRoute "refusal-is-per-route" "A route's refusal does not open the destination's circuit.",
+    RoutePause "route-pause" "A route that has refused an event is paused.",
+    RouteWindow "route-window" "After its pause, a route gets one event at first.",
+    SetAside "refused-event-set-aside" "A single event that is refused again and again does not pause its route.",
+    PauseStallsLane "source-pause-stalls-lane" "A row of a paused route holds back only its own lane.",
 }
 
 #[cfg(feature = "mutants")]

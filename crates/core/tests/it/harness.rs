@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use consign_core::event::{Aggregate, Event, EventId};
+use consign_core::failure::FailureReason;
 use consign_core::lease::{Claim, ClaimRequest, Publish, PublishId};
 use consign_core::outcome::{ChannelId, DeliveryTag, Outcome, Proof, UnknownReason};
 use consign_core::ports::{Claimed, PublishMode, Readiness, StoreError};
@@ -115,6 +116,10 @@ pub fn rejected(reason: &str) -> Outcome {
 
 pub fn refused() -> Outcome {
     Outcome::Refused { reason: "nack".into(), retry_after: None }
+}
+
+pub fn queue_full() -> Outcome {
+    Outcome::Refused { reason: FailureReason::RouteRefused("nack").into(), retry_after: None }
 }
 
 pub fn timed_out() -> Outcome {

@@ -11,6 +11,7 @@ mod poison;
 mod providers;
 mod publishing;
 mod reconfiguring;
+mod refusals;
 mod rejected_status;
 mod route_circuit;
 mod settling;

@@ -20,7 +20,8 @@ use consign_core::settle::{Settled, Transition};
 use consign_core::time::Monotonic;
 
 use crate::harness::{
-    Harness, channel_closed, confirmed, connection_lost, event, refused, rejected, row, seconds, timed_out,
+    Harness, channel_closed, confirmed, connection_lost, event, millis, queue_full, refused, rejected, row,
+    seconds, timed_out,
 };
 
 const LEASE_TOKEN: u128 = 1;
@@ -156,6 +157,7 @@ impl Source {
 fn a_failed_row_keeps_its_place_unless_it_is_the_cause() {
     let cases = [
         (refused(), "2b 1a 3a", ""),
+        (queue_full(), "1a 2b 3a", ""),
         (timed_out(), "2b 1a 3a", ""),
         (connection_lost(), "2b 1a 3a", ""),
         (rejected("too large"), "2b 3a", "1a"),
@@ -198,6 +200,49 @@ fn a_stall_yields_only_if_others_succeed_for_a_minute() {
 
         assert_eq!(source.transferred.join(" "), transferred, "others succeed for {others_succeed_for} s");
     }
+}
+
+#[test]
+fn frequent_rewinds_do_not_keep_the_leader_from_a_row_behind_the_backlog() {
+    let reason = FailureReason::PartitionUnavailable("no leader").to_string();
+    let mut outcomes = [confirmed(), Outcome::Refused { reason, retry_after: None }].into_iter().cycle();
+    let settings = RelaySettings { batch_rows: 10, window: 1, ..RelaySettings::default() };
+    let mut source = Source::new(settings, Sequence::Serial, "999b");
+    source.pending.extend((100..300).map(|place| &*format!("{place}a").leak()));
+
+    // Each round of the lane `a` sends one row, and a read takes as long as the lane's pause.
+    while source.relay.in_flight_ids() != ["999b"] {
+        if let Some(id) = source.relay.in_flight_ids().first().map(ToString::to_string) {
+            source.relay.complete(&id, outcomes.next().unwrap());
+        } else if !source.relay.settles.is_empty() {
+            source.settle();
+        } else if let Some(request) = source.relay.claims.pop_front() {
+            let claimed = source.claim(&request);
+            source.relay.pass(millis(100));
+            source.relay.feed(Input::Claimed(claimed));
+        } else {
+            source.relay.pass_to_timer();
+        }
+    }
+
+    assert!(source.pending.len() > 150, "only {} rows were left", source.pending.len());
+}
+
+#[test]
+fn the_first_waiting_row_is_the_probe_of_its_paused_route() {
+    let mut source = Source::with_window(1, "1a");
+    source.relay.complete("1a", queue_full());
+    source.relay.wait_for_settle();
+    source.settle();
+    source.pending.insert("2b");
+    let request = source.relay.claim_request();
+    let claimed = source.claim(&request);
+    assert_eq!(claimed.claims.len(), 1, "the read leaves out the waiting row");
+
+    source.relay.pass(seconds(1));
+    source.relay.feed(Input::Claimed(claimed));
+
+    assert_eq!(source.confirm_all(), "1a 2b");
 }
 
 #[test]

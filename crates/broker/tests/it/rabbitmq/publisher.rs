@@ -188,7 +188,7 @@ async fn with_full_queue(server: Server) -> Fixture {
     Fixture::with(server, classic.with("x-max-length", 0).with("x-overflow", "reject-publish")).await
 }
 
-/// RabbitMQ docs, "Queue Length Limit": a full queue sends a nack, which is a failure of the destination.
+/// RabbitMQ docs, "Queue Length Limit": a full queue sends a nack, which is a failure of the route.
 #[tokio::test]
 #[ignore = "needs RabbitMQ"]
 async fn a_publish_to_a_full_queue_fails() {

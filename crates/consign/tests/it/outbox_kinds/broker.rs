@@ -4,6 +4,7 @@ use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use consign_core::event::Event;
+use consign_core::failure::FailureReason;
 use consign_core::lease::Publish;
 use consign_core::outcome::{Outcome, Proof, UnknownReason};
 use consign_core::ports::{Destination, PublishMode, Readiness};
@@ -39,6 +40,10 @@ struct State {
 
 pub fn refused() -> Outcome {
     Outcome::Refused { reason: "the broker refused the message".into(), retry_after: None }
+}
+
+pub fn queue_full() -> Outcome {
+    Outcome::Refused { reason: FailureReason::RouteRefused("the queue is full").into(), retry_after: None }
 }
 
 impl From<&Event> for Message {

@@ -1,11 +1,12 @@
 //! A destination or a relay fails or leaves in the middle of a backlog. No event is lost, and each key keeps its order.
 
-use super::broker::Broker;
+use super::broker::{Broker, queue_full};
 use super::case::{Case, PAST, events};
 
 behaviours! { on [postgres, mysql, mariadb_in_full, sqlite]:
     an_outage_loses_nothing_and_needs_no_write_per_row for each_mode_and_sequence,
     an_outage_of_one_destination_does_not_stop_the_other for each_mode_and_sequence,
+    a_full_queue_does_not_stop_the_other_routes for each_mode,
     a_successor_finishes_the_work_of_a_crashed_relay for each_mode_and_sequence,
     a_clean_handover_causes_no_duplicate for each_mode_and_sequence,
 }
@@ -60,6 +61,26 @@ async fn an_outage_of_one_destination_does_not_stop_the_other(mut case: Case) {
     case.assert_arrived_at_least_once(&events("x a xx", 1..=14));
     case.assert_order();
     case.assert_retry_rows_only_for(&waiting).await;
+}
+
+async fn a_full_queue_does_not_stop_the_other_routes(case: Case) {
+    // The keys that start with `x` have another event type, and so another route key.
+    let keys: Vec<String> = (0..30).map(|number| format!("x{number}")).collect();
+    let refused = events(&keys.join(" "), 1..=2);
+    let healthy = events("a b", 1..=5);
+    case.broker.fail_if(|message| message.id.starts_with('x').then(queue_full));
+    case.insert(&refused).await;
+    let relay = case.start_relay().await;
+    case.until("an event is refused", async || !case.broker.failed_ids().is_empty()).await;
+
+    case.insert(&healthy).await;
+
+    case.until_pending(&refused).await;
+    case.broker.fail_if(|_| None);
+    case.until_pending(&[]).await;
+    relay.drain().await;
+    case.assert_arrived_once(&[refused, healthy].concat());
+    case.assert_order();
 }
 
 async fn a_successor_finishes_the_work_of_a_crashed_relay(case: Case) {
