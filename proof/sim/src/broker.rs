@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use consign_core::event::Event;
+use consign_core::failure::FailureReason;
 use consign_core::outcome::{ChannelId, DeliveryTag, Outcome, Proof, UnknownReason};
 use consign_core::time::Monotonic;
 
@@ -73,7 +74,17 @@ pub fn connection_lost() -> Outcome {
     Outcome::Unknown(UnknownReason::ConnectionLost("reset by peer".into()))
 }
 
-/// Returns the outcome for a nack.
+/// Returns the outcome for a nack that concerns only the message's route.
+pub(crate) fn queue_full() -> Outcome {
+    Outcome::Refused { reason: FailureReason::RouteRefused("nack").into(), retry_after: None }
+}
+
+/// Returns whether a route is paused for [`queue_full`], which opens no circuit.
+pub(crate) fn is_queue_full(reason: &str) -> bool {
+    matches!(FailureReason::parse(reason), FailureReason::RouteRefused(_))
+}
+
+/// Returns the outcome for a refusal by the whole destination.
 pub fn refused(retry_after: Option<std::time::Duration>) -> Outcome {
     Outcome::Refused { reason: "nack".into(), retry_after }
 }

@@ -9,7 +9,7 @@
 //! - Source tables: `source` takes the place of the main simulation for a share of the seeds.
 //! - Smaller scenarios: [`transactions`] (check-backs), [`effects`] (one in-doubt HTTP call), [`provider`] (a
 //!   failing HTTP provider), [`handover`] (relays with different routes), [`offsets`] (a consumer group),
-//!   `verification` (lost messages).
+//!   `verification` (lost messages), `progress` (a route that keeps failing).
 //! - Recording: [`log`], [`trace`], [`situation`] (coverage of rare situations), [`panics`].
 //! - Results: [`run`], [`report`], [`shrink`] (minimises a failure), [`render`] (prints a trace).
 //! - Mutation testing: [`guard`], and `mutants` behind the feature of the same name.
@@ -26,6 +26,7 @@ pub mod mutants;
 pub mod offsets;
 pub mod options;
 pub mod panics;
+mod progress;
 pub mod provider;
 pub mod queue;
 pub mod render;

@@ -5,7 +5,8 @@
 //! - The database: `table` is the source table, `retries` the retry table, and `copies` connects the two.
 //! - A relay: `process` runs the engine, `driver` mirrors `store/src/outbox/source`, and `tasks` schedules its futures.
 //! - Their surroundings: `application` (also the operators), `broker` and `chaos`.
-//! - The checks: `history` has the safety invariants, and `ending` those that hold after the faults stop.
+//! - The checks: `history` has the safety invariants, `progress` those that hold while a fault lasts, and `ending`
+//!   those that hold after the faults stop.
 
 mod application;
 mod broker;
@@ -16,6 +17,7 @@ mod ending;
 mod environment;
 mod history;
 mod process;
+mod progress;
 mod retries;
 mod setup;
 pub(crate) mod situations;
@@ -32,6 +34,7 @@ use consign_core::time::Monotonic;
 
 use crate::log::RunLog;
 use crate::options::{Cut, Injections, Options, millis};
+use crate::progress::FailingRoute;
 use crate::queue::Queue;
 
 use broker::{Destination, Message};
@@ -77,6 +80,7 @@ struct Scenario<'a> {
     /// The statements that crashed processes have sent, and that the database has yet to run.
     orphans: Vec<Task>,
     destinations: [Destination; 2],
+    failing_route: Option<FailingRoute>,
     /// The number of transactions that have yet to begin or to end.
     transactions: usize,
     /// Whether stopped relays stay down.
@@ -97,6 +101,7 @@ pub(crate) fn run(options: &Options, cut: &Cut, output: Output<'_>) {
         started: 0,
         orphans: Vec::new(),
         destinations: Default::default(),
+        failing_route: None,
         transactions: 0,
         is_ending: false,
         setup,

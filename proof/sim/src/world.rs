@@ -257,6 +257,7 @@ impl World {
         crate::verification::run(self.options.seed, &mut self.log);
         transactions::run(self.options.seed, &mut self.log);
         crate::effects::run(self.options.seed, &mut self.log);
+        crate::progress::run(self.options.seed, &mut self.log);
         crate::provider::run(self.options.seed, self.faults, &mut self.injections, &mut self.log);
         if !self.passing() {
             return;

@@ -8,7 +8,7 @@ use consign_core::relay::Input;
 use consign_core::route::DestinationName;
 use consign_core::time::Monotonic;
 
-use crate::broker::{channel_closed, confirmed, connection_lost, refused, rejected, timed_out};
+use crate::broker::{channel_closed, confirmed, connection_lost, queue_full, refused, rejected, timed_out};
 use crate::options::Fault;
 use crate::trace::Actor;
 use crate::world::DESTINATIONS;
@@ -37,6 +37,7 @@ pub(super) enum Symptom {
     #[default]
     Disconnected,
     Refusals,
+    FullQueue,
     Timeouts,
     /// The adapter reports that the event's partition has no leader.
     PartitionUnavailable,
@@ -112,6 +113,13 @@ impl Scenario<'_> {
         let last_publish = process.last_publish();
         let connection = &mut process.connections[message.destination];
         let content = message.label.content;
+        let record = &mut environment.history.events[content.event];
+        let failing_route = self.failing_route.as_mut().filter(|_| record.meets_lasting_fault);
+        if let Some(failure) = failing_route.and_then(|route| route.failure(environment.log.now)) {
+            record.was_unroutable |= matches!(failure, Outcome::Unroutable { .. });
+            record.may_be_overtaken |= record.was_unroutable && !self.setup.is_ordered();
+            return Some((false, failure));
+        }
         let outage = self.destinations[message.destination];
         let partition = environment.aggregate_of(content).unwrap_or(0) % PARTITIONS;
         let is_down =
@@ -122,6 +130,7 @@ impl Scenario<'_> {
             _ if is_down => match outage.symptom {
                 Symptom::Disconnected => connection_lost(),
                 Symptom::Refusals => refused(None),
+                Symptom::FullQueue => queue_full(),
                 Symptom::Timeouts => timed_out(),
                 Symptom::PartitionUnavailable => Outcome::Refused {
                     reason: FailureReason::PartitionUnavailable("no leader").to_string(),
@@ -135,7 +144,9 @@ impl Scenario<'_> {
             Kind::Invalid => rejected("the message is too large"),
             Kind::Unanswered => timed_out(),
             Kind::Unreadable | Kind::Crashing => unreachable!("no relay can send this event"),
-            Kind::Healthy if environment.inject(Fault::Refusals, per_thousand) => refused(None),
+            Kind::Healthy if environment.inject(Fault::Refusals, per_thousand) => {
+                if environment.draw.chance(50) { queue_full() } else { refused(None) }
+            }
             Kind::Healthy if environment.inject(Fault::LostConfirms, per_thousand) => {
                 return Some((environment.draw.chance(50), timed_out()));
             }

@@ -74,7 +74,13 @@ impl Scenario<'_> {
             return;
         }
         let loudest = if is_partial { Symptom::PartitionUnavailable } else { Symptom::Disconnected };
-        let symptom = environment.draw.pick(&[loudest, loudest, Symptom::Refusals, Symptom::Timeouts]);
+        let symptom = environment.draw.pick(&[
+            loudest,
+            loudest,
+            Symptom::Refusals,
+            Symptom::FullQueue,
+            Symptom::Timeouts,
+        ]);
         let partition = is_partial.then(|| environment.draw.index(PARTITIONS));
         let what = if is_partial { "a partition fails" } else { "an outage begins" };
         environment.log.note(Actor::Broker(destination), what, None, 0);

@@ -27,6 +27,7 @@ impl Scenario<'_> {
         self.run_until_finished(|_| {});
         self.environment.borrow_mut().check_nothing_is_lost();
         self.run_until_finished(Environment::remove_faulty_events);
+        self.check_progress();
         self.environment.borrow_mut().check_nothing_is_lost();
         self.is_ending = true;
         (0..self.processes.len()).for_each(|relay| self.drain(relay));
@@ -45,7 +46,7 @@ impl Scenario<'_> {
     }
 
     /// Checks L13: every row is sent, dead or withdrawn, unless it is faulty or waits behind such an event.
-    fn run_until_finished(&mut self, help: impl Fn(&mut Environment)) {
+    pub fn run_until_finished(&mut self, help: impl Fn(&mut Environment)) {
         let bound = self.now().plus(LIVENESS_BOUND);
         for check in 1_u32.. {
             let mut environment = self.environment.borrow_mut();
@@ -74,10 +75,14 @@ impl Scenario<'_> {
 }
 
 impl Environment {
+    pub fn unused_aggregate(&self) -> usize {
+        self.setup.aggregates + self.history.events.len()
+    }
+
     /// Commits an event of a new aggregate for each destination.
-    fn commit_healthy_events(&mut self) {
+    pub fn commit_healthy_events(&mut self) {
         for destination in 0..self.setup.destinations {
-            let aggregate = self.setup.aggregates + self.history.events.len();
+            let aggregate = self.unused_aggregate();
             let event = self.create_event_for(destination, Some(aggregate), None);
             self.commit(event);
         }

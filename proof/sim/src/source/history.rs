@@ -86,6 +86,11 @@ pub(super) struct Record {
     pub id: usize,
     pub aggregate: Option<usize>,
     pub destination: usize,
+    pub route_key: Option<&'static str>,
+    /// Whether the event fails while the fault of `progress` lasts.
+    pub meets_lasting_fault: bool,
+    /// Whether the broker had no queue for the event, which then fails by itself.
+    pub was_unroutable: bool,
     pub sequence: u64,
     pub payload_bytes: usize,
     /// The version that cannot be published, and why.
@@ -174,7 +179,7 @@ impl History {
             payload: Some(Bytes::from_static(&PAYLOAD[..record.payload_bytes])),
             headers: Vec::new(),
             destination: None,
-            route_key: None,
+            route_key: record.route_key.map(Into::into),
             created_at_micros: i64::try_from(claimed_at.since_origin().as_micros()).ok(),
         })
     }
@@ -291,7 +296,8 @@ impl Environment {
         let History { events, destinations, has_opened_route, open_terms, .. } = &mut self.history;
         let record = &mut events[content.event];
         let destination = &destinations[record.destination];
-        let is_suspect = record.defect.is_some() || key.has_dead_copy || *has_opened_route;
+        let is_suspect =
+            record.defect.is_some() || record.was_unroutable || key.has_dead_copy || *has_opened_route;
         let has_reason = match how {
             Transfer::Inherit if self.setup.table.sequence == Sequence::Absent => *open_terms > 1,
             Transfer::Inherit => *open_terms > CRASHES_TO_SUSPECT,

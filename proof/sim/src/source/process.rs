@@ -193,7 +193,7 @@ impl Scenario<'_> {
                         .run(|environment| environment.store.share_trouble(environment.log.now, now, &notes));
                     Some(known.await.map_or_else(Input::TroubleUnshared, Input::Trouble))
                 }),
-                Command::Report(Report::Paused(..)) => {
+                Command::Report(Report::Paused(_, why)) if !crate::broker::is_queue_full(&why) => {
                     self.environment.borrow_mut().history.has_opened_route = true;
                 }
                 Command::Report(_) => {}

@@ -552,7 +552,7 @@ impl World {
                 self.log.note(Actor::Relay(relay), "quarantines", None, destination(name) as u64);
             }
             Report::Unavailable(..) => self.log.met.meet(Met::UnavailableDestination),
-            Report::Paused(route, _) => {
+            Report::Paused(route, why) if !crate::broker::is_queue_full(why) => {
                 self.log.met.meet(Met::RouteCircuitOpened);
                 self.log.note(Actor::Relay(relay), "opens a route circuit", None, route.len() as u64);
             }

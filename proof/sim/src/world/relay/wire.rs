@@ -87,7 +87,9 @@ impl World {
             RowKind::Plain if self.inject(Fault::Refusals, 15) => {
                 let retry_after = self.draw.chance(20).then(|| millis(500 + self.draw.below(5_000)));
                 self.log.met.meet_if(retry_after.is_some(), Met::RetryAfter);
-                self.schedule_at(soon, completion(broker::refused(retry_after)));
+                let is_of_route = retry_after.is_none() && row.is_multiple_of(2);
+                let refusal = if is_of_route { broker::queue_full() } else { broker::refused(retry_after) };
+                self.schedule_at(soon, completion(refusal));
             }
             RowKind::Plain if self.inject(Fault::LostConfirms, 20) => {
                 let zombie = publish.deadline.plus(millis(self.draw.below(5_000)));
@@ -226,7 +228,7 @@ impl World {
         };
         let answers =
             matches!(result, PublishResult::Confirmed | PublishResult::Unroutable | PublishResult::Rejected);
-        if answers {
+        if answers || *outcome == broker::queue_full() {
             view.answered_at = Some(now);
             view.open = false;
         }
