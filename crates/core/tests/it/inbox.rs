@@ -8,7 +8,7 @@ pub mod memory;
 mod outages;
 mod parked;
 mod records;
-mod worker;
+pub mod worker;
 
 use consign_core::delivery::{Delivery, Message};
 use consign_core::event::EventId;
@@ -21,7 +21,7 @@ use consign_core::value::Value;
 use crate::harness::down;
 use memory::{Award, Fault, Handle, Memory, Step, run, run_both};
 
-fn operation(key: &str, amount: i128) -> Operation {
+pub fn operation(key: &str, amount: i128) -> Operation {
     Operation {
         consumer: "points-award".into(),
         key: key.into(),

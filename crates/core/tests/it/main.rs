@@ -7,6 +7,7 @@ mod fuzz;
 mod harness;
 mod inbox;
 mod lease;
+mod poison_or_outage;
 mod relay;
 mod retry;
 mod route;
