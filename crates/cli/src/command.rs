@@ -1,6 +1,7 @@
 //! The subcommands, one per file.
 
 pub mod adopt;
+pub mod confirm;
 pub mod conflicts;
 pub mod consume;
 pub mod dashboard;

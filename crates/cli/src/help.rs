@@ -8,7 +8,10 @@ use clap::Command;
 pub const GROUPS: [(&str, &[&str]); 5] = [
     ("Run", &["run", "relay", "consume", "dashboard", "init", "migrate", "adopt", "topology", "purge"]),
     ("Inspect", &["status", "doctor", "health", "preview", "trace", "sql"]),
-    ("Repair", &["pause", "resume", "retry", "dead", "conflicts", "calls", "reconcile", "replay", "skip"]),
+    (
+        "Repair",
+        &["pause", "resume", "retry", "dead", "conflicts", "calls", "reconcile", "replay", "skip", "confirm"],
+    ),
     ("Test and measure", &["demo", "bench", "lab", "sim", "stub"]),
     ("Shell and editor", &["completions", "schema"]),
 ];

@@ -107,6 +107,8 @@ enum Command {
     Replay(command::replay::Arguments),
     /// Dead-letter messages that hold up their consumer, or move a Kafka group past lost records.
     Skip(command::skip::Arguments),
+    /// Confirm that a consumer's new name or key is intended.
+    Confirm(command::confirm::Arguments),
     /// Delete old sent events and deduplication records in small batches.
     Purge(command::purge::Arguments),
     /// Print a completion script for a shell.
@@ -196,6 +198,7 @@ async fn dispatch(command: Command) -> anyhow::Result<Exit> {
         Command::Doctor(arguments) => command::doctor::run(arguments).await,
         Command::Topology(arguments) => command::topology::run(arguments).await,
         Command::Conflicts(arguments) => command::conflicts::run(arguments).await,
+        Command::Confirm(arguments) => command::confirm::run(arguments).await,
         Command::Pause(arguments) => command::pause::run(arguments, true).await,
         Command::Resume(arguments) => command::pause::run(arguments, false).await,
         Command::Retry(arguments) => command::retry::run(arguments).await,

@@ -17,6 +17,7 @@ use crate::text;
 
 pub mod applied;
 mod declared;
+pub mod former_name;
 mod guard;
 mod handling;
 mod sharing;

@@ -107,6 +107,20 @@ pub fn applied<'c>(config: &'c Config, consumer: &str) -> Option<&'c Applied> {
     config.settings().applied.get(consumer)
 }
 
+/// Returns the `name` and the `former_name` of each renamed consumer.
+pub fn former_names(config: &Config) -> impl Iterator<Item = (&String, &String)> {
+    config.settings().former_names.iter()
+}
+
+/// Replaces each name of a renamed consumer with its `former_name`, by which the config and the tables know it.
+pub fn use_stored_names<'n>(config: &Config, names: impl IntoIterator<Item = &'n mut String>) {
+    for name in names {
+        if let Some(former) = config.settings().former_names.get(name) {
+            name.clone_from(former);
+        }
+    }
+}
+
 /// Returns whether the destination supports [`resend_to_queue`].
 pub fn can_address_queue(destination: &DestinationConfig) -> bool {
     destination.previewer().can_address_queue()

@@ -296,13 +296,17 @@ impl Config {
         directory: &Path,
         environment: &Environment,
     ) -> Result<Self, ConfigError> {
-        let (raw, source) = Source::read(file, text, overrides, raw::deserialize)?;
+        let (mut raw, source) = Source::read(file, text, overrides, raw::deserialize)?;
         let mut checker = Checker::new(&source, environment, directory, owner);
+        let former_names = consumer::former_name::apply(&mut checker, &mut raw);
         let config = Self::check(&mut checker, raw);
         checker.check_readers(Path::new(file));
         let (problems, findings) = checker.into_reports();
         match config {
-            Some(config) if problems.is_empty() => Ok(Self { findings, ..config }),
+            Some(mut config) if problems.is_empty() => {
+                config.written.settings.former_names = former_names;
+                Ok(Self { findings, ..config })
+            }
             _ => Err(ConfigError::new(problems)),
         }
     }

@@ -76,7 +76,9 @@ fn check_event_type(checker: &mut Checker<'_>, key: &str, event_type: &str, earl
             key,
             format!(
                 "the route for {event_type:?} is unreachable, because the earlier route {:?} matches first: \
-                 move this route above it",
+                 an event has only one route. To add a second receiver, remove this route, \
+                 and add a queue for the type with a consumer, which calls an HTTP destination with push_to. To take \
+                 the events away from the earlier route, move this route above it",
                 rule.event_type
             ),
         );

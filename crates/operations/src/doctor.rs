@@ -10,7 +10,9 @@ use consign_core::ports::StoreError;
 use consign_store::diagnostic::counted;
 use consign_store::internal::future_cutoff_findings;
 
-use crate::internal::unfilled_marker_columns;
+use crate::internal::{
+    consumer_changes, diverted_applied_types, diverted_declared_types, unfilled_marker_columns,
+};
 use crate::stuck::{self, Cause, GRACE, Group, SAMPLED_MAX};
 
 pub(crate) mod by_outbox;
@@ -34,6 +36,7 @@ fn config_findings(config: &Config) -> Vec<Finding> {
     findings.extend(colliding_ids_finding(config));
     findings.extend(nested_prefix_finding(config));
     findings.extend(colliding_keys_findings(config));
+    findings.extend(diverted_declared_types(config));
     findings
 }
 
@@ -47,6 +50,11 @@ async fn consumer_findings(config: &Config, store: &Store) -> anyhow::Result<Vec
         )?);
     }
     if config.consumes() {
+        findings.extend(ignore_reported_errors(consumer_changes(config, &store.inbox(config)?).await)?);
+        findings.extend(match diverted_applied_types(config, store).await {
+            Ok(found) => found,
+            Err(error) => ignore_reported_errors(Err(error.downcast()?))?,
+        });
         let parked = ignore_reported_errors(stuck::messages(&store.inbox(config)?, SAMPLED_MAX).await)?;
         findings.extend(
             parked.shown().iter().filter_map(|group| stuck_messages_finding(group, parked.truncated)),

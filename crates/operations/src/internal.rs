@@ -7,7 +7,10 @@ use consign_core::ports::StoreError;
 pub use consign_failpoint::internal::with_read_fault;
 use consign_store::internal::{is_missing, unfilled_column_findings};
 
-pub use crate::dead::listing::{list_letters, named_dead_queue};
+pub use crate::changes::crossing::ConsumerChanges;
+pub use crate::changes::routes::{diverted_applied_types, diverted_declared_types};
+pub use crate::changes::{confirm_changes, consumer_changes, record_consumers};
+pub use crate::dead::listing::{filtered_consumer, list_letters, named_dead_queue};
 pub use crate::doctor::by_outbox::{Shown, findings_by_outbox, select_findings};
 pub use crate::idle::IdleCheck;
 pub use crate::pause::places::StoredPauses;

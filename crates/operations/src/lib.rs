@@ -7,10 +7,12 @@
 //!   by age. [`pause`] stops destinations and consumers, and [`retry`] ends a backoff. `push_replay` lets
 //!   a replay reach push handlers.
 //! - Consumers: [`push`] counts pushed messages, and [`external`] reads their queues and dead-letter queues.
+//!   `changes` notices a renamed consumer, a changed key, and a route that takes events from a queue.
 //! - Support: [`places`] opens databases, `reach` resolves routes, [`age`] parses ages, and [`output`]
 //!   prints.
 
 pub mod age;
+mod changes;
 pub mod dead;
 pub mod doctor;
 pub mod dry_run;

@@ -5,7 +5,7 @@
 //! - `outboxes`, `consumers` and `checks` read their parts, and `waiting` groups stuck events and messages.
 //! - `notes` collects what fits no table, and `summary` selects the worst of many outboxes.
 
-use consign_config::internal::{has_shards, marker_names};
+use consign_config::internal::{former_names, has_shards, marker_names};
 use consign_config::parts::Store;
 use consign_config::{At, Config};
 use consign_core::finding::Finding;
@@ -19,7 +19,9 @@ use consign_store::status::{HeldDeliveries, InboxStatus};
 use serde::Serialize;
 use serde_json::Value;
 
-use crate::internal::{VerificationReport, is_unavailable};
+use crate::internal::{
+    VerificationReport, consumer_changes, diverted_applied_types, diverted_declared_types, is_unavailable,
+};
 use crate::output::Exit;
 use crate::pause::{self, Pause};
 
@@ -52,6 +54,8 @@ pub struct Status {
 #[derive(Debug, Default, Serialize)]
 pub struct ServiceStatus {
     pub problems: Vec<ProblemRow>,
+    /// The changes to the config that endanger events.
+    pub changes: Vec<ProblemRow>,
     pub pauses: Vec<PauseRow>,
     pub inbox: InboxRow,
     pub waiting_messages: Vec<WaitingMessages>,
@@ -69,7 +73,7 @@ pub struct ServiceStatus {
     pub verification: Vec<VerificationReport>,
 }
 
-/// A problem that a running process reports, or a purge cut-off in the future.
+/// A problem that a running process reports, a purge cut-off in the future, or a dangerous change.
 #[derive(Debug, Serialize)]
 pub struct ProblemRow {
     pub code: &'static str,
@@ -175,6 +179,7 @@ async fn read_service(
     Ok(ServiceStatus {
         verification,
         problems: problems.into_iter().map(problem_row).collect(),
+        changes: read_changes(config, store, notes).await?,
         pauses,
         inbox: inbox_row(inbox, &pushes),
         waiting_messages,
@@ -286,6 +291,18 @@ async fn read_problems(config: &Config, store: &Store) -> Result<Vec<Problem>, S
         Ok(all) if !all.is_empty() => Ok(store.problems(config).await),
         none => none,
     }
+}
+
+async fn read_changes(config: &Config, store: &Store, notes: &mut Notes) -> anyhow::Result<Vec<ProblemRow>> {
+    for (name, former) in former_names(config) {
+        notes.inform(format!("consumer {name:?} is shown under its former name {former:?}"));
+    }
+    let mut findings = diverted_declared_types(config);
+    findings
+        .extend(notes.unless_failed("the applied event types", diverted_applied_types(config, store).await));
+    let changes = consumer_changes(config, &store.inbox(config)?).await;
+    findings.extend(notes.unless_failed("the changes of consumers", changes));
+    Ok(findings.into_iter().map(problem_row).collect())
 }
 
 fn problem_row(finding: Finding) -> ProblemRow {

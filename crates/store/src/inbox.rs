@@ -35,6 +35,7 @@ pub(crate) mod handlers;
 pub(crate) mod held;
 pub(crate) mod marker;
 mod message_row;
+pub(crate) mod names;
 mod parking;
 pub(crate) mod progress;
 pub(crate) mod purge;

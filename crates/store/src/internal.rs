@@ -6,6 +6,7 @@ pub use crate::driver::server_pool::{LoginKey, Servers};
 pub use crate::driver::version::outdated_servers;
 pub use crate::inbox::content::content_findings;
 pub use crate::inbox::cutoff::future_cutoff_findings;
+pub use crate::inbox::names::{ParkedBacklog, parked_for_others, sample_markers};
 pub use crate::inbox::purge::{find_old_marker, limit_purges, purge_markers_with_pauses, purge_scope_digest};
 pub use crate::inbox::push_cutoff::PushCutoff;
 pub use crate::inbox::skip::{ErrorFilter, Matches, Skipped, skip_parked};
@@ -13,6 +14,7 @@ pub use crate::inbox::trace::{KeyRecords, is_provisional, read_key};
 pub use crate::inbox::unfilled::unfilled_column_findings;
 pub use crate::operators::audit::{audit_subject, note_all};
 pub use crate::operators::clock::check_clocks;
+pub use crate::operators::entry::{EntrySubject, VersionedEntry};
 pub use crate::operators::lookup::{FoundKey, KeyLookup};
 pub use crate::operators::source::contradictions::{
     Contradiction, ContradictionKind, contradiction_findings, find_contradictions,
@@ -22,7 +24,6 @@ pub use crate::operators::source::sequence::{exact_sequence, sequence_finding};
 pub use crate::operators::source::spellings::{
     PENDING_VALUES, SENT_VALUES, TRUTHS, is_boolean, is_version, truth,
 };
-pub use crate::operators::verification::VerificationEntry;
 pub use crate::outbox::exclusive::{is_leader, yield_leadership};
 pub use crate::outbox::idle::{WatchedTable, quiet_since, record_activity, watch_idle_tables};
 pub use crate::outbox::ordered::scheduled::{ScheduledBlocker, find_scheduled_blockers};

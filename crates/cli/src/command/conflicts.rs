@@ -1,6 +1,7 @@
 //! `consign conflicts list|show|resolve`: business keys that arrived again with different content.
 
 use anyhow::{Context, bail};
+use consign_config::internal::use_stored_names;
 use consign_config::parts;
 use consign_config::{Config, ConfigArguments};
 use consign_operations::internal::of_half;
@@ -92,8 +93,11 @@ struct Resolve {
     json: bool,
 }
 
-pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
+pub async fn run(mut arguments: Arguments) -> anyhow::Result<Exit> {
     let config = arguments.config.load()?;
+    if let Action::List(list) = &mut arguments.action {
+        use_stored_names(&config, &mut list.consumer);
+    }
     match arguments.action {
         Action::List(list) => self::list(&config, &list).await,
         Action::Show { id, json } => show(&config, &id, Form::of(json)).await,

@@ -2,12 +2,13 @@
 
 use anyhow::Context;
 use consign_config::internal::open_store_for_outboxes;
+use consign_config::internal::use_stored_names;
 use consign_config::{Config, ConfigArguments};
 use consign_core::event::EventId;
 use consign_operations::dead::{
     Decider, Filters, Letter, LetterId, Listing, Verb, find, letter, missing, too_old,
 };
-use consign_operations::internal::{list_letters, named_dead_queue};
+use consign_operations::internal::{filtered_consumer, list_letters, named_dead_queue};
 use consign_operations::output::{self, Exit, Form, Table};
 use serde_json::{Map, Value, json};
 
@@ -121,8 +122,14 @@ struct Selection {
     json: bool,
 }
 
-pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
+pub async fn run(mut arguments: Arguments) -> anyhow::Result<Exit> {
     let config = arguments.config.load()?;
+    if let Action::List { filters, .. }
+    | Action::Requeue { selection: Selection { filters, .. }, .. }
+    | Action::Discard(Selection { filters, .. }) = &mut arguments.action
+    {
+        use_stored_names(&config, filtered_consumer(filters));
+    }
     match arguments.action {
         Action::List { filters, limit, json } => list(&config, &filters, limit, Form::of(json)).await,
         Action::Show { id, json } => show(&config, &id, Form::of(json)).await,

@@ -1,7 +1,7 @@
 //! `consign pause` and `consign resume`: stop and continue a destination or a consumer in all processes.
 
 use consign_config::ConfigArguments;
-use consign_config::internal::open_store_for_outboxes;
+use consign_config::internal::{open_store_for_outboxes, use_stored_names};
 use consign_operations::output::{self, Exit};
 use consign_operations::pause::{self, Pausable};
 use serde_json::json;
@@ -32,8 +32,9 @@ pub struct Arguments {
     json: bool,
 }
 
-pub async fn run(arguments: Arguments, paused: bool) -> anyhow::Result<Exit> {
+pub async fn run(mut arguments: Arguments, paused: bool) -> anyhow::Result<Exit> {
     let config = arguments.config.load()?;
+    use_stored_names(&config, &mut arguments.consumer);
     let kind = if arguments.consumer.is_some() { Pausable::Consumer } else { Pausable::Destination };
     let name = arguments.consumer.or(arguments.destination).unwrap_or_default();
     let store = open_store_for_outboxes(&config).await?;

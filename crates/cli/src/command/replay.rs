@@ -12,7 +12,7 @@ use consign_config::internal::open_store_for_outboxes;
 use consign_config::parts::Store;
 use consign_config::{Config, ConfigArguments, OutboxConfig};
 use consign_core::event::EventId;
-use consign_operations::internal::{PushReplay, push_replay_commands};
+use consign_operations::internal::{ConsumerChanges, PushReplay, push_replay_commands};
 use consign_operations::output::{self, Exit, Progress};
 use consign_operations::{effects, horizon};
 use consign_store::destination::DestinationFilter;
@@ -57,7 +57,8 @@ pub struct Arguments {
     /// Print the number of events, their time range and the expected duration, and change nothing.
     #[arg(long)]
     dry_run: bool,
-    /// Also replay events whose deduplication records may be gone. Consumers may apply them again.
+    /// Also replay events whose deduplication records may be gone, or have a consumer's earlier name or key.
+    /// Consumers may apply them again.
     #[arg(long)]
     force: bool,
     #[command(flatten)]
@@ -104,6 +105,8 @@ struct Plan {
     first_written: Option<ReplayEvent>,
     /// A selected HTTP call that relays will not send again, and the reason.
     withheld: Option<(EventId, String)>,
+    /// A change of a consumer that hides the marker of a selected event.
+    crossed: Option<String>,
 }
 
 /// The progress of a replay.
@@ -145,6 +148,9 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
                 "pushes whose events are not in this outbox are selected only by {command}"
             ));
         }
+    }
+    if let Some(reason) = plan.crossed.as_ref().filter(|_| arguments.force) {
+        output::print_note(reason);
     }
     let refusal = refusal(&config, &plan).filter(|_| !arguments.force);
     if arguments.dry_run {
@@ -192,8 +198,19 @@ fn outbox<'a>(config: &'a Config, selection: &Selection) -> anyhow::Result<&'a O
     }
 }
 
-/// Returns why the replay needs `--force`: an HTTP call cannot be repeated, or a marker may have been purged.
+/// Returns why the replay needs `--force`. A change is always named, because the flag overrides it too.
 fn refusal(config: &Config, plan: &Plan) -> Option<String> {
+    let crossed = plan.crossed.as_ref().map(|reason| {
+        format!("{reason}; select only events that were written after the change, or give --force")
+    });
+    crossed
+        .into_iter()
+        .chain(repeat_refusal(config, plan))
+        .reduce(|one, other| format!("{one}. Also, {other}"))
+}
+
+/// Returns a refusal if an HTTP call cannot be repeated, or a marker may have been purged.
+fn repeat_refusal(config: &Config, plan: &Plan) -> Option<String> {
     if let Some((id, why)) = &plan.withheld {
         return Some(format!(
             "the HTTP call of event {id} {why}; filter with --type or --destination, or give --force to \
@@ -217,7 +234,9 @@ fn refusal(config: &Config, plan: &Plan) -> Option<String> {
 /// One pass over an outbox table.
 struct Replay {
     outbox: Outbox,
+    name: String,
     pushes: PushReplay,
+    changes: ConsumerChanges,
     filter: ReplayFilter,
     window: Window,
     /// The position in the table behind which a resumed replay starts.
@@ -270,7 +289,23 @@ impl Replay {
         };
         let pace = Pace::new(Some(arguments.rate))?;
         let pushes = PushReplay::open(config, store, &table.name).await?;
-        Ok(Self { outbox, pushes, filter, window, after, rate: arguments.rate, pace, dated_by })
+        let changes = ConsumerChanges::read(config, store).await?;
+        for note in &changes.unchecked {
+            output::print_note(note);
+        }
+        let name = table.name.clone();
+        Ok(Self {
+            outbox,
+            name,
+            pushes,
+            changes,
+            filter,
+            window,
+            after,
+            rate: arguments.rate,
+            pace,
+            dated_by,
+        })
     }
 
     /// Counts the selected events, and in a dry run also their pushes. Returns `None` if a signal interrupted the count.
@@ -286,6 +321,11 @@ impl Replay {
             }
             if plan.withheld.is_none() {
                 plan.withheld = effects::withheld(config, &self.outbox, &ids).await?.into_iter().min();
+            }
+            if plan.crossed.is_none() {
+                let earlier = page.chosen.iter().filter(|event| self.changes.may_precede(event.age));
+                let earlier: Vec<&str> = earlier.map(|event| event.event_id.as_str()).collect();
+                plan.crossed = self.changes.check_replay(config, &self.name, &self.outbox, &earlier).await?;
             }
             for event in page.chosen {
                 plan.events += 1;

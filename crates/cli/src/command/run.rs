@@ -1,5 +1,6 @@
 //! `consign run`, `consign relay` and `consign consume`: the commands that run until a signal stops them.
 
+mod changes;
 mod opening;
 mod relays;
 mod shared_tasks;
@@ -152,6 +153,7 @@ async fn run_parts(
     let store = opened.store.clone();
     store.warn_of_exposure();
     before_start(&store).await;
+    Box::pin(changes::watch(config, &store, role, &controls, &mut monitoring)).await?;
     monitoring.spawn(rotate_credentials(broker.providers().clone(), controls.reloads.clone()));
     if opened.outbox.is_none() {
         consign_dashboard::internal::clear_outboxes(dashboard);

@@ -6,6 +6,7 @@ mod by_error;
 mod record;
 
 use anyhow::Context;
+use consign_config::internal::use_stored_names;
 use consign_config::{Config, ConfigArguments, parts};
 use consign_operations::output::{self, Decisions, Exit, Form};
 use consign_store::internal::skip_parked;
@@ -74,8 +75,9 @@ fn parse_text(text: &str) -> Result<String, &'static str> {
     (text.len() <= 500 && !text.trim().is_empty()).then(|| text.to_owned()).ok_or("use 1 to 500 bytes")
 }
 
-pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
+pub async fn run(mut arguments: Arguments) -> anyhow::Result<Exit> {
     let config = arguments.config.load()?;
+    use_stored_names(&config, [&mut arguments.consumer]);
     #[cfg(feature = "kafka")]
     if let Some(partition) = arguments.partition {
         return record::run(&config, partition, &arguments).await;

@@ -14,8 +14,11 @@ use crate::shape::{Shape, Shaped};
 
 sections! {
     pub struct RawConsumer {
-        /// Required. Up to 64 characters. The name is part of every marker, so never change it.
+        /// Required. Up to 64 characters. The name is part of every marker, so set `former_name` when you change it.
         pub name: Option<String>,
+        /// The first name of a [renamed consumer](../operations/changes.md#rename-a-consumer). Tables, logs and metrics
+        /// keep using it, and commands accept both names.
+        pub former_name: Option<String>,
         /// The name of the destination to read from. Required, unless the consumer has `push_to` and gets its events
         /// [straight from the outbox](../guides/own-consumers.md#without-a-broker).
         pub source: Option<String>,

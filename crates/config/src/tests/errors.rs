@@ -321,7 +321,9 @@ fn invalid_routes_are_rejected() {
             "\n[[consumer]]\nname",
             second,
             "19: route[1].event_type: the route for \"OrderPaid\" is unreachable, because the earlier route \
-             \"*\" matches first: move this route above it",
+             \"*\" matches first: an event has only one route. To add a second receiver, remove this route, \
+             and add a queue for the type with a consumer, which calls an HTTP destination with push_to. To take \
+             the events away from the earlier route, move this route above it",
         ),
     ] {
         assert_eq!(error_messages(&changed(from, to)), [format!("consign.toml:{expected}")]);

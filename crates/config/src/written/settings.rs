@@ -45,6 +45,8 @@ pub struct Settings {
     pub url_consumers: BTreeSet<String>,
     /// The destination of each consumer that has `push_to` and no `source`.
     pub direct_consumers: BTreeMap<String, DestinationName>,
+    /// The `former_name` of each consumer that has one, by its `name`.
+    pub former_names: BTreeMap<String, String>,
     /// The validated `applied` of each consumer that has one.
     pub applied: BTreeMap<String, Applied>,
     /// Whether a consumer of a queue has `ordered = true`.

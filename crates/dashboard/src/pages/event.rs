@@ -6,7 +6,7 @@ use consign_config::OutboxConfig;
 use consign_core::event::EventId;
 use consign_operations::dead::LetterId;
 use consign_operations::horizon;
-use consign_operations::internal::PushReplay;
+use consign_operations::internal::{ConsumerChanges, PushReplay};
 use consign_operations::places::{Places, TIMEOUT};
 use consign_operations::trace::Tracer;
 use consign_operations::trace::report::{Evidence, Fact, Handoff, Report};
@@ -58,8 +58,18 @@ pub async fn replay(visit: &Visit<'_>) -> Answer {
     let outbox = visit.outbox()?;
     let config = visit.config;
     let store = visit.store(Some(outbox)).await?;
-    let mut pushes = PushReplay::open(&visit.site.dashboard.latest_config(), store, &outbox.name).await?;
+    let latest = visit.site.dashboard.latest_config();
+    let name = &outbox.name;
+    let mut pushes = PushReplay::open(&latest, store, name).await?;
     let outbox = store.outbox(outbox)?;
+    let changes = ConsumerChanges::read(&latest, store).await?;
+    let crossed = changes.check_replay(&latest, name, &outbox, &[id]).await?;
+    if let Some(reason) = crossed {
+        return Err(anyhow::anyhow!("{reason}; to replay it anyway, use `consign replay --force`").into());
+    }
+    for note in &changes.unchecked {
+        tracing::warn!("{note}");
+    }
     let replayed = horizon::replay(config, config.inbox.replay_horizon, &outbox, id, &visit.audit()).await?;
     // The trace on the next page shows a push that could not be replayed.
     pushes.replay(&outbox, &[replayed], Some(&visit.audit())).await?;

@@ -43,6 +43,11 @@ pub struct Filters {
     older_than: Option<Duration>,
 }
 
+/// Returns the value of `--consumer`.
+pub const fn filtered_consumer(filters: &mut Filters) -> Option<&mut String> {
+    filters.consumer.as_mut()
+}
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 enum Side {
     /// Events that a relay could not publish.

@@ -12,7 +12,7 @@ use consign_config::internal::routing_digest;
 use consign_config::parts::Store;
 use consign_core::internal::verification::{Progress, Round, Settings, Verification};
 use consign_store::Database;
-use consign_store::internal::VerificationEntry;
+use consign_store::internal::VersionedEntry;
 use futures_util::future::join_all;
 use futures_util::{StreamExt, stream};
 use tokio::time::Instant;
@@ -67,7 +67,7 @@ struct Consumer {
 /// The right to run one consumer's next round.
 struct Turn {
     name: String,
-    entry: VerificationEntry,
+    entry: VersionedEntry,
     stored: Stored,
     clock: Clock,
 }

@@ -4,6 +4,7 @@ use std::io::Read;
 use std::path::Path;
 
 use anyhow::Context;
+use consign_config::internal::use_stored_names;
 use consign_config::parts;
 use consign_config::{Config, ConsumerConfig};
 use consign_core::delivery::Message;
@@ -35,7 +36,9 @@ pub async fn run(
     arguments: &MessageArguments,
     json: bool,
 ) -> anyhow::Result<Exit> {
-    let Some(consumer) = select_consumer(config, arguments.consumer.as_deref()) else {
+    let mut name = arguments.consumer.clone();
+    use_stored_names(config, &mut name);
+    let Some(consumer) = select_consumer(config, name.as_deref()) else {
         return Ok(Exit::Usage);
     };
     let message = Message {

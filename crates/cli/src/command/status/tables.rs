@@ -15,6 +15,10 @@ pub fn print(status: Status) -> anyhow::Result<()> {
     let checks = ["check", "result", "age_seconds", "missing", "extra", "different", "error"];
     print_rows(&checks, &json!(service.checks))?;
     print_verification(&service.verification)?;
+    for change in &service.changes {
+        let text = format!("{}: {}. Fix: {}", change.subject, change.error, change.fix);
+        output::print(format!("warning: {}\n", output::printable(&text)))?;
+    }
     for note in status.notes.texts() {
         output::print(format!("note: {}\n", output::printable(note)))?;
     }

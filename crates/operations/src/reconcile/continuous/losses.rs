@@ -118,7 +118,7 @@ async fn accept(home: &Database, name: &str, audit: &Audit) -> anyhow::Result<u6
         let summary = stored.verification.summary();
         let Some(sent_before) = stored.verification.accept_losses() else { return Ok(0) };
         stored.accepted_until = stored.accepted_until.max(Some(sent_before));
-        if stored.write(entry, home, Some(audit)).await? {
+        if stored.write(entry, home, Some((audit, name))).await? {
             return Ok(summary.missing + summary.overdue);
         }
     }

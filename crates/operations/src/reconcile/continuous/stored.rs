@@ -5,7 +5,7 @@ use std::time::Duration;
 use consign_core::internal::verification::Verification;
 use consign_core::ports::StoreError;
 use consign_store::Database;
-use consign_store::internal::VerificationEntry;
+use consign_store::internal::{EntrySubject, VersionedEntry};
 use consign_store::record::Audit;
 use serde::{Deserialize, Serialize};
 
@@ -34,20 +34,21 @@ pub struct Stored {
 
 impl Stored {
     /// An entry that cannot be parsed counts as absent, so the verification begins again.
-    pub async fn read(home: &Database, name: &str) -> Result<(VerificationEntry, Self), StoreError> {
-        let mut entry = VerificationEntry::read(home, name).await?;
+    pub async fn read(home: &Database, name: &str) -> Result<(VersionedEntry, Self), StoreError> {
+        let mut entry = VersionedEntry::read(home, EntrySubject::Verification(name)).await?;
         let stored = entry.text.take().and_then(|text| serde_json::from_str(&text).ok());
         Ok((entry, stored.unwrap_or_default()))
     }
 
-    /// Returns false if another process has changed the entry since it was read.
+    /// Returns false if another process has changed the entry since it was read. `acceptance` names the consumer.
     pub async fn write(
         &self,
-        entry: VerificationEntry,
+        entry: VersionedEntry,
         home: &Database,
-        acceptance: Option<&Audit>,
+        acceptance: Option<(&Audit, &str)>,
     ) -> anyhow::Result<bool> {
-        Ok(entry.replace(home, &serde_json::to_string(self)?, acceptance).await?)
+        let action = acceptance.map(|(audit, consumer)| (audit, "loss_accept", consumer));
+        Ok(entry.replace(home, &serde_json::to_string(self)?, action).await?)
     }
 
     pub fn begin_round(&mut self, routing: u64, now: Duration, interval: Duration) {

@@ -12,6 +12,7 @@ use tokio::time::Instant;
 
 use super::order::{LaterEvents, Rank};
 use super::{Group, Repair, SCAN_ROWS, groups, journal};
+use crate::changes::crossing::ConsumerChanges;
 use crate::places::Sender;
 use crate::reach::{self, Reach};
 use crate::reconcile::Reconciler;
@@ -26,6 +27,8 @@ pub enum Risk {
     OtherReaders,
     /// An earlier repair has already sent the event.
     Repeat,
+    /// A consumer may have applied the event under an earlier name or key.
+    ConsumerChange,
 }
 
 /// Why an event is not sent again.
@@ -39,6 +42,9 @@ pub enum Hold {
     },
     OtherReaders {
         names: String,
+    },
+    ConsumerChange {
+        change: String,
     },
 }
 
@@ -65,6 +71,7 @@ impl Hold {
             Self::Repeat => "repeat",
             Self::OutOfOrder { .. } => "out-of-order",
             Self::OtherReaders { .. } => "other-readers",
+            Self::ConsumerChange { .. } => "consumer-change",
         }
     }
 }
@@ -81,6 +88,9 @@ impl fmt::Display for Hold {
                 format!("this event could overwrite the later event {later_event} of its aggregate")
             }
             Self::OtherReaders { names } => format!("{names} would also get this event again"),
+            Self::ConsumerChange { change } => {
+                format!("{change}, and may apply this earlier event a second time")
+            }
         };
         write!(formatter, "{risk}; to send it anyway, add --allow {}", self.word())
     }
@@ -104,12 +114,22 @@ pub async fn review_repairs(
             reviews[index].hold = Some(Hold::Repeat);
         }
     }
+    let changes = if groups.is_empty() || allowed.contains(&Risk::ConsumerChange) {
+        ConsumerChanges::default()
+    } else {
+        ConsumerChanges::read(&run.places.config, store).await?
+    };
+    for note in &changes.unchecked {
+        tracing::warn!("{note}");
+    }
     let mut searches = Vec::new();
     for of_recipient in groups.chunk_by(|one, other| one.to.name == other.to.name) {
         let records = of_recipient[0].to.open().await?;
         let mut message_ids = HashMap::new();
         for group in of_recipient {
-            searches.push(read_events(run, &records, group, allowed, &mut reviews, &mut message_ids).await?);
+            searches.push(
+                read_events(run, &records, group, &changes, allowed, &mut reviews, &mut message_ids).await?,
+            );
         }
         for index in find_marked(run, &records, message_ids).await? {
             reviews[index].hold = Some(Hold::Recorded);
@@ -118,7 +138,12 @@ pub async fn review_repairs(
     if !may_reorder {
         for search in &mut searches {
             // An event that the consumer has or will get counts as a later event like any other.
-            search.retain(|index| !matches!(reviews[index].hold, Some(Hold::Recorded | Hold::Repeat)));
+            search.retain(|index| {
+                !matches!(
+                    reviews[index].hold,
+                    Some(Hold::Recorded | Hold::Repeat | Hold::ConsumerChange { .. })
+                )
+            });
             search.scan(run).await?;
         }
         for search in searches {
@@ -139,6 +164,7 @@ async fn read_events<'r>(
     run: &Reconciler<'_>,
     records: &Records,
     group: &Group<'r>,
+    changes: &ConsumerChanges,
     allowed: &[Risk],
     reviews: &mut [Review],
     message_ids: &mut HashMap<String, Vec<usize>>,
@@ -158,8 +184,11 @@ async fn read_events<'r>(
             let readers = other_readers(run, from, to, event);
             review.rank = Rank::of(from, event, &sequences);
             review.is_shared = !readers.is_empty();
+            let only = (!review.is_shared).then_some(to.name.as_str());
             if record.is_found() {
                 review.hold = Some(Hold::Recorded);
+            } else if let Some(change) = changes.find_crossed(&from.config, &from.outbox.name, event, only) {
+                review.hold = Some(Hold::ConsumerChange { change });
             } else if review.is_shared && !allowed.contains(&Risk::OtherReaders) {
                 review.hold.get_or_insert(Hold::OtherReaders { names: Vec::from_iter(readers).join(", ") });
             }

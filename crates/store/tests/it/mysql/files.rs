@@ -36,7 +36,7 @@ const INDEXED: [(&str, &str); 9] = [
          request_answer request_select result_adopt result_delete result_double \
          result_resolve result_select sent_purge settle_dead settle_delete settle_inspect settle_release \
          settle_retry settle_sent sweep_dead sweep_return transaction_confirm transaction_forget \
-         transaction_put_off unpark parked_delete parked_skip_lock verification_update",
+         transaction_put_off unpark parked_delete parked_skip_lock entry_update marker_sample",
     ),
     (
         "idx_pending",

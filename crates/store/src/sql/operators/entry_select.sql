@@ -1,4 +1,4 @@
--- Purpose: returns the database's time, and the stored verification of a consumer with its version, if there is one.
+-- Purpose: returns the database's time, and an entry with its version, if there is one.
 -- Locks: none.
 -- Index: primary key.
 SELECT @utc_epoch_micros(@utc_now) AS now_micros,

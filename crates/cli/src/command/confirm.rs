@@ -1,0 +1,51 @@
+//! `consign confirm`: ends the warning about a consumer that has changed its name or key.
+
+use consign_config::internal::use_stored_names;
+use consign_config::{ConfigArguments, parts};
+use consign_operations::internal::confirm_changes;
+use consign_operations::output::{self, Exit};
+use serde_json::json;
+
+use crate::actor::ActorArguments;
+
+#[derive(Debug, clap::Args)]
+#[command(
+    after_help = "Examples:\n  consign confirm --consumer points --note TICKET-812\n\nRun this command after the \
+         consumer has started with its new name or key. It only ends the warning. The consumer still does not \
+         recognize the events from before the change, so their replay still needs --force."
+)]
+pub struct Arguments {
+    #[command(flatten)]
+    config: ConfigArguments,
+    /// The consumer that has changed.
+    #[arg(long, value_name = "NAME")]
+    consumer: String,
+    #[command(flatten)]
+    actor: ActorArguments,
+    /// Print one JSON document.
+    #[arg(long)]
+    json: bool,
+}
+
+pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
+    let config = arguments.config.load()?;
+    let mut consumer = arguments.consumer;
+    use_stored_names(&config, [&mut consumer]);
+    let names: Vec<&str> = config.consumers.iter().map(|it| it.consumer.name()).collect();
+    if !names.contains(&consumer.as_str()) {
+        output::print_error(format_args!(
+            "--consumer must be one of the consumers that read a queue: {names:?}"
+        ));
+        return Ok(Exit::Usage);
+    }
+    let store = parts::open_store(&config).await?;
+    let confirmed = confirm_changes(&config, &store, &consumer, &arguments.actor.audit()).await?;
+    if arguments.json {
+        output::print_json(&json!({ "consumer": consumer, "confirmed": confirmed }))?;
+    } else if confirmed.is_empty() {
+        output::print(format!("consumer {consumer:?} has no unconfirmed change\n"))?;
+    } else {
+        output::print(format!("confirmed: {}\n", output::printable(&confirmed.join("; "))))?;
+    }
+    Ok(Exit::Fine)
+}

@@ -1,0 +1,88 @@
+//! Records the names and keys of the consumers at startup, and logs the config changes that endanger events.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use consign_config::Config;
+use consign_config::internal::with_outboxes_of;
+use consign_config::parts::Store;
+use consign_core::ports::StoreError;
+use consign_operations::internal::{
+    consumer_changes, diverted_applied_types, diverted_declared_types, record_consumers,
+};
+use consign_store::Inbox;
+use tokio::sync::oneshot;
+use tokio::task::JoinSet;
+
+use super::{Controls, Role, log_findings};
+use crate::reload::Reloads;
+
+/// The consumers start after this time even if the database has not recorded them yet.
+const RECORD_WAIT: Duration = Duration::from_secs(15);
+const RETRY_DELAY: Duration = Duration::from_secs(1);
+
+/// Starts the checks in `tasks`, and waits until the consumers are recorded. A failed check stops nothing.
+pub(super) async fn watch(
+    config: &Arc<Config>,
+    store: &Store,
+    role: Role,
+    controls: &Controls,
+    tasks: &mut JoinSet<()>,
+) -> anyhow::Result<()> {
+    if role.relays() {
+        // A reload closes the connections of a removed outbox, so this task must not hold them.
+        let without_outboxes = Config { outboxes: Vec::new(), ..Config::clone(config) };
+        let home = with_outboxes_of(store, &without_outboxes, &BTreeSet::new()).await?;
+        tasks.spawn(check_routes(Arc::clone(config), home, controls.reloads.clone()));
+    }
+    let (recorded, is_recorded) = oneshot::channel();
+    tasks.spawn(check_consumers(Arc::clone(config), store.inbox(config)?, role, recorded));
+    if role.consumes() {
+        let mut shutdown = controls.shutdown.clone();
+        tokio::select! {
+            _ = tokio::time::timeout(RECORD_WAIT, is_recorded) => {}
+            () = shutdown.requested() => {}
+        }
+    }
+    Ok(())
+}
+
+async fn check_consumers(config: Arc<Config>, inbox: Inbox, role: Role, recorded: oneshot::Sender<()>) {
+    loop {
+        match record_consumers(&config, &inbox, role.consumes()).await {
+            Ok(()) => break,
+            Err(StoreError::Unavailable(_) | StoreError::Contended(_) | StoreError::CommitUnknown(_)) => {
+                tokio::time::sleep(RETRY_DELAY).await;
+            }
+            Err(error @ (StoreError::Schema(_) | StoreError::Data(_) | StoreError::Mismatch(_))) => {
+                tracing::info!(%error, "cannot record the consumers' names and keys, so a change will not be noticed");
+                break;
+            }
+        }
+    }
+    let _ = recorded.send(());
+    if role.consumes() || config.own_consumers().next().is_none() {
+        match consumer_changes(&config, &inbox).await {
+            Ok(findings) => log_findings(&findings),
+            Err(error) => tracing::debug!(%error, "cannot check the consumers for changes"),
+        }
+    }
+}
+
+/// Checks the routes now and after each reload.
+async fn check_routes(mut config: Arc<Config>, store: Store, mut reloads: Reloads) {
+    loop {
+        log_findings(&diverted_declared_types(&config));
+        match diverted_applied_types(&config, &store).await {
+            Ok(findings) => log_findings(&findings),
+            Err(error) => tracing::debug!(%error, "cannot compare the routes with the consumers' markers"),
+        }
+        if reloads.changed().await.is_err() {
+            return;
+        }
+        if let Some(reloaded) = &*reloads.borrow_and_update() {
+            config = Arc::new(reloaded.clone());
+        }
+    }
+}

@@ -1,0 +1,154 @@
+//! Notices the changes to a config that endanger events.
+//!
+//! - `history` remembers the name and the key of each queue's consumers. Markers are found by both, so after a change to
+//!   either, a consumer no longer recognizes the events that it has applied.
+//! - `crossing` tells a replay or a repair which events those are.
+//! - `routes` finds a route that takes an event type from a queue.
+
+use std::time::Duration;
+
+use anyhow::ensure;
+use consign_config::parts::Store;
+use consign_config::{Config, unhandled_name};
+use consign_core::finding::Finding;
+use consign_core::ports::StoreError;
+use consign_store::Inbox;
+use consign_store::diagnostic::counted;
+use consign_store::internal::{ParkedBacklog, is_missing, parked_for_others};
+use consign_store::pause::Pausable;
+use consign_store::record::Audit;
+
+pub(crate) mod crossing;
+mod history;
+pub(crate) mod routes;
+
+use history::{Change, History, Identity};
+
+/// A running consumer retries at least once a minute, so messages that are overdue for this long have none.
+const ABANDONED: Duration = Duration::from_mins(5);
+
+/// Stores the names and keys of the config's consumers. Call it before they write a marker.
+///
+/// A process that does not run the consumers may have an outdated config, so it stores only the external ones.
+pub async fn record_consumers(
+    config: &Config,
+    inbox: &Inbox,
+    runs_consumers: bool,
+) -> Result<(), StoreError> {
+    let consumers = Identity::of_consumers(config);
+    let is_recorded = |consumer: &Identity| runs_consumers || consumer.is_external();
+    if !consumers.iter().any(is_recorded) {
+        return Ok(());
+    }
+    loop {
+        let (entry, before) = History::read(inbox.database()).await?;
+        let after = before.updated(inbox, &consumers, is_recorded, entry.now).await?;
+        if after == before || entry.replace(inbox.database(), &after.to_json(), None).await? {
+            return Ok(());
+        }
+    }
+}
+
+/// Ends the warnings about a consumer's changes, and returns their descriptions.
+pub async fn confirm_changes(
+    config: &Config,
+    store: &Store,
+    consumer: &str,
+    audit: &Audit,
+) -> anyhow::Result<Vec<String>> {
+    let inbox = store.inbox(config)?;
+    let consumers = Identity::of_consumers(config);
+    loop {
+        let (entry, mut history) = History::read(&store.home).await?;
+        let updated = history.updated(&inbox, &consumers, |it| it.name == consumer, entry.now).await?;
+        // Until the restart, the earlier name and key still apply events, so the time of the change is unknown.
+        ensure!(
+            updated.changes == history.changes,
+            "consumer {consumer:?} does not run with this name and key yet: start it, and then confirm the change"
+        );
+        let mut confirmed = Vec::new();
+        for change in &mut history.changes {
+            if change.after.is_named(config, consumer) && !change.is_confirmed {
+                change.is_confirmed = true;
+                confirmed.push(change.to_string());
+            }
+        }
+        let action = Some((audit, "change_confirm", consumer));
+        if confirmed.is_empty() || entry.replace(&store.home, &history.to_json(), action).await? {
+            return Ok(confirmed);
+        }
+    }
+}
+
+/// Reports the unconfirmed changes of the config's consumers, and parked messages that no consumer retries. A change
+/// counts even if no process runs with it yet.
+pub async fn consumer_changes(config: &Config, inbox: &Inbox) -> Result<Vec<Finding>, StoreError> {
+    if !config.consumes() {
+        return Ok(Vec::new());
+    }
+    let (history, _) = History::as_configured(config, inbox).await?;
+    let open = history.changes.iter().filter(|it| !it.is_confirmed && it.after.find_in(config).is_some());
+    let mut findings: Vec<Finding> = open.map(change_finding).collect();
+    findings.extend(find_abandoned(config, inbox, &history).await?.iter().map(abandoned_finding));
+    Ok(findings)
+}
+
+fn change_finding(change: &Change) -> Finding {
+    let Change { before, after, .. } = change;
+    let undo = if before.name == after.name {
+        "restore the earlier key".to_owned()
+    } else {
+        format!("add former_name = {:?} to the consumer", before.name)
+    };
+    Finding::warning(
+        "consumer-changed",
+        &after.name,
+        format!("{change}, so it applies an earlier event a second time if that event arrives again"),
+        format!("{undo}; or, if the change is intended, run `consign confirm --consumer {}`", after.name),
+    )
+}
+
+/// Other services may park messages in the same table, so a name that the config lacks proves nothing by itself.
+async fn find_abandoned(
+    config: &Config,
+    inbox: &Inbox,
+    history: &History,
+) -> Result<Vec<ParkedBacklog>, StoreError> {
+    let own: Vec<String> = config
+        .own_consumers()
+        .flat_map(|it| [it.consumer.name().to_owned(), unhandled_name(&it.source, &it.queue)])
+        .collect();
+    let mut backlogs = unless_missing(parked_for_others(inbox, &own).await)?;
+    let is_replaced = |backlog: &ParkedBacklog| history.replaced_names.contains(&backlog.consumer);
+    backlogs.retain(|backlog| is_replaced(backlog) || backlog.overdue >= ABANDONED);
+    if !backlogs.is_empty() {
+        let pauses = unless_missing(inbox.database().pauses().await)?;
+        backlogs.retain(|backlog| {
+            is_replaced(backlog) || !pauses.iter().any(|it| it.is(Pausable::Consumer, &backlog.consumer))
+        });
+    }
+    Ok(backlogs)
+}
+
+fn abandoned_finding(ParkedBacklog { consumer, messages, .. }: &ParkedBacklog) -> Finding {
+    let messages = counted(messages, "parked message");
+    Finding::warning(
+        "parked-without-owner",
+        consumer,
+        format!("no consumer retries the {messages} of {consumer:?}: this config runs none with that name"),
+        format!(
+            "start the consumer; if you renamed it, add former_name = {consumer:?}, or run UPDATE \
+             consign_parked_delivery SET consumer_name = 'NEW_NAME' WHERE consumer_name = '{}'. The broker has no \
+             copy of these messages",
+            consumer.replace('\'', "''")
+        ),
+    )
+}
+
+/// A table that was never created holds nothing.
+fn unless_missing<T: Default>(result: Result<T, StoreError>) -> Result<T, StoreError> {
+    match result {
+        Err(error) if is_missing(&error) => Ok(T::default()),
+        result => result,
+    }
+}

@@ -1,0 +1,155 @@
+//! Finds the events that *cross* a change: they were written before a consumer changed its name or key, and would reach
+//! it again afterwards. The consumer would not find their markers.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::Context;
+use consign_config::parts::{self, Store};
+use consign_config::{Config, Reach};
+use consign_core::event::Event;
+use consign_core::ports::StoreError;
+use consign_store::{Inbox, Outbox};
+
+use super::history::{Change, History, Queue};
+use crate::places::{self, Receiver, load_other_services, query_within};
+use crate::reach::reaches_consumer;
+
+/// Number of events that are read together. Their payloads are held in memory.
+const EVENTS_MAX: usize = 256;
+/// How long to wait for a connection to another service's database.
+const OPEN_TIMEOUT: Duration = Duration::from_secs(15);
+
+/// The changes of the consumers in this service's database, and in those of `[database.NAME]`.
+#[derive(Default)]
+pub struct ConsumerChanges {
+    changes: Vec<KnownChange>,
+    /// A note for each database whose changes are unknown.
+    pub unchecked: Vec<String>,
+}
+
+struct KnownChange {
+    change: Change,
+    age: Duration,
+    /// `None` if the consumer belongs to another config that uses this service's database.
+    receiver: Option<Receiver>,
+}
+
+impl ConsumerChanges {
+    /// A replay needs only its outbox, so a database that is down or closed to the account is noted, and is no error.
+    pub async fn read(config: &Arc<Config>, store: &Store) -> anyhow::Result<Self> {
+        let mut all = Self::default();
+        all.read_service(None, config, store.inbox(config)?).await?;
+        for (name, service) in load_other_services(config) {
+            match service {
+                Ok(service) if service.consumes() => {
+                    match query_within(OPEN_TIMEOUT, Box::pin(parts::inbox_to_look(&service))).await {
+                        Ok(inbox) => all.read_service(Some(&name), &service, inbox).await?,
+                        Err(error) => all.note_unchecked(&name, &error),
+                    }
+                }
+                Ok(_) => {}
+                Err(error) => all.note_unchecked(&name, &error),
+            }
+        }
+        Ok(all)
+    }
+
+    async fn read_service(
+        &mut self,
+        neighbour: Option<&String>,
+        config: &Arc<Config>,
+        inbox: Inbox,
+    ) -> anyhow::Result<()> {
+        let (history, now) = match History::as_configured(config, &inbox).await {
+            Err(error @ (StoreError::Schema(_) | StoreError::Unavailable(_))) => {
+                self.note_unchecked(neighbour.map_or("[store]", String::as_str), &error);
+                return Ok(());
+            }
+            read => read.context("cannot check whether a consumer has changed its name or key")?,
+        };
+        for change in history.changes {
+            let receiver = change.after.find_in(config).map(|consumer| Receiver {
+                name: places::name(neighbour, &change.after.name),
+                config: Arc::clone(config),
+                consumer: consumer.clone(),
+                inbox: Ok(inbox.clone()),
+            });
+            if receiver.is_some() || neighbour.is_none() {
+                self.changes.push(KnownChange { age: now.saturating_sub(change.at), change, receiver });
+            }
+        }
+        Ok(())
+    }
+
+    fn note_unchecked(&mut self, database: &str, error: &dyn std::error::Error) {
+        self.unchecked.push(format!(
+            "cannot check whether a consumer in {database} has changed its name or key: {error}"
+        ));
+    }
+
+    /// Returns false if an event of this age is certainly newer than all changes.
+    pub fn may_precede(&self, age: Duration) -> bool {
+        /// Covers an age that was rounded down to seconds.
+        const MARGIN: Duration = Duration::from_secs(2);
+        self.changes.iter().any(|known| age.saturating_add(MARGIN) >= known.age)
+    }
+
+    /// Returns why one of these events of the outbox `name` should not be replayed.
+    pub async fn check_replay(
+        &self,
+        config: &Config,
+        name: &str,
+        outbox: &Outbox,
+        ids: &[&str],
+    ) -> Result<Option<String>, StoreError> {
+        if self.changes.is_empty() {
+            return Ok(None);
+        }
+        for ids in ids.chunks(EVENTS_MAX) {
+            for row in outbox.revisit(ids).await? {
+                if let Some(change) = self.find_crossed(config, name, &row.event, None) {
+                    let id = row.event.id;
+                    return Ok(Some(format!("{change}, and may apply the earlier event {id} a second time")));
+                }
+            }
+        }
+        Ok(None)
+    }
+
+    /// Describes a change that the event crosses. `only` names its consumer, if no other one gets it.
+    pub(crate) fn find_crossed(
+        &self,
+        producer: &Config,
+        outbox: &str,
+        event: &Event,
+        only: Option<&str>,
+    ) -> Option<String> {
+        let created = event.created_at_micros.and_then(|micros| u64::try_from(micros).ok());
+        let is_crossed = |KnownChange { change, receiver, .. }: &&KnownChange| {
+            let is_reached = match receiver {
+                Some(to) => {
+                    only.is_none_or(|name| name == to.name)
+                        && reaches_consumer(producer, outbox, event, to) != Reach::Misses
+                }
+                None => {
+                    only.is_none()
+                        && change.after.handles(&event.event_type)
+                        && may_reach_queue(producer, outbox, event, &change.after.queue)
+                }
+            };
+            is_reached
+                && change.before.handles(&event.event_type)
+                && created.is_none_or(|micros| Duration::from_micros(micros) <= change.at)
+        };
+        self.changes.iter().find(is_crossed).map(|known| known.change.to_string())
+    }
+}
+
+fn may_reach_queue(producer: &Config, outbox: &str, event: &Event, queue: &Queue) -> bool {
+    let Ok(route) = producer.routes.resolve_from(outbox, event) else { return false };
+    producer.destinations.get(&route.destination).is_some_and(|destination| {
+        Queue::new(destination, &queue.name) == *queue
+            && destination.reach(&route.key, &event.event_type, &queue.name) != Reach::Misses
+    })
+}

@@ -1,0 +1,233 @@
+//! The name and the key that each queue's consumers last ran with, and their changes.
+//!
+//! All services of a database share one history, which is an entry of `consign_process`.
+
+use std::collections::BTreeSet;
+use std::fmt;
+use std::time::Duration;
+
+use consign_config::{Config, ConsumerConfig, DestinationConfig};
+use consign_core::declared::{BindingSource, DeclaredConsumer};
+use consign_core::ports::StoreError;
+use consign_store::internal::{EntrySubject, VersionedEntry, sample_markers};
+use consign_store::{Database, Inbox};
+use serde::{Deserialize, Serialize};
+
+use super::unless_missing;
+
+/// Stored as JSON.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct History {
+    consumers: BTreeSet<Identity>,
+    pub changes: Vec<Change>,
+    /// The consumers whose queue another one has taken over, with or without markers.
+    pub replaced_names: BTreeSet<String>,
+}
+
+/// The settings that decide which marker a consumer looks up for a message.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Identity {
+    pub name: String,
+    marker_table: String,
+    pub queue: Queue,
+    /// Empty means all types.
+    events: Vec<String>,
+    /// See [`describe_key`]. `None` for an external consumer, whose service builds the key.
+    key: Option<String>,
+}
+
+/// A queue or a consumer group. The destination's name and address are left out, because they differ between configs.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Queue {
+    broker: String,
+    /// The exchange, topic or file.
+    scope: Option<String>,
+    pub name: String,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Change {
+    pub before: Identity,
+    /// The consumer as it is now, after any later changes.
+    pub after: Identity,
+    /// When `before` was replaced, since the Unix epoch.
+    pub at: Duration,
+    pub is_confirmed: bool,
+}
+
+impl History {
+    /// An entry that cannot be parsed counts as absent, so the history begins again.
+    pub async fn read(database: &Database) -> Result<(VersionedEntry, Self), StoreError> {
+        let entry = VersionedEntry::read(database, EntrySubject::Consumers).await?;
+        let history = entry.text.as_ref().and_then(|text| serde_json::from_str(text).ok());
+        Ok((entry, history.unwrap_or_default()))
+    }
+
+    /// Returns the history as if the config's consumers started now, and the database's time.
+    pub async fn as_configured(config: &Config, inbox: &Inbox) -> Result<(Self, Duration), StoreError> {
+        let stored = Self::read(inbox.database()).await.map(|(entry, history)| (history, entry.now));
+        let (history, now) = unless_missing(stored)?;
+        Ok((history.updated(inbox, &Identity::of_consumers(config), |_| true, now).await?, now))
+    }
+
+    pub fn to_json(&self) -> String {
+        serde_json::to_string(self).expect("a history has no maps")
+    }
+
+    /// Returns the history after those of a config's `consumers` have started for which `starts` is true.
+    pub async fn updated(
+        &self,
+        inbox: &Inbox,
+        consumers: &[Identity],
+        starts: impl Fn(&Identity) -> bool,
+        now: Duration,
+    ) -> Result<Self, StoreError> {
+        let mut next = self.clone();
+        let starting: Vec<&Identity> = consumers.iter().filter(|it| starts(it)).collect();
+        for consumer in starting {
+            for before in self.find_replaced(consumer, consumers) {
+                next.retire(before, consumer);
+                // A consumer that has applied nothing, for example because its key was wrong, can change freely.
+                if !unless_missing(sample_markers(inbox, &before.name, 1).await)?.is_empty() {
+                    next.changes.push(Change {
+                        before: before.clone(),
+                        after: consumer.clone(),
+                        at: now,
+                        is_confirmed: false,
+                    });
+                }
+            }
+            next.insert(consumer);
+        }
+        Ok(next)
+    }
+
+    /// Returns the identities that have handled messages which `consumer` now handles under another name or key.
+    fn find_replaced(&self, consumer: &Identity, config: &[Identity]) -> Vec<&Identity> {
+        let earlier_self = self.consumers.iter().find(|it| it.is_same_reader(consumer));
+        let is_replaced = |known: &&Identity| {
+            if known.name == consumer.name {
+                return known.has_other_key(consumer);
+            }
+            // Several handlers of an external service may get the same message, and one of them may be removed.
+            let ran_beside = earlier_self.is_some_and(|it| it.shares_types(known));
+            known.shares_types(consumer) && !ran_beside && config.iter().all(|it| it.name != known.name)
+        };
+        self.consumers.iter().filter(|known| known.shares_queue(consumer)).filter(is_replaced).collect()
+    }
+
+    fn retire(&mut self, before: &Identity, successor: &Identity) {
+        self.consumers.remove(before);
+        self.replaced_names.insert(before.name.clone());
+        for change in self.changes.iter_mut().filter(|change| change.after.has_name_of(before)) {
+            change.after = successor.clone();
+        }
+    }
+
+    fn insert(&mut self, consumer: &Identity) {
+        self.consumers.retain(|known| !known.is_same_reader(consumer));
+        self.consumers.insert(consumer.clone());
+        self.replaced_names.remove(&consumer.name);
+        // A consumer that returns to an earlier name and key finds their markers again.
+        self.changes.retain(|Change { before, after, .. }| {
+            let is_back = before.has_name_of(consumer) && !before.has_other_key(consumer);
+            !(is_back && (after.has_name_of(consumer) || before.shares_queue(consumer)))
+        });
+    }
+}
+
+impl Identity {
+    pub fn of_consumers(config: &Config) -> Vec<Self> {
+        let identity = |it: &ConsumerConfig| {
+            Some(Self {
+                name: it.consumer.name().to_owned(),
+                marker_table: config.inbox.table.clone(),
+                queue: Queue::new(config.destinations.get(&it.source)?, &it.queue),
+                events: it.events.clone(),
+                key: (!it.is_external()).then(|| describe_key(&it.consumer)),
+            })
+        };
+        config.consumers.iter().filter_map(identity).collect()
+    }
+
+    pub const fn is_external(&self) -> bool {
+        self.key.is_none()
+    }
+
+    /// Returns whether this is the consumer that `config` calls `name`.
+    pub fn is_named(&self, config: &Config, name: &str) -> bool {
+        self.name == name && self.marker_table == config.inbox.table
+    }
+
+    pub fn find_in<'c>(&self, config: &'c Config) -> Option<&'c ConsumerConfig> {
+        config.consumers.iter().find(|it| self.is_named(config, it.consumer.name()))
+    }
+
+    pub fn handles(&self, event_type: &String) -> bool {
+        self.events.is_empty() || self.events.contains(event_type)
+    }
+
+    fn shares_types(&self, other: &Self) -> bool {
+        self.events.is_empty() || self.events.iter().any(|event_type| other.handles(event_type))
+    }
+
+    fn shares_queue(&self, other: &Self) -> bool {
+        self.queue == other.queue && self.marker_table == other.marker_table
+    }
+
+    fn has_name_of(&self, other: &Self) -> bool {
+        self.name == other.name && self.marker_table == other.marker_table
+    }
+
+    fn is_same_reader(&self, other: &Self) -> bool {
+        self.has_name_of(other) && self.shares_queue(other)
+    }
+
+    fn has_other_key(&self, other: &Self) -> bool {
+        !self.is_external() && !other.is_external() && self.key != other.key
+    }
+}
+
+impl Queue {
+    pub fn new(destination: &DestinationConfig, name: &str) -> Self {
+        let scope = destination.identity().or_else(|| destination.topic_of(name).map(str::to_owned));
+        Self { broker: destination.kind().to_owned(), scope, name: name.to_owned() }
+    }
+}
+
+impl fmt::Display for Change {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { before, after, .. } = self;
+        write!(formatter, "consumer {:?} ", after.name)?;
+        if before.name == after.name {
+            let [old, new] = [before, after].map(|it| it.key.as_deref().unwrap_or_default());
+            write!(formatter, "has changed its key from {old:?} to {new:?}")
+        } else {
+            write!(formatter, "has replaced {:?} on queue {:?}", before.name, before.queue.name)
+        }
+    }
+}
+
+/// Returns the key's template with the source of each value, as in `order:{/orderId}`. A binding's name does not matter.
+fn describe_key(consumer: &DeclaredConsumer) -> String {
+    let format = consumer.format();
+    let mut text = consumer.key().as_str().to_owned();
+    for name in consumer.key().names() {
+        let header = |header: &String| format!("header {header}");
+        let source = match consumer.bindings().get(name).map(|binding| &binding.source) {
+            Some(BindingSource::Pointer(pointer)) => Some(pointer.clone()),
+            Some(BindingSource::Header(name)) => Some(header(name)),
+            None if name == "event_id" => format.id_header.as_ref().map(header),
+            None if name == "event_type" => format.type_header.as_ref().map(header),
+            None => None,
+        };
+        if let Some(source) = source {
+            text = text.replace(&format!("{{{name}}}"), &format!("{{{source}}}"));
+        }
+    }
+    text
+}

@@ -1,0 +1,95 @@
+//! Entries of `consign_process` that belong to no process. A version keeps concurrent writers from undoing each other.
+
+use std::time::Duration;
+
+use consign_core::ports::StoreError;
+use futures_util::FutureExt;
+
+use crate::driver::database::{Database, Purpose};
+use crate::driver::session::{Insertion, Row, query};
+use crate::operators::audit;
+use crate::operators::record::Audit;
+use crate::operators::record::draft::AuditDraft;
+use crate::outbox::settling::{count, micros};
+use crate::sql::{ENTRY_SELECT, ENTRY_UPDATE, PROCESS_INSERT};
+use crate::statement::rendered::Sql;
+
+/// Precedes the stored text. The dashboards of earlier releases show every entry that is plain JSON as a process.
+const PREFIX: &str = "state ";
+
+/// What an entry holds. `process_select.sql` leaves out these subjects.
+#[derive(Clone, Copy, Debug)]
+pub enum EntrySubject<'a> {
+    /// The continuous verification of this consumer.
+    Verification(&'a str),
+    /// The names and keys of all consumers.
+    Consumers,
+}
+
+/// An entry as it was read.
+#[derive(Debug)]
+pub struct VersionedEntry {
+    /// The database's time at the read, since the Unix epoch.
+    pub now: Duration,
+    /// `None` if nothing is stored.
+    pub text: Option<String>,
+    subject: String,
+    /// The entry can be deleted this long after its last write.
+    kept: Duration,
+    version: Option<String>,
+}
+
+impl VersionedEntry {
+    pub async fn read(database: &Database, subject: EntrySubject<'_>) -> Result<Self, StoreError> {
+        let (subject, kept_days) = match subject {
+            EntrySubject::Verification(consumer) => (format!("verification {consumer}"), 7),
+            EntrySubject::Consumers => ("consumers".to_owned(), 30 * 365),
+        };
+        let select = query(&Sql::own(database.dialect(), ENTRY_SELECT)).set("subject", &subject);
+        let decode = |row: &Row| {
+            let facts: Option<String> = row.get("facts")?;
+            Ok(Self {
+                now: Duration::from_micros(count(row.get("now_micros")?)),
+                text: facts.map(|facts| facts.trim_start_matches(PREFIX).to_owned()),
+                subject: subject.clone(),
+                kept: Duration::from_hours(kept_days * 24),
+                version: row.get("version")?,
+            })
+        };
+        let entry = database.list(select, decode).await?.pop();
+        entry.ok_or_else(|| StoreError::Data("the query for the database's time returned no row".into()))
+    }
+
+    /// Stores `text`, and records an operator's `action`, with its name and subject, in the audit log. Returns false, and
+    /// changes nothing, if another process has written the entry since it was read.
+    pub async fn replace(
+        self,
+        database: &Database,
+        text: &str,
+        action: Option<(&Audit, &'static str, &str)>,
+    ) -> Result<bool, StoreError> {
+        let exists = self.version.is_some();
+        let write = query(&Sql::own(database.dialect(), if exists { ENTRY_UPDATE } else { PROCESS_INSERT }))
+            .set("subject", self.subject)
+            .set("holder", uuid::Uuid::new_v4().to_string())
+            .set("version", self.version)
+            .set("facts", format!("{PREFIX}{text}"))
+            .set("duration", micros(self.kept));
+        let draft = action.map(|(audit, action, subject)| AuditDraft::new(audit, action, subject));
+        let unit = database.transact(Purpose::General, move |session| {
+            async move {
+                let is_stored = if exists {
+                    write.execute(session).await? == 1
+                } else {
+                    matches!(write.insert_new(session).await?, Insertion::Inserted)
+                };
+                if let Some(draft) = draft.filter(|_| is_stored) {
+                    audit::insert(session, &draft).await?;
+                }
+                Ok(is_stored)
+            }
+            .boxed()
+        });
+        unit.await
+    }
+}
