@@ -28,7 +28,7 @@ fn skip(deployment: &Deployment, flags: &[&str], code: i32) -> Value {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs MySQL and RabbitMQ"]
+#[ignore = "needs MySQL and RabbitMQ (--full)"]
 async fn a_good_message_is_applied_behind_a_run_of_bad_ones_across_a_restart() {
     let deployment = Deployment::on_mysql_and_rabbitmq().await;
     deployment.copy_config("consign.toml", |text| text.replace("attempts_max = 2", "prefetch = 10"));
