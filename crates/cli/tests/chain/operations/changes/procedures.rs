@@ -4,8 +4,8 @@ use std::path::Path;
 use std::process::Command;
 
 use super::{
-    NAME, NEW_NAME, NONE, PARKED, POINTS, ROUTE, empty_shop, park_message, pay, route_to_provider, shop,
-    start, warnings,
+    NAME, NEW_NAME, NONE, PARKED, POINTS, empty_shop, park_message, pay, route_to_provider, shop, start,
+    warnings,
 };
 use crate::harness::child::drain;
 use crate::harness::command::{doctor_finding, run_command, set_up};
@@ -136,12 +136,12 @@ async fn a_move_to_another_broker_leaves_no_message_behind() {
     let shop = shop(Database::Sqlite).await;
     queue_second_payment(&shop).await;
     shop.insert_payment("e-3", 3, 7, 10).await;
-    shop.copy_config("old.toml", |config| config.replace(ROUTE, ""));
+    shop.copy_config("old.toml", |config| config);
     shop.replace_in_config("queue.db", "new.db");
 
-    shell(&shop, &switch.replace("10m", "1m"));
+    shell(&shop, &switch.replace("10m", "2m"));
 
-    assert_eq!(shop.points(7).await, 20);
+    assert_eq!(shop.points(7).await, 30);
     pay(&shop, 4).await;
     assert_eq!(warnings(&shop), NONE);
 }
