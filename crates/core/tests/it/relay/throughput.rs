@@ -112,13 +112,19 @@ fn the_surplus_is_recalled_when_the_provider_becomes_faster() {
     backlog.run(seconds(20), millis(20));
 
     assert_eq!(backlog.sent.len(), EVENTS);
-    assert!(backlog.updates <= 5 * EVENTS, "{}", backlog.updates);
+    // The rows that were claimed before the first answer may be released once more.
+    let unmeasured = RelaySettings::default().held_at_first();
+    assert!(backlog.updates <= 5 * EVENTS + 2 * unmeasured, "{}", backlog.updates);
 }
 
 #[test]
 fn an_event_for_another_destination_overtakes_the_backlog() {
     for latency in [millis(200), seconds(14)] {
         let mut backlog = Backlog::new(&["a", "b"]);
+        // With the default, a full queue and the calls in flight leave no room for a claim until the first answer.
+        let settings = RelaySettings { held_rows: 2000, ..RelaySettings::default() };
+        let routes = routes(&["a", "b"]).with_limits(DestinationName::new("a"), LIMITS);
+        backlog.harness.feed(Input::Reconfigure(Box::new(settings), routes));
         backlog.table.insert((backlog.harness.now, URGENT.into()));
 
         backlog.run(seconds(2), latency);
