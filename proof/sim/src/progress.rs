@@ -27,6 +27,8 @@ pub(crate) const DELAY_MAX: Duration = Duration::from_secs(10);
 pub(crate) const HEALTHY_EVENTS: usize = 3;
 /// The share of the seeds that check progress, in percent. Such a run is long.
 pub(crate) const SHARE: u64 = 4;
+/// The number of inputs within [`DELAY_MAX`] that counts as an endless loop.
+const STEPS_MAX: u32 = 50_000;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum LastingFault {
@@ -175,6 +177,7 @@ impl Run<'_> {
 
     fn run_for(&mut self, duration: Duration) {
         let end = self.log.now.plus(duration);
+        let mut steps = 0;
         while self.log.violation.is_none() && self.log.now < end {
             let timers =
                 self.relays.iter().enumerate().filter_map(|(at, relay)| Some((relay.next_timer()?, at)));
@@ -182,6 +185,8 @@ impl Run<'_> {
             let is_input_first = self.inputs.next_at().is_some_and(|at| at <= timer);
             let input = if is_input_first { self.inputs.pop() } else { None };
             let (at, (relay, input)) = input.unwrap_or((timer, (relay, Input::Timer)));
+            steps += 1;
+            require!(self.log, "L0", None, steps < STEPS_MAX, "the relays are in a busy loop");
             self.log.now = self.log.now.max(at);
             self.feed(relay, input);
         }
