@@ -42,7 +42,7 @@ async fn wait_until_blocked(deployment: &Deployment) {
     let schema = if mariadb { "information_schema" } else { "performance_schema" };
     let waiting = format!(
         "SELECT COUNT(*) FROM {schema}.processlist
-         WHERE db = '{}' AND info LIKE 'UPDATE %points_account%'",
+         WHERE db = '{}' AND info LIKE '/* consign % */ UPDATE %points_account%'",
         deployment.name
     );
     deployment.until_at_least(DEADLINE, &waiting, 1).await;

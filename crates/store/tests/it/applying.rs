@@ -62,7 +62,7 @@ async fn a_concurrent_duplicate_waits_and_is_applied_when_the_first_rolls_back(p
             Place::MYSQL => "SELECT COUNT(*) FROM performance_schema.data_locks
                 WHERE object_schema = DATABASE() AND object_name = 'consumed_operation' AND lock_status = 'WAITING'".into(),
             Place::Server(server) => format!(
-                "SELECT COUNT(*) FROM {} WHERE db = DATABASE() AND info LIKE 'INSERT INTO `consumed_operation`%'",
+                "SELECT COUNT(*) FROM {} WHERE db = DATABASE() AND info LIKE '/* consign % */ INSERT INTO `consumed_operation`%'",
                 server.sessions()
             ),
             _ => LOCK_WAITS.into(),

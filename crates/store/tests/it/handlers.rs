@@ -159,7 +159,7 @@ async fn a_handler_that_continues_after_a_deadlock_commits_nothing(place: Place)
     });
     // Start the other wait first, because the inbox's lock timeout is only two seconds.
     let waits =
-        format!("SELECT COUNT(*) FROM {} WHERE db = DATABASE() AND info = '{AWARD}'", server.sessions());
+        format!("SELECT COUNT(*) FROM {} WHERE db = DATABASE() AND info LIKE '%{AWARD}'", server.sessions());
     eventually(PATIENCE, || async { bench.number(&waits).await > 0 }).await;
     // This statement completes the deadlock.
     let victim = raw_sql("UPDATE points_account SET points = points + 1 WHERE user_id = 8");

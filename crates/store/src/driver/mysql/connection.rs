@@ -251,9 +251,9 @@ impl Server for Sessions {
         async move {
             check_version(connection).await?;
             prepare_session(connection).await?;
-if let Err(error) = abandoned::end_writes(connection).await {
- tracing::warn!(%error, "cannot end the statements that timed out; look for them with SHOW PROCESSLIST");
-}
+            if let Err(error) = abandoned::end_writes(connection).await {
+                tracing::warn!(%error, "cannot end the statements that timed out; look for them with SHOW PROCESSLIST");
+            }
             let set = match self.wait_timeout {
                 Some(seconds) => format!("SET SESSION autocommit = 0, wait_timeout = {seconds}"),
                 // A transaction then begins with its first statement, which saves a round trip.
