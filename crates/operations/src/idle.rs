@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use consign_config::internal::for_each_outbox;
 use consign_config::parts::Store;
-use consign_config::{Config, ConsumerConfig, OutboxConfig};
+use consign_config::{Config, ConsumerConfig, OutboxConfig, unhandled_name};
 use consign_core::internal::verification::Progress;
 use consign_store::diagnostic::counted;
 use consign_store::internal::{count_due_rows, find_unreadable_rows};
@@ -111,8 +111,11 @@ fn unreadable(error: &anyhow::Error) -> String {
     format!("cannot be read: {error:#}")
 }
 
+/// Messages of a type that no consumer of a queue handles are stored under a name of their own.
 fn is_own(config: &Config, consumer: &str) -> bool {
-    config.own_consumers().any(|it| it.consumer.name() == consumer)
+    config
+        .own_consumers()
+        .any(|it| it.consumer.name() == consumer || unhandled_name(&it.source, &it.queue) == consumer)
 }
 
 /// Formats a count from a sample.
@@ -162,13 +165,27 @@ fn describe_unsent(WaitingEvents { events, truncated, .. }: &WaitingEvents) -> O
 
 async fn read_queue(reader: &mut QueueReader, config: &Config, consumer: &ConsumerConfig) -> Option<String> {
     let is_empty = match reader.read_queue(config, consumer).await {
-        Ok(Progress::Offsets { partitions, .. }) => partitions.values().all(|it| it.next >= it.end),
+        Ok(Progress::Offsets { partitions, .. }) => match count_lost_partitions(config, consumer).await {
+            Ok(0) => partitions.values().all(|it| it.next >= it.end),
+            Ok(lost) => {
+                return Some(format!("unread records were deleted from {}", counted(lost, "partition")));
+            }
+            Err(error) => return Some(unreadable(&error)),
+        },
         Ok(Progress::Queue { is_empty, .. }) => is_empty,
         Ok(Progress::Accepted) => true,
         Ok(Progress::Unknown) => false,
         Err(error) => return Some(error.to_string()),
     };
     (!is_empty).then(|| format!("messages wait in {:?}", consumer.queue))
+}
+
+/// A group has no lag in a partition whose unread records are gone.
+async fn count_lost_partitions(config: &Config, consumer: &ConsumerConfig) -> anyhow::Result<u64> {
+    let inspector = config.destinations[&consumer.source].create_inspector()?;
+    let Some(mut counter) = inspector.and_then(|it| it.create_counter()) else { return Ok(0) };
+    let partitions = counter.read_depth(&consumer.queue).await?.and_then(|depth| depth.partitions);
+    Ok(partitions.map_or(0, |[_, lost]| lost))
 }
 
 async fn read_parked(config: &Config, store: &Store) -> anyhow::Result<Vec<String>> {

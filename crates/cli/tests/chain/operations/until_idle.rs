@@ -7,7 +7,11 @@ use crate::harness::{Broker, Child, Deployment, WAIT_LIMIT};
 
 super::on_both! { it_ends_when_all_due_events_are_applied only_new_dead_letters_and_conflicts_fail_the_run }
 super::on_postgres! { it_ends_when_all_due_events_are_applied }
-super::on_sqlite! { unfinished_work_is_named_after_the_timeout a_signal_does_not_look_like_success }
+super::on_sqlite! {
+    unfinished_work_is_named_after_the_timeout
+    a_parked_message_of_an_unhandled_type_is_unfinished
+    a_signal_does_not_look_like_success
+}
 
 const APPLIED: &str = "SELECT COUNT(*) FROM consumed_operation";
 const LATER: &str = "'2099-01-01 00:00:00.000000'";
@@ -74,6 +78,17 @@ async fn unfinished_work_is_named_after_the_timeout(deployment: Deployment) {
 
     deployment.run("UPDATE outbox_event SET status = 'ODD' WHERE event_id = 'retry'").await;
     run_until_timeout(&deployment).await.assert_stdout(3, &["ODD"]);
+}
+
+async fn a_parked_message_of_an_unhandled_type_is_unfinished(deployment: Deployment) {
+    deployment.copy_parsed_config("consign.toml", |config| {
+        config["consumer"][0].as_table_mut().unwrap().insert("events".into(), vec!["Other"].into());
+    });
+    deployment.insert_payment("e-1", 1, 7, 1).await;
+    let _program = Child::start("run", &deployment.config, &[]);
+    deployment.until(WAIT_LIMIT, "SELECT COUNT(*) FROM consign_parked_delivery", 1).await;
+
+    run_until_timeout(&deployment).await.assert_stdout(3, &["1 parked message"]);
 }
 
 async fn a_signal_does_not_look_like_success(deployment: Deployment) {
