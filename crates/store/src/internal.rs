@@ -13,7 +13,7 @@ pub use crate::inbox::skip::{ErrorFilter, Matches, Skipped, skip_parked};
 pub use crate::inbox::trace::{KeyRecords, is_provisional, read_key};
 pub use crate::inbox::unfilled::unfilled_column_findings;
 pub use crate::operators::audit::{audit_subject, note_all};
-pub use crate::operators::clock::check_clocks;
+pub use crate::operators::clock::{check_clocks, database_time};
 pub use crate::operators::entry::{EntrySubject, VersionedEntry};
 pub use crate::operators::lookup::{FoundKey, KeyLookup};
 pub use crate::operators::source::contradictions::{

@@ -17,7 +17,7 @@ use consign_broker::embedded::Look;
 use consign_core::declared::DeclaredComparison;
 use consign_core::operation::{Comparison, Operation, StoredMarker};
 use consign_core::value::Value;
-use consign_store::internal::is_provisional;
+use consign_store::internal::{database_time, is_provisional};
 use consign_store::trace::{TracedDelivery, TracedRecord};
 use consign_store::walk::{Cell, OutboxRow, Rows, TypedRow, plain_number};
 use tokio::time::Instant;
@@ -62,7 +62,7 @@ pub async fn check(
     let grace = run.options.grace;
     // A retention of zero excuses every marker without an event.
     let kept = if has_other_producers { Some(Duration::ZERO) } else { events_kept(&senders) };
-    let markers = [markers(receiver, Window { grace, kept }).await?];
+    let markers = [markers(receiver, Window { grace, kept }, scope.since).await?];
     let window = Window { grace, kept: receiver.config.inbox.retention };
     let events: Vec<Segment> = senders
         .iter()
@@ -88,9 +88,14 @@ fn marker_rows(receiver: &Receiver, columns: Vec<String>) -> Rows {
 }
 
 /// Returns the scan of the consumer's markers. Its columns are the consumer name, the business key, the event
-/// id and the fingerprint if the table has them, and then the compared values.
-async fn markers(receiver: &Receiver, window: Window) -> anyhow::Result<Segment> {
+/// id and the fingerprint if the table has them, and then the compared values. Markers from before `since` need no
+/// event, because they may have an earlier key.
+async fn markers(receiver: &Receiver, window: Window, since: Option<i64>) -> anyhow::Result<Segment> {
     let inbox = receiver.inbox.clone()?;
+    let age_max = match since.and_then(|micros| u64::try_from(micros).ok()) {
+        Some(micros) => database_time(inbox.database()).await?.saturating_sub(Duration::from_micros(micros)),
+        None => Duration::MAX,
+    };
     let table = &receiver.config.inbox;
     let actual = |column| table.actual(column).to_owned();
     let names_events = inbox.keeps("event_id").await?;
@@ -133,7 +138,8 @@ async fn markers(receiver: &Receiver, window: Window) -> anyhow::Result<Segment>
             ),
         };
         let origin = event_id.map_or(Origin::Unknown, |id| Origin::Marker(id.to_owned()));
-        Some(Entry { key, parts: Vec::new(), value, weight: window.weigh(age), origin })
+        let weight = if age > Some(age_max) && value.is_ok() { Weight::Excused } else { window.weigh(age) };
+        Some(Entry { key, parts: Vec::new(), value, weight, origin })
     };
     Ok(Segment::Rows(table, Box::new(entry)))
 }

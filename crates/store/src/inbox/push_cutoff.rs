@@ -13,7 +13,7 @@ use crate::driver::database::{Database, Purpose};
 use crate::driver::failure::is_missing;
 use crate::driver::session::query;
 use crate::inbox::cutoff::{TRUSTED_FOR, release_time};
-use crate::operators::clock::read_clock;
+use crate::operators::clock::database_time;
 use crate::outbox::settling::{count, micros};
 use crate::sql::{CUTOFF_SELECT, PUSH_RELEASE_RECORD, PUSH_RELEASE_SELECT};
 use crate::statement::rendered::Sql;
@@ -127,7 +127,7 @@ impl PushCutoff {
         if let Some(reading) = cached.filter(|reading| Instant::now() < reading.expires) {
             return Ok(reading.value);
         }
-        let value = shard.read(|session| read_clock(session).boxed()).await?;
+        let value = database_time(shard).await?;
         Ok(cached.insert(Reading { value, expires: Instant::now() + RECHECK_AFTER }).value)
     }
 }

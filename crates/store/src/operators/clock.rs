@@ -21,10 +21,15 @@ pub(crate) async fn read_clock(session: &mut Session<'_>) -> Result<Duration, Un
     Ok(Duration::from_micros(count(micros)))
 }
 
+/// Like `read_clock`, outside a transaction.
+pub async fn database_time(database: &Database) -> Result<Duration, StoreError> {
+    database.read(|session| read_clock(session).boxed()).await
+}
+
 /// Fails if the clocks of the database and of this process disagree widely.
 #[expect(clippy::disallowed_methods, reason = "the process's clock only postpones a purge")]
 pub async fn check_clocks(database: &Database) -> Result<(), StoreError> {
-    let of_database = database.read(|session| read_clock(session).boxed()).await?;
+    let of_database = database_time(database).await?;
     let of_process = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     let difference = of_database.abs_diff(of_process);
     if difference <= DIFFERENCE_MAX {

@@ -131,6 +131,22 @@ async fn a_confirmed_key_change_still_stops_a_replay() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn since_excuses_the_events_and_the_markers_of_an_earlier_key() {
+    let shop = shop(Database::Sqlite).await;
+    shop.run("UPDATE outbox_event SET created_at = datetime('now', '-2 hours')").await;
+    shop.run("UPDATE consumed_operation SET applied_at = datetime('now', '-2 hours')").await;
+    shop.replace_in_config("order:{order_id}", "paid:{order_id}");
+    pay(&shop, 2).await;
+    let reconcile = || run_command(&["reconcile", "--grace", "0s"], &shop.config);
+    reconcile().assert_stdout(3, &["order:1", "paid:1"]);
+
+    let change = shop.first_value("SELECT strftime('%Y-%m-%dT%H:%M:%SZ', 'now', '-1 hour')").await;
+    shop.replace_in_config("[reconcile]", &format!("[reconcile]\nsince.points = '{change}'"));
+
+    reconcile().assert_success();
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_move_to_another_broker_leaves_no_message_behind() {
     let [switch] = section("Move to another broker");
     let shop = shop(Database::Sqlite).await;
