@@ -9,14 +9,17 @@ use std::time::Duration;
 
 use anyhow::ensure;
 use consign_config::parts::Store;
-use consign_config::{Config, unhandled_name};
+use consign_config::{Config, ConsumerConfig, unhandled_name};
 use consign_core::finding::Finding;
+use consign_core::internal::verification::Progress;
 use consign_core::ports::StoreError;
 use consign_store::Inbox;
 use consign_store::diagnostic::counted;
 use consign_store::internal::{ParkedBacklog, is_missing, parked_for_others};
 use consign_store::pause::Pausable;
 use consign_store::record::Audit;
+
+use crate::reconcile::continuous::queue::QueueReader;
 
 pub(crate) mod crossing;
 mod history;
@@ -89,6 +92,9 @@ pub async fn consumer_changes(config: &Config, inbox: &Inbox) -> Result<Vec<Find
     let (history, _) = History::as_configured(config, inbox).await?;
     let open = history.changes.iter().filter(|it| !it.is_confirmed && it.after.find_in(config).is_some());
     let mut findings: Vec<Finding> = open.map(change_finding).collect();
+    // A consumer has one change for each queue that it has read with the earlier key.
+    findings.dedup();
+    findings.extend(Box::pin(left_queue_findings(config, &history)).await);
     findings.extend(find_abandoned(config, inbox, &history).await?.iter().map(abandoned_finding));
     Ok(findings)
 }
@@ -106,6 +112,28 @@ fn change_finding(change: &Change) -> Finding {
         format!("{change}, so it applies an earlier event a second time if that event arrives again"),
         format!("{undo}; or, if the change is intended, run `consign confirm --consumer {}`", after.name),
     )
+}
+
+/// Reports a consumer's earlier queues for which the broker shows messages and no reader. Such a queue is usually deleted,
+/// so a failed lookup is no finding.
+async fn left_queue_findings(config: &Config, history: &History) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    for identity in Identity::of_consumers(config) {
+        let Some(consumer) = identity.find_in(config) else { continue };
+        for queue in history.earlier_queues(&identity) {
+            let earlier = ConsumerConfig { queue, ..consumer.clone() };
+            let progress = QueueReader::default().read_queue(config, &earlier).await;
+            if matches!(progress, Ok(Progress::Queue { is_empty: false, may_have_consumers: false, .. })) {
+                findings.push(Finding::warning(
+                    "consumer-changed",
+                    &identity.name,
+                    format!("the consumer's earlier queue {:?} has messages, and nothing reads them", earlier.queue),
+                    "empty that queue with the earlier config and `consign run --until-idle`, and then delete it",
+                ));
+            }
+        }
+    }
+    findings
 }
 
 /// Other services may park messages in the same table, so a name that the config lacks proves nothing by itself.

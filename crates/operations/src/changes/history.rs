@@ -110,14 +110,30 @@ impl History {
     fn find_replaced(&self, consumer: &Identity, config: &[Identity]) -> Vec<&Identity> {
         let earlier_self = self.consumers.iter().find(|it| it.is_same_reader(consumer));
         let is_replaced = |known: &&Identity| {
-            if known.name == consumer.name {
-                return known.has_other_key(consumer);
+            if known.has_name_of(consumer) {
+                // A new Kafka group, for example, reads the same events again.
+                let gets_same_events = known.shares_queue(consumer) || known.shares_types(consumer);
+                return gets_same_events && known.has_other_key(consumer);
             }
             // Several handlers of an external service may get the same message, and one of them may be removed.
             let ran_beside = earlier_self.is_some_and(|it| it.shares_types(known));
-            known.shares_types(consumer) && !ran_beside && config.iter().all(|it| it.name != known.name)
+            known.shares_queue(consumer)
+                && known.shares_types(consumer)
+                && !ran_beside
+                && config.iter().all(|it| it.name != known.name)
         };
-        self.consumers.iter().filter(|known| known.shares_queue(consumer)).filter(is_replaced).collect()
+        self.consumers.iter().filter(is_replaced).collect()
+    }
+
+    /// Returns the other queues that the consumer has read on its present kind of broker.
+    pub fn earlier_queues(&self, consumer: &Identity) -> Vec<String> {
+        let is_earlier = |known: &&Identity| {
+            known.has_name_of(consumer)
+                && known.queue.broker == consumer.queue.broker
+                && self.consumers.iter().all(|it| it.queue != known.queue || it.has_name_of(consumer))
+                && known.queue.name != consumer.queue.name
+        };
+        self.consumers.iter().filter(is_earlier).map(|known| known.queue.name.clone()).collect()
     }
 
     fn retire(&mut self, before: &Identity, successor: &Identity) {

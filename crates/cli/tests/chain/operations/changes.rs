@@ -184,6 +184,7 @@ async fn harmless_changes_to_consumers_are_not_reported() {
         (format!("{without_consumer}{further}"), &[]),
         (original.replace(NAME, NEW_NAME).replace("orders", "others"), &[]),
         (original.replace("/orderId", "/paymentId"), &["consumer-changed"]),
+        (original.replace("/orderId", "/paymentId").replace("orders", "others"), &["consumer-changed"]),
     ] {
         shop.write_config(&config);
         assert_eq!(warnings(&shop), expected, "{config}");
@@ -265,4 +266,28 @@ async fn a_route_is_reported_only_if_a_queue_expects_its_type() {
     program.send_sighup();
     program.until_logged(WAIT_LIMIT, "route-diverts-events").await;
     assert!(doctor_finding(&shop.config, "route-diverts-events").is_some());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
+async fn messages_in_a_consumers_earlier_queue_are_reported_until_it_is_empty() {
+    let shop = Deployment::on_mysql_and_rabbitmq().await;
+    let empty_queue =
+        |config| run_command(&["run", "--until-idle", "--timeout", "55s"], config).assert_success();
+    let old = shop.copy_config("old.toml", |text| text);
+    empty_queue(&old);
+    let relay = Child::start("relay", &old, &[]);
+    shop.insert_payment("e-1", 1, 7, 10).await;
+    shop.until_sent(WAIT_LIMIT, 1).await;
+    drain(relay).await;
+
+    shop.copy_config("consign.toml", |text| {
+        let config: toml::Table = text.parse().unwrap();
+        let queue = config["consumer"][0]["queue"].as_str().unwrap();
+        text.replace(queue, &format!("{queue}-new"))
+    });
+
+    shop.eventually(WAIT_LIMIT, "status warns", async || warnings(&shop) == ["consumer-changed"]).await;
+    empty_queue(&old);
+    shop.eventually(WAIT_LIMIT, "the warning has ended", async || warnings(&shop).is_empty()).await;
 }
