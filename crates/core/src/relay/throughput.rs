@@ -20,6 +20,8 @@ const SAMPLES: usize = 64;
 const SILENCE: Duration = Duration::from_secs(1);
 /// How long claims wait for a crowded provider's first answer.
 const FIRST_ANSWER_WAIT: Duration = Duration::from_secs(1);
+/// A recall misses the rows whose postponement is not committed yet, so one that found too few is repeated after this time.
+const RECALL_AGAIN_AFTER: Duration = Duration::from_secs(2);
 /// The longest postponement, and so the range of due times that a recall searches.
 pub const SURPLUS_DELAY_MAX: Duration = Duration::from_mins(5);
 
@@ -39,6 +41,10 @@ pub(super) struct Throughput {
     assumed_interval: Duration,
     /// Whether a recall has found the last surplus row. At first, the table may have those of an earlier relay.
     is_all_recalled: bool,
+    /// When `is_all_recalled` expires.
+    recall_again_at: Monotonic,
+    /// The latest due time that any surplus row was given.
+    postponed_until: Monotonic,
 }
 
 /// A request to make the rows due that were postponed the longest for one provider.
@@ -73,6 +79,9 @@ impl Throughput {
         self.durations.push_back(duration);
         self.total += duration;
         self.last_success = now;
+        if (self.recall_again_at..self.postponed_until).contains(&now) {
+            self.is_all_recalled = false;
+        }
     }
 
     pub(super) fn expire(&mut self, now: Monotonic) {
@@ -91,6 +100,7 @@ impl Throughput {
             self.step = turn;
         }
         self.next_turn = turn.plus(interval);
+        self.postponed_until = self.postponed_until.max(self.step);
         self.step.since(now)
     }
 }
@@ -191,6 +201,7 @@ pub fn finish_recall<D: RandomSource>(relay: &mut Relay<D>, recall: &Recall, row
     relay.recall = RecallState::Unclaimed;
     let throughput = &mut relay.destination(&recall.destination).throughput;
     throughput.is_all_recalled = rows < recall.rows;
+    throughput.recall_again_at = throughput.last_success.plus(RECALL_AGAIN_AFTER);
     let freed =
         if throughput.is_all_recalled { SURPLUS_DELAY_MAX } else { throughput.assumed_interval * rows };
     throughput.next_turn = throughput.next_turn.minus(freed);

@@ -23,6 +23,8 @@ struct Backlog {
     table: BTreeSet<(Monotonic, String)>,
     sent: BTreeSet<String>,
     updates: usize,
+    /// Whether recalls find no row, as before the postponements are committed.
+    hides_surplus: bool,
 }
 
 impl Backlog {
@@ -31,7 +33,7 @@ impl Backlog {
         let routes = routes(destinations).with_limits(DestinationName::new("a"), LIMITS);
         harness.feed(Input::Reconfigure(Box::default(), routes));
         let table = (0..EVENTS).map(|number| (harness.now, format!("e{number}"))).collect();
-        Self { harness, table, sent: BTreeSet::new(), updates: 0 }
+        Self { harness, table, sent: BTreeSet::new(), updates: 0, hides_surplus: false }
     }
 
     /// Runs for `span`, during which each call takes `latency`.
@@ -53,11 +55,11 @@ impl Backlog {
     }
 
     fn answer_as_store(&mut self) {
-        let Self { harness, table, sent, updates } = self;
+        let Self { harness, table, sent, updates, hides_surplus } = self;
         let now = harness.now;
         if let Some(recall) = poll_recall(&mut harness.relay) {
-            let rows =
-                table.iter().rev().take(recall.rows as usize).take_while(|(due, _)| *due > now).count();
+            let limit = if *hides_surplus { 0 } else { recall.rows as usize };
+            let rows = table.iter().rev().take(limit).take_while(|(due, _)| *due > now).count();
             for _ in 0..rows {
                 let (_, id) = table.pop_last().unwrap();
                 table.insert((now, id));
@@ -115,6 +117,19 @@ fn the_surplus_is_recalled_when_the_provider_becomes_faster() {
     // The rows that were claimed before the first answer may be released once more.
     let unmeasured = RelaySettings::default().held_at_first();
     assert!(backlog.updates <= 5 * EVENTS + 2 * unmeasured, "{}", backlog.updates);
+}
+
+#[test]
+fn a_recall_that_missed_the_surplus_is_repeated() {
+    let mut backlog = Backlog::new(&["a", "b"]);
+    backlog.run(seconds(20), millis(300));
+    backlog.hides_surplus = true;
+    backlog.run(seconds(5), millis(20));
+
+    backlog.hides_surplus = false;
+    backlog.run(seconds(25), millis(20));
+
+    assert_eq!(backlog.sent.len(), EVENTS);
 }
 
 #[test]
