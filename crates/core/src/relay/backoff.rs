@@ -13,8 +13,23 @@ pub(super) struct Backoff {
 impl Backoff {
     /// Records a failure and returns the delay: exponential, with jitter so that relays do not retry in step.
     pub(super) fn record_failure(&mut self, error: &StoreError, draw: &mut impl RandomSource) -> Duration {
+        self.record_failure_after(Duration::ZERO, error, draw)
+    }
+
+    /// Like [`Self::record_failure`], for a statement that failed after the time `waited`.
+    pub(super) fn record_failure_after(
+        &mut self,
+        waited: Duration,
+        error: &StoreError,
+        draw: &mut impl RandomSource,
+    ) -> Duration {
         const DOUBLINGS_MAX: u32 = 10;
+        const LOCK_TIMEOUT: Duration = Duration::from_secs(2);
         let (base, cap) = match error {
+            // A table is locked. Each wait takes a connection from the other outboxes of the server.
+            StoreError::Contended(_) if waited >= LOCK_TIMEOUT => {
+                (Duration::from_secs(1), Duration::from_secs(10))
+            }
             // Lock contention is brief, so retry almost at once.
             StoreError::Contended(_) => (Duration::from_millis(5), Duration::from_millis(200)),
             StoreError::Unavailable(_)
@@ -45,6 +60,17 @@ mod tests {
     fn delays(error: &StoreError, fraction: f64) -> Vec<u128> {
         let mut backoff = Backoff::default();
         (0..12).map(|_| backoff.record_failure(error, &mut Fixed(fraction)).as_micros()).collect()
+    }
+
+    #[test]
+    fn waits_for_a_locked_table_become_rare() {
+        let mut backoff = Backoff::default();
+        let error = StoreError::Contended("lock timeout".into());
+
+        let delays =
+            [(); 6].map(|()| backoff.record_failure_after(Duration::from_secs(2), &error, &mut Fixed(0.0)));
+
+        assert_eq!(delays.map(|delay| delay.as_millis()), [500, 1000, 2000, 4000, 5000, 5000]);
     }
 
     #[test]

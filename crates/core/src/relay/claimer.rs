@@ -214,7 +214,8 @@ impl<D: RandomSource> Relay<D> {
     pub(super) fn claim_failed(&mut self, now: Monotonic, error: StoreError) {
         self.claiming = false;
         self.claim_limit.record_failure(now);
-        self.claim_due = now.plus(self.claim_backoff.record_failure(&error, &mut self.draw));
+        let waited = now.since(self.claim_limit.began);
+        self.claim_due = now.plus(self.claim_backoff.record_failure_after(waited, &error, &mut self.draw));
         self.report(Report::Store("claim", error));
     }
 

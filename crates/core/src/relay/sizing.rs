@@ -122,7 +122,7 @@ impl Sizing {
 pub(super) struct ClaimLimit {
     pub(super) rows: u32,
     /// When the last claim began, and its row limit.
-    began: Monotonic,
+    pub(super) began: Monotonic,
     requested: u32,
 }
 
