@@ -9,6 +9,7 @@ use super::{
 };
 use crate::harness::child::drain;
 use crate::harness::command::{doctor_finding, run_command, set_up};
+use crate::harness::config::base_config;
 use crate::harness::{Broker, Child, Database, Deployment, WAIT_LIMIT};
 use crate::manual::blocks;
 use crate::operations::pushes::Handler;
@@ -205,7 +206,7 @@ async fn an_erased_address_is_in_no_table() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_restore_repeats_no_call_and_loses_no_message() {
-    let [pause, waiting, discard, resend] = section("Restore a backup");
+    let [pause, waiting, discard, resend, resume] = section("Restore a backup");
     let provider = Handler::start().await;
     let shop = shop(Database::Sqlite).await;
     queue_second_payment(&shop).await;
@@ -221,10 +222,11 @@ async fn a_restore_repeats_no_call_and_loses_no_message() {
     shell(&restored, discard);
     let program = start(&restored).await;
     shell(&restored, resend);
-    restored.insert_event("refund-2", "RefundRequested", "[2]").await;
-
     program.until_deliveries_at_least("duplicate", 1).await;
     restored.until(WAIT_LIMIT, POINTS, 20).await;
+    shell(&restored, resume);
+    restored.insert_event("refund-2", "RefundRequested", "[2]").await;
+
     restored.eventually(WAIT_LIMIT, "the second refund", async || provider.exchanges().len() > 1).await;
     drain(program).await;
     assert_eq!(provider.exchanges().into_iter().map(|it| it.1).collect::<Vec<_>>(), [b"[1]", b"[2]"]);
@@ -232,7 +234,7 @@ async fn a_restore_repeats_no_call_and_loses_no_message() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn staging_does_none_of_the_pending_work_of_production() {
-    let [clear] = section("Copy production to staging");
+    let [clear, _] = section("Copy production to staging");
     let provider = Handler::start().await;
     let shop = shop(Database::Sqlite).await;
     park_message(&shop).await;
@@ -245,4 +247,33 @@ async fn staging_does_none_of_the_pending_work_of_production() {
     pay(&staging, 2).await;
     assert_eq!([staging.points(8).await, staging.number(PARKED).await], [0, 0]);
     assert_eq!(provider.exchanges(), []);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn staging_sends_no_copy_of_a_source_row() {
+    let [_, clear] = section("Copy production to staging");
+    let provider = Handler::start().await;
+    let shop = Deployment::on_sqlite(Broker::Embedded);
+    shop.run("CREATE TABLE outbox (id TEXT PRIMARY KEY NOT NULL, kind TEXT NOT NULL, body TEXT, processed_at TEXT)").await;
+    shop.write_config(&format!(
+        "{}[[outbox]]\ntable = 'consign_retry_outbox'\n[outbox.source]\ntable = 'outbox'\n\
+         columns = {{ event_id = 'id', event_type = 'kind', payload = 'body' }}\n\
+         pending = {{ processed_at = 'NULL' }}\nsent = {{ processed_at = 'NOW' }}\n\
+         [[consumer]]\nname = 'app'\npush_to = '{}'\n",
+        base_config(&shop.store_url()),
+        provider.url
+    ));
+    set_up(&shop.config);
+    shop.run(r#"INSERT INTO outbox VALUES ('a', 'Billed', '["fail"]', NULL)"#).await;
+    let program = start(&shop).await;
+    shop.until(WAIT_LIMIT, "SELECT COUNT(*) FROM consign_retry_outbox", 1).await;
+    drain(program).await;
+    let staging = copy(&shop).await;
+    provider.fix();
+
+    staging.run(clear).await;
+
+    staging.run("INSERT INTO outbox VALUES ('b', 'Billed', '[2]', NULL)").await;
+    run_command(&["run", "--until-idle", "--timeout", "55s"], &staging.config).assert_success();
+    assert_eq!(provider.bodies(200), [b"[2]"]);
 }
