@@ -184,7 +184,7 @@ async fn purges_wait_while_the_clocks_disagree_widely() {
 
     let shifted = Child::start("run", &deployment.config, &environment);
 
-    for failure in ["cannot purge old markers", "purge failed"] {
+    for failure in ["cannot purge old markers", "matter=Sent"] {
         shifted.until_lines(DEADLINE, &[failure, "hours ahead of this host"], 1).await;
     }
     for rows in ["--markers", "--sent"] {

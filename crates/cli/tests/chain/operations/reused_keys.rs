@@ -128,6 +128,7 @@ async fn a_reused_version_is_skipped_with_a_warning_by_default(deployment: Deplo
 
     program.until_lines(WAIT_LIMIT, &["WARN", "cancelled", "on_reused_version"], 1).await;
     assert_eq!([deployment.number(EFFECTS).await, deployment.number(CONFLICTS).await], [1, 0]);
+    deployment.until_sent(WAIT_LIMIT, 2).await;
     assert!(run_trace(&["cancelled"], &deployment.config, 0).mentions("reused the version"));
 }
 
