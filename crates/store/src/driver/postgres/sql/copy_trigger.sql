@@ -2,6 +2,7 @@
 -- Why: it runs in the producer's transaction, so it also copies a row that the producer deletes again. The function has the
 --   search path and time zone of consign's sessions, because a producer may have others. It must not fail, so headers that
 --   are no JSON object become a JSON string, which makes the event a dead letter.
+--   A due time after an old creation time would count as the producer's delay.
 CREATE FUNCTION "copy_name"() RETURNS trigger LANGUAGE plpgsql
 SET search_path FROM CURRENT SET TIME ZONE {zone} SET DateStyle = ISO AS {tag}
 DECLARE
@@ -21,9 +22,9 @@ BEGIN
         convert_to(@text(NEW."from_payload"), 'UTF8'), -- ? !from_bytes !json !text_payload
         CAST(NEW."from_payload" AS JSON), -- ? !from_bytes json
         @text(NEW."from_payload"), -- ? !from_bytes text_payload
-        consign_headers, 'NEW', 0, @now,
-        COALESCE(NEW."from_created_at", @now) -- ? from_created_at
-        @now -- ? !from_created_at
+        consign_headers, 'NEW', 0,
+        LEAST(COALESCE(NEW."from_created_at", @now), @now), COALESCE(NEW."from_created_at", @now) -- ? from_created_at
+        @now, @now -- ? !from_created_at
     );
     RETURN NULL;
 END {tag};
