@@ -29,6 +29,8 @@ use super::{Phase, Relay, Report};
 const FIRST_RETRY: Duration = Duration::from_millis(100);
 /// Minimum delay of a row whose partition is unavailable.
 const PARTITION_RETRY: Duration = Duration::from_secs(1);
+/// That delay doubles with the row's age up to this value, so that the retries leave time for the other partitions.
+const PARTITION_RETRY_MAX: Duration = Duration::from_secs(4);
 
 /// When to dead-letter an event that caused its own failure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -248,8 +250,9 @@ impl<D: RandomSource> Relay<D> {
         let destination = self.destination(name);
         destination.circuit.probe_withdrawn(now);
         // Whole seconds, because the store updates rows with equal delays in one statement.
-        let delay = Duration::from_secs(destination.return_delay(now, PARTITION_RETRY).as_secs())
-            .max(PARTITION_RETRY);
+        let staggered = Duration::from_secs(destination.return_delay(now, PARTITION_RETRY).as_secs());
+        let age = publish.pending.age.clamp(PARTITION_RETRY, PARTITION_RETRY_MAX);
+        let delay = staggered.max(Duration::from_secs(1 << age.as_secs().ilog2()));
         self.push_settlement(now, publish.pending.settle(Transition::Release { delay, why }));
     }
 

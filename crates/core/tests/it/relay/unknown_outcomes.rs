@@ -53,6 +53,22 @@ fn an_unavailable_partition_counts_no_attempts_and_leaves_the_circuit_closed() {
 }
 
 #[test]
+fn older_events_of_an_unavailable_partition_are_retried_less_often() {
+    for (age, expected) in [(0, 1), (3, 2), (600, 4)] {
+        let mut harness = Harness::with_defaults();
+        harness.claimed([row("e0", "a").age(seconds(age))]);
+
+        harness.complete("e0", Outcome::Refused { reason: partition_reason("no leader"), retry_after: None });
+
+        let to = harness.settle_one();
+        assert!(
+            matches!(to, Transition::Release { delay, .. } if delay == seconds(expected)),
+            "{age}: {to:?}"
+        );
+    }
+}
+
+#[test]
 fn concurrent_timeouts_do_not_count_while_the_destination_is_silent() {
     let mut harness = Harness::publishing(2);
 
