@@ -33,6 +33,12 @@ pub async fn database(
     Database::open(&options).expect("valid options")
 }
 
+/// Removes the comment with which consign begins a write.
+fn without_tag(statement: &str) -> &str {
+    let rest = statement.strip_prefix("/* consign ").and_then(|tagged| tagged.split_once(" */ "));
+    rest.map_or(statement, |(_, rest)| rest)
+}
+
 async fn relay(client: TcpStream, server: TcpStream, change: Arc<Change>) {
     /// The command bytes of `COM_QUERY` and `COM_STMT_PREPARE`.
     const STATEMENTS: [u8; 2] = [3, 22];
@@ -52,7 +58,7 @@ async fn relay(client: TcpStream, server: TcpStream, change: Arc<Change>) {
         }
         if let Some((&kind, text)) = body.split_first()
             && STATEMENTS.contains(&kind)
-            && let Some(changed) = change(&String::from_utf8_lossy(text))
+            && let Some(changed) = change(without_tag(&String::from_utf8_lossy(text)))
         {
             body = [&[kind], changed.as_bytes()].concat();
             let length = u32::try_from(body.len()).expect("the length fits").to_le_bytes();
