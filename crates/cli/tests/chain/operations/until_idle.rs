@@ -41,7 +41,7 @@ async fn it_ends_when_all_due_events_are_applied(deployment: Deployment) {
 }
 
 async fn only_new_dead_letters_and_conflicts_fail_the_run(deployment: Deployment) {
-    deployment.insert_event("bad", "OrderPaid", "{}").await;
+    deployment.replace_in_config("attempts_max = 2", "on_conflict = 'dead_letter'");
     deployment.insert_payment("e-1", 1, 7, 1).await;
     deployment.insert_payment("e-2", 1, 7, 2).await;
 
