@@ -18,6 +18,9 @@ pub const NO_SUBSCRIBER: u16 = 312;
 /// also survives in the retry table.
 pub const AMQP_PROPERTY_PREFIX: &str = "consign-amqp-";
 
+/// The prefix of the headers that set the tag and the keys of a RocketMQ message.
+pub const ROCKETMQ_PROPERTY_PREFIX: &str = "consign-rocketmq-";
+
 /// The leader of a source table.
 pub mod source {
     pub use crate::source::*;

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use consign_core::internal::AMQP_PROPERTY_PREFIX;
+use consign_core::internal::{AMQP_PROPERTY_PREFIX, ROCKETMQ_PROPERTY_PREFIX};
 
 use super::expression::SqlExpression;
 use crate::table::ids::IdSettings;
@@ -452,7 +452,7 @@ impl SourceTable {
 
 /// Returns the key of `[outbox.source]` that sets a header.
 pub(super) fn header_setting(header: &str) -> String {
-    match header.strip_prefix(AMQP_PROPERTY_PREFIX) {
+    match header.strip_prefix(AMQP_PROPERTY_PREFIX).or(header.strip_prefix(ROCKETMQ_PROPERTY_PREFIX)) {
         Some(property) => format!("property_columns.{property}"),
         None => format!("header_columns.{header}"),
     }
