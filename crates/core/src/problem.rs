@@ -25,10 +25,12 @@ pub enum ProblemKind {
     StalledRelay,
     /// Two running relays have different `pending` settings for one source table.
     PendingDiffers,
+    /// Another program marks rows of a source table while a relay publishes them.
+    MarkedByOthers,
 }
 
 impl ProblemKind {
-    const ALL: [Self; 9] = [
+    const ALL: [Self; 10] = [
         Self::CannotRead,
         Self::PositionAsKey,
         Self::RejectedRows,
@@ -38,6 +40,7 @@ impl ProblemKind {
         Self::WaitingRows,
         Self::StalledRelay,
         Self::PendingDiffers,
+        Self::MarkedByOthers,
     ];
 
     /// Returns the code of the finding. It is also stored in tables, so do not change it.
@@ -52,6 +55,7 @@ impl ProblemKind {
             Self::WaitingRows => "source-rows-waiting",
             Self::StalledRelay => "relay-stalled",
             Self::PendingDiffers => "source-pending-differs",
+            Self::MarkedByOthers => "source-marked-by-others",
         }
     }
 
@@ -64,6 +68,7 @@ impl ProblemKind {
                 | Self::WaitingRows
                 | Self::StalledRelay
                 | Self::PendingDiffers
+                | Self::MarkedByOthers
         )
     }
 
@@ -157,6 +162,16 @@ impl Problem {
                 ),
                 "give all relays of the table one `pending` that covers every row to publish, and send the events to \
                  their destinations with routes; or give each service its own table",
+            ),
+            ProblemKind::MarkedByOthers => Finding::warning(
+                kind.code(),
+                subject,
+                format!(
+                    "another program marked or claimed {detail} that the relay was publishing, so consumers may get \
+                     these events twice"
+                ),
+                "stop the old poller; if the application publishes its rows itself, set or raise min_age_seconds in \
+                 [outbox.source], and check store.time_zone; if a consumer writes the status, list its values in `ignored`",
             ),
             ProblemKind::RejectedRows => Finding::error(
                 kind.code(),

@@ -10,6 +10,7 @@
 //! - `pass` plans the reads, and `pacing` their sizes and pauses.
 //! - `blocked` holds back aggregates in ordered mode.
 //! - `copies` compares the claim of a copy with its row.
+//! - `foreign_marks` counts the rows that another program publishes too.
 //! - `safeguard` names the checks that mutation tests disable.
 //!
 //! The engine's part in keeping the order is `relay/rewind.rs`.
@@ -17,6 +18,7 @@
 mod blocked;
 mod claim;
 mod copies;
+mod foreign_marks;
 mod pacing;
 mod pass;
 mod row;
@@ -32,6 +34,7 @@ use crate::time::Monotonic;
 pub use blocked::{AggregateName, RetryState, RowSearch, UnfinishedRetries};
 pub use claim::{Answer, Step, StoredState};
 pub use copies::{CopyFacts, CopyOrigin, Review, RowState, SettledContents};
+pub use foreign_marks::ForeignMarks;
 pub use pacing::MEDIUM_BYTES;
 pub use pass::Read;
 pub use row::{Cursor, OrderKey, Page, Row, RowKey};

@@ -33,7 +33,7 @@ pub use crate::outbox::source::latest::{LatestEvents, LatestRow, latest_events};
 pub use crate::outbox::source::listing::source_statements;
 pub use crate::outbox::source::state::count_due_rows;
 pub use crate::outbox::source::trace::has_ignored_row;
-pub use crate::outbox::source::{take_marking_failure, waiting_rows};
+pub use crate::outbox::source::{foreign_marks, take_marking_failure, waiting_rows};
 pub use crate::outbox::status::find_unreadable_rows;
 pub use crate::outbox::surplus::Surplus;
 pub use crate::schema::with_exact_payload;

@@ -2,6 +2,7 @@
 //! table.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use consign_broker::internal::AMQP_PROPERTIES;
 use consign_core::internal::AMQP_PROPERTY_PREFIX;
@@ -79,6 +80,7 @@ fn read_source(checker: &mut Checker<'_>, key: &str, raw: RawSource) -> Option<S
     };
     let mut table = SourceTable::minimal(Identifier::table(&name).ok()?, pending, sent);
     table.accepted = read_accepted(checker, key, &raw.accepted);
+    table.min_age = Duration::from_secs(raw.min_age_seconds);
     table.failed = read_assignments(checker, &format!("{key}.failed"), &raw.failed);
     table.ignored = read_conditions(checker, &format!("{key}.ignored"), &raw.ignored);
     read_header_columns(checker, key, &mut table, &raw.header_columns);

@@ -27,6 +27,9 @@ sections! {
         /// The rows to publish: each column with its [value](../guides/replace-your-poller.md#markers), or a list of up to 32.
         /// Examples are `{ published = false }` and `{ sent_at = "NULL" }`. Without it, every row is pending.
         pub pending: BTreeMap<String, Value>,
+        /// Leaves a row to [an application that publishes it itself](../guides/replace-your-poller.md#an-application-that-publishes-first)
+        /// until it is this old, up to 86400. Needs `columns.created_at`.
+        pub min_age_seconds: u64 = 0,
         /// Required. The values that the relay writes after the broker has confirmed an event, such as
         /// `{ status = "done", sent_at = "NOW" }`, or `"delete"` to delete the row. A time may have an
         /// interval, as in `"NOW + 1 day"`.

@@ -10,7 +10,7 @@ use consign_core::relay::{Order, RelaySettings};
 use consign_core::settle::{SettleBatch, Settled, SweepRequest, Swept};
 use consign_core::systemic::{SystemicFailure, SystemicFailureNote};
 use consign_core::time::RandomSource;
-use consign_store::internal::waiting_rows;
+use consign_store::internal::{foreign_marks, waiting_rows};
 use consign_store::order::OrderSettings;
 use consign_store::{
     Backend, Database, DeleteWatch, ExclusiveOutbox, OrderedOutbox, Outbox, SourceOutbox, SourceTable,
@@ -149,6 +149,7 @@ impl<D: Backend> RelayOutbox<D> {
                 .into_iter()
                 .chain(hidden_rows.borrow().clone())
                 .chain(waiting)
+                .chain(self.source_outbox().and_then(foreign_marks))
                 .collect()
         };
         tokio::select! {

@@ -498,7 +498,15 @@ fn hold(term: &mut Term, now: Monotonic, request: &ClaimRequest, table: Table, r
         event.set_publication(format!("{publication:032x}"));
     }
     let until = now.plus(request.length);
-    term.hold(Held { key, token, until, pass: term.pass.number, is_repeated, publication });
+    term.hold(Held {
+        key,
+        token,
+        until,
+        pass: term.pass.number,
+        is_repeated,
+        is_settling: false,
+        publication,
+    });
     let claim = request.claim(event, 1, age).delayed(delay);
     Some(if table.sequence == Sequence::Absent { claim } else { claim.in_sequence() })
 }

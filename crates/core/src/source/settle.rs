@@ -47,8 +47,16 @@ pub struct Write {
     pub action: Action,
     /// The rows, in the order of the batch.
     pub rows: Vec<RowKey>,
+    /// Whether an earlier try or an earlier leader may have written some of the rows.
+    pub is_repeated: bool,
     /// The index of each row in the batch.
     places: Vec<usize>,
+}
+
+impl Write {
+    const fn new(action: Action) -> Self {
+        Self { action, rows: Vec::new(), is_repeated: false, places: Vec::new() }
+    }
 }
 
 /// The result of a [`Write`].
@@ -117,12 +125,12 @@ impl SourceLeader {
         let Some(term) = self.term.as_mut().filter(|term| Some(term.token) == lease_token) else {
             return settling;
         };
-        let mut sent = Write { action: Action::Finish, rows: Vec::new(), places: Vec::new() };
+        let mut sent = Write::new(Action::Finish);
         // A row of an earlier pass may lie ahead of the cursor, where it would be read again.
         let mut may_write_receipt =
             self.table.takes_receipts && !is_ordered && term.pass.phase == Phase::InBacklog;
         for (place, one) in batch.settlements.iter().enumerate().filter(|(_, one)| !one.is_returned) {
-            let held = term.held.get(one.id().as_str()).filter(|held| held.token == one.token().bits());
+            let held = term.held.get_mut(one.id().as_str()).filter(|held| held.token == one.token().bits());
             let Some(held) = held else { continue };
             // The retry table also records the response to an HTTP call, and a transfer replaces a dead letter.
             let is_sent = matches!(one.to(), Transition::Sent(_));
@@ -132,6 +140,8 @@ impl SourceLeader {
             } else {
                 transfer_of(&mut settling.writes, held.token)
             };
+            write.is_repeated |= held.is_repeated || held.is_settling;
+            held.is_settling = true;
             write.rows.push(held.key.clone());
             write.places.push(place);
         }
@@ -181,7 +191,7 @@ impl SourceLeader {
 fn transfer_of(writes: &mut VecDeque<Write>, token: u128) -> &mut Write {
     let action = Action::Transfer(Transfer::Claim(token));
     let place = writes.iter().position(|write| write.action == action).unwrap_or_else(|| {
-        writes.push_back(Write { action, rows: Vec::new(), places: Vec::new() });
+        writes.push_back(Write::new(action));
         writes.len() - 1
     });
     &mut writes[place]

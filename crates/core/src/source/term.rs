@@ -54,6 +54,8 @@ pub(super) struct Held {
     pub(super) pass: u64,
     /// Whether this leader or a crashed one may have published the row before.
     pub(super) is_repeated: bool,
+    /// Whether a settle has tried to write the row.
+    pub(super) is_settling: bool,
     /// Labels all attempts to publish this content.
     pub(super) publication: u128,
 }

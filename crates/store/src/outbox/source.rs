@@ -39,7 +39,8 @@ use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, MutexGuard, Once, PoisonError};
 use std::time::Duration;
 
-use consign_core::internal::source::{Action, SourceLeader};
+use consign_core::finding::counted;
+use consign_core::internal::source::{Action, ForeignMarks, SourceLeader};
 use consign_core::lease::ClaimRequest;
 use consign_core::ports::{Claimed, StoreError};
 use consign_core::problem::{Problem, ProblemKind};
@@ -89,11 +90,16 @@ struct Shared {
     adoption_warning: Once,
     /// See [`take_marking_failure`].
     marking_failure: Mutex<Option<String>>,
+    foreign_marks: Mutex<ForeignMarks>,
 }
 
 impl Shared {
     fn marking_failure(&self) -> MutexGuard<'_, Option<String>> {
         self.marking_failure.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn foreign_marks(&self) -> MutexGuard<'_, ForeignMarks> {
+        self.foreign_marks.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn leader(&self) -> MutexGuard<'_, SourceLeader> {
@@ -123,6 +129,7 @@ impl<D: Backend> Outbox<D> {
             following_copies: tokio::sync::Mutex::default(),
             adoption_warning: Once::new(),
             marking_failure: Mutex::default(),
+            foreign_marks: Mutex::default(),
         });
         SourceOutbox { retries: outbox.led_by(Arc::clone(&leadership)), leadership, ordered, source, shared }
     }
@@ -221,7 +228,9 @@ impl<D: Backend> SourceOutbox<D> {
                 // A claim from the retry table would take the transferred rows for those of another relay.
                 without_claims = Some(self.leadership.exclude_claims().await);
             }
-            settling.record(&write, &leased.run(&write).await?);
+            let mut marked_by_others = 0;
+            settling.record(&write, &leased.run(&write, &mut marked_by_others).await?);
+            self.record_foreign_marks(marked_by_others);
         }
         let rest = Selection { settlements: settling.for_retry_table(batch), repeat: batch.repeat };
         let mut retried = Vec::new();
@@ -231,6 +240,14 @@ impl<D: Backend> SourceOutbox<D> {
             self.follow_settled(&rest).await;
         }
         Ok(self.shared.leader().finish_settle(self.now(), batch, settling, retried))
+    }
+
+    fn record_foreign_marks(&self, rows: u64) {
+        let is_log_due = self.shared.foreign_marks().record(self.now(), rows);
+        if is_log_due && let Some(problem) = foreign_marks(self) {
+            let finding = problem.finding();
+            tracing::warn!(code = finding.code, "{}: {}", finding.text, finding.fix);
+        }
     }
 
     /// Brings the source rows of settled copies up to date. A later claim repeats that if it fails.
@@ -301,6 +318,13 @@ pub fn waiting_rows<D: Backend>(source: &SourceOutbox<D>) -> Option<Problem> {
     let waiting = leader.waiting(source.now(), REPORT_WAITING_AFTER)?;
     let detail = format!("event {} and later ones: {}", waiting.event_id, waiting.reason);
     Some(Problem::new(ProblemKind::WaitingRows, source.outbox().mapping().table().as_str(), detail))
+}
+
+/// Describes the rows that another program has recently marked while this relay published them.
+pub fn foreign_marks<D: Backend>(source: &SourceOutbox<D>) -> Option<Problem> {
+    let rows = source.shared.foreign_marks().recent(source.now())?;
+    let detail = format!("{} of {}", counted(rows, "row"), source.table().table);
+    Some(Problem::new(ProblemKind::MarkedByOthers, source.outbox().mapping().table().as_str(), detail))
 }
 
 /// Returns the reason if the leader's last write of sent rows could mark or delete none of them. The settle succeeds

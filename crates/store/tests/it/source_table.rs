@@ -4,6 +4,7 @@ mod edits;
 mod expressions;
 mod operators;
 mod order;
+mod other_publishers;
 mod shapes;
 mod stale_copies;
 mod statements;

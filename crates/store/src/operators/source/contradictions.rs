@@ -11,7 +11,7 @@ use crate::table::introspection::ColumnKind;
 use crate::{ColumnValue, SourceTable};
 
 /// Clocks may differ by minutes, whereas time zones differ by at least half an hour and at most 26 hours.
-const CLOCK_SKEW_SECONDS_MAX: i64 = 600;
+pub(crate) const CLOCK_SKEW_SECONDS_MAX: i64 = 600;
 const ZONE_SECONDS_MAX: i64 = 26 * 3600;
 
 /// A column whose values suggest that the settings are wrong or incomplete.

@@ -144,9 +144,10 @@ impl DeleteWatch {
 
 impl<D: Backend> Outbox<D> {
     /// Returns whether a delete by another program is both suspicious and visible. A table with a sent marker
-    /// has a clean-up job that deletes rows, and a SQLite file does not count deletes.
+    /// has a clean-up job that deletes rows, and one with a minimum age has an application that deletes the rows that it
+    /// has published. A SQLite file does not count deletes.
     pub(super) fn can_detect_deletes(&self, table: &SourceTable) -> bool {
-        table.is_append_only() && !self.dialect().locks_all
+        table.is_append_only() && table.min_age.is_zero() && !self.dialect().locks_all
     }
 
     /// Returns how many rows leaders have seen other programs delete from the append-only `table`.

@@ -53,7 +53,7 @@ impl<D: Backend> SourceOutbox<D> {
                     leased.skip(&rows).await.map(|()| Answer::Done)?
                 }
                 Step::Transfer(rows, how) => {
-                    leased.write_rows(&rows, WriteKind::Transfer(how)).await?;
+                    leased.write_rows(&rows, WriteKind::Transfer(how), None).await?;
                     // The rows may sort before the place where the retry table's last claim ended.
                     self.outbox().shared.bookmark.clear();
                     Answer::Done

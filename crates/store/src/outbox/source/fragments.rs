@@ -12,6 +12,7 @@ use super::expression::SqlExpression;
 use super::key::ID_PARTS;
 use super::row::{Field, Origin};
 use super::table::{ColumnValue, ID_COLUMNS_MAX, SourceTable, TypeSource};
+use crate::operators::source::contradictions::CLOCK_SKEW_SECONDS_MAX;
 use crate::statement::flag::Flag;
 use crate::table::introspection::ColumnKind;
 use crate::table::mapping::Identifier;
@@ -81,7 +82,8 @@ impl Fragments<'_> {
             ("is_listed", self.is_listed()),
             ("payload", self.payload()),
             ("created_at", time(&table.created_at)),
-            ("available_at", time(&table.available_at)),
+            ("scheduled_at", time(&table.available_at)),
+            ("available_at", self.available_at()),
             ("aggregate_type", column("aggregate_type")),
             ("aggregate_id", column("aggregate_id")),
             ("event_type", column("event_type")),
@@ -213,6 +215,19 @@ impl Fragments<'_> {
         let convert =
             if self.columns[name].kind == ColumnKind::Integer { "unix_time" } else { "stored_time" };
         format!("@{convert}({})", qualified(name))
+    }
+
+    /// The time at which a row is due: the later of its scheduled time and the end of its minimum age. A creation time
+    /// in the future shows a wrong time zone or bad data, for which no row must wait.
+    fn available_at(&self) -> String {
+        if self.table.min_age.is_zero() {
+            return "@scheduled_at".into();
+        }
+        let aged = format!("@after(@created_at, {})", self.table.min_age.as_micros());
+        let is_plausible = format!("@created_at <= @after(@now, {})", CLOCK_SKEW_SECONDS_MAX * 1_000_000);
+        format!(
+            "CASE WHEN {is_plausible} AND COALESCE(@scheduled_at < {aged}, TRUE) THEN {aged} ELSE @scheduled_at END"
+        )
     }
 
     /// A key of a JSON object, with a column as its value. Bytes other than UUIDs are written in hexadecimal.
@@ -417,10 +432,13 @@ impl Fragments<'_> {
     /// The time by which operators list rows.
     fn due_time(&self, created_at: Option<&Identifier>) -> String {
         let known = self.table.available_at.iter().chain(created_at);
-        match &known.map(|name| self.time(name)).collect::<Vec<_>>()[..] {
+        // The application may have sent a row before its minimum age.
+        let waiting = (!self.table.min_age.is_zero())
+            .then(|| "CASE WHEN @is_pending THEN @available_at END".to_owned());
+        match &waiting.into_iter().chain(known.map(|name| self.time(name))).collect::<Vec<_>>()[..] {
             [] => "@timestamp(NULL)".into(),
             [only] => only.clone(),
-            both => format!("COALESCE({})", both.join(", ")),
+            several => format!("COALESCE({})", several.join(", ")),
         }
     }
 }

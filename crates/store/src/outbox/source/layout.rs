@@ -168,10 +168,14 @@ impl Layout {
     /// Returns the facts on which the leader's decisions depend.
     pub(super) fn facts(&self, labels_publications: bool) -> Table {
         Table {
-            sequence: self.sequence(),
+            sequence: match self.sequence() {
+                // A row can reach its minimum age behind the cursor, which a horizon does not prevent.
+                Sequence::Serial if !self.table.min_age.is_zero() => Sequence::PerAggregate,
+                sequence => sequence,
+            },
             keeps_rows: self.table.keeps_rows(),
             has_unique_id: self.has_unique_id,
-            has_schedule: self.table.available_at.is_some(),
+            has_schedule: self.table.has_due_times(),
             takes_receipts: self.dialect.receipts && !self.table.keeps_rows(),
             labels_publications,
         }
@@ -350,7 +354,7 @@ fn table_flags(
         (Flag::EXPRESSIONS, table.has_expressions()),
         (Flag::COMPUTED, table.expression("payload").is_some()),
         (Flag::CREATED_AT, table.created_at.is_some()),
-        (Flag::AVAILABLE_AT, table.available_at.is_some()),
+        (Flag::AVAILABLE_AT, table.has_due_times()),
         (Flag::SEQUENCE, has_sequence),
         (Flag::COMPOSITE, key.is_composite()),
         (Flag::MARKED, !table.is_append_only()),

@@ -135,7 +135,7 @@ impl Layout {
         let mut event = self.event(stored, texts, measured.is_some());
         let unread = measured.map_or(0, |bytes| usize::try_from(bytes).unwrap_or(usize::MAX / 2));
         let age_micros = optional("age_micros", has_created_at)?.unwrap_or(0).max(0);
-        let overdue_micros = optional("overdue_micros", self.table.available_at.is_some())?;
+        let overdue_micros = optional("overdue_micros", self.table.has_due_times())?;
         // As a header, the due time also reaches the row's copies in the retry table.
         if let (Ok(event), Some(overdue @ 0..)) = (&mut event, overdue_micros) {
             set_due_time(event, Duration::from_micros(count(age_micros - overdue)));

@@ -117,7 +117,7 @@ impl<D: Backend> Outbox<D> {
     }
 }
 
-/// Counts up to `limit` unsent rows, without those that a producer has scheduled.
+/// Counts up to `limit` unsent rows, without those that a producer has scheduled. Rows below the minimum age count.
 pub async fn count_due_rows(source: &Intake, limit: u32) -> Result<u64, StoreError> {
     Ok(source.status_of(&[(Flag::DUE_ONLY, true)], limit).await?.waiting)
 }

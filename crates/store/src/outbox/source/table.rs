@@ -18,6 +18,7 @@ const PAYLOAD_COLUMNS_MAX: usize = 48;
 const VALUES_MAX: usize = 32;
 const TEXT_BYTES_MAX: usize = 255;
 const INTERVAL_DAYS_MAX: u64 = 3650;
+const MIN_AGE_MAX: Duration = Duration::from_hours(24);
 
 /// An application's own outbox table, which consign publishes without changing its definition.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -55,6 +56,9 @@ pub struct SourceTable {
     pub sequence: Option<Identifier>,
     /// The earliest time at which a row is published. NULL means now.
     pub available_at: Option<Identifier>,
+    /// How long after `created_at` a row is left to an application that publishes it itself. At most a day. A row whose
+    /// creation time is NULL, or over ten minutes in the future, does not wait.
+    pub min_age: Duration,
     /// A counter to which the relay adds each failed attempt.
     pub attempts: Option<Identifier>,
     /// A column to which the relay writes the last error.
@@ -176,6 +180,7 @@ impl SourceTable {
             aggregate_version: None,
             sequence: None,
             available_at: None,
+            min_age: Duration::ZERO,
             attempts: None,
             last_error: None,
             pending: Vec::new(),
@@ -326,6 +331,7 @@ impl SourceTable {
         let (required, others) = Self::COLUMNS.split_at(5);
         self.is_append_only()
             && self.more_id_columns.is_empty()
+            && self.min_age.is_zero()
             && !self.has_expressions()
             && required.iter().all(|standard| self.column(standard).is_some())
             && others[2..].iter().all(|standard| self.column(standard).is_none())
@@ -334,6 +340,11 @@ impl SourceTable {
     /// Returns whether the table says which events belong together, and in which order.
     pub const fn has_order(&self) -> bool {
         self.sequence.is_some() && self.has_aggregate_id
+    }
+
+    /// Returns whether a pending row can be due later.
+    pub(crate) const fn has_due_times(&self) -> bool {
+        self.available_at.is_some() || !self.min_age.is_zero()
     }
 
     /// Returns whether every row that is not pending is sent, as with a single timestamp.
@@ -376,6 +387,12 @@ impl SourceTable {
         })?;
         require(self.payload_columns.len() <= PAYLOAD_COLUMNS_MAX, "columns.payload", || {
             format!("has too many columns: list at most {PAYLOAD_COLUMNS_MAX}")
+        })?;
+        require(self.min_age <= MIN_AGE_MAX, "min_age_seconds", || {
+            format!("is too long: use at most {}", MIN_AGE_MAX.as_secs())
+        })?;
+        require(self.min_age.is_zero() || self.created_at.is_some(), "min_age_seconds", || {
+            "needs the time at which a row was created: set columns.created_at".into()
         })?;
         match &self.type_source {
             TypeSource::Column => {}

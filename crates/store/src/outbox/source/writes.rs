@@ -122,15 +122,16 @@ impl Leased {
         statement.set("leased", &self.lease.outbox).set("token", hex(self.token))
     }
 
-    /// Runs a write of a settle.
-    pub(super) async fn run(&self, write: &Write) -> Result<Written, StoreError> {
+    /// Runs a write of a settle. Adds the sent rows that another program has marked first to `foreign_marks`.
+    pub(super) async fn run(&self, write: &Write, foreign_marks: &mut u64) -> Result<Written, StoreError> {
         let receipt = (write.action == Action::Receipt).then(|| self.receipt(&write.rows)).flatten();
         let written = match (write.action, receipt) {
             (Action::Transfer(how), _) => {
-                return self.write_rows(&write.rows, WriteKind::Transfer(how)).await;
+                return self.write_rows(&write.rows, WriteKind::Transfer(how), None).await;
             }
             (Action::Finish | Action::Receipt, None) => {
-                self.write_rows(&write.rows, WriteKind::Finish).await?
+                let foreign_marks = (!write.is_repeated).then_some(foreign_marks);
+                self.write_rows(&write.rows, WriteKind::Finish, foreign_marks).await?
             }
             (Action::Finish | Action::Receipt, Some(receipt)) => {
                 let is_written = self.source.execute(receipt).await? == 1;
@@ -144,7 +145,12 @@ impl Leased {
 
     /// Writes the rows that are still unsent and unchanged, and skips those that cannot be written. It is safe to
     /// repeat.
-    pub(super) async fn write_rows(&self, rows: &[RowKey], how: WriteKind) -> Result<Written, StoreError> {
+    pub(super) async fn write_rows(
+        &self,
+        rows: &[RowKey],
+        how: WriteKind,
+        mut foreign_marks: Option<&mut u64>,
+    ) -> Result<Written, StoreError> {
         let mut groups = groups(&self.layout, rows, how);
         let mut writer = Writer::new(self);
         let mut skipped: Vec<(RowKey, String)> = Vec::new();
@@ -160,14 +166,19 @@ impl Leased {
                 continue;
             }
             let result = writer.write(|leased| leased.write_group(group.clone(), how)).await;
-            if result != Ok(true) {
+            if result != Ok(group.len()) {
                 // The table's columns may have changed.
                 self.source.layout.clear();
                 if !self.is_leader().await? {
                     return Ok(Written::LeaseLost);
                 }
+                if let (Ok(written), Some(total)) = (&result, foreign_marks.as_deref_mut()) {
+                    // The count only feeds a warning, so its failure must not fail the settle.
+                    *total += writer.leased.count_finished(&group).await.unwrap_or(0).saturating_sub(*written)
+                        as u64;
+                }
             }
-            match result {
+            match result.map(|written| written == group.len()) {
                 Ok(all) if how == WriteKind::Finish && (!all || self.source.sent_read_back.is_due()) => {
                     skipped.extend(writer.leased.read_back(group, &mut edited).await?);
                 }
@@ -216,6 +227,17 @@ impl Leased {
         Ok(Written::Except(skipped.into_iter().map(|(row, _)| row.id).chain(edited).collect()))
     }
 
+    /// Counts the rows that any program has marked as sent, claimed or, if sent rows are deleted, removed.
+    async fn count_finished(&self, rows: &[RowKey]) -> Result<usize, StoreError> {
+        let select = |state: &[(Flag, bool)]| self.layout.list_query(sql::SOURCE_IDS, rows, state);
+        if !self.layout.table.keeps_rows() {
+            return Ok(rows.len().saturating_sub(self.source.list(select(&[]), |_| Ok(())).await?.len()));
+        }
+        let sent = self.source.list(select(&[(Flag::SENT, true)]), |_| Ok(())).await?;
+        let claimed = self.source.list(select(&[(Flag::OTHER, true)]), |_| Ok(())).await?;
+        Ok(sent.len() + claimed.len())
+    }
+
     /// Completes the sentence "the row cannot be".
     fn describe(&self, how: WriteKind) -> &'static str {
         match (how == WriteKind::Finish, self.layout.table.keeps_rows()) {
@@ -226,8 +248,8 @@ impl Leased {
         }
     }
 
-    /// Returns whether every row was written.
-    async fn write_group(self, rows: Vec<RowKey>, how: WriteKind) -> Result<bool, StoreError> {
+    /// Returns the number of rows that were written.
+    async fn write_group(self, rows: Vec<RowKey>, how: WriteKind) -> Result<usize, StoreError> {
         self.source.deletes.fetch_add(rows.len() as u64, Ordering::SeqCst);
         let this = self.clone();
         let outbox = &self.source.outbox;
@@ -251,17 +273,17 @@ impl Leased {
     }
 
     /// Marks or deletes sent rows, in one statement that also checks the lease.
-    async fn finish_in(&self, session: &mut Session<'_>, rows: &[RowKey]) -> Result<bool, UnitError> {
+    async fn finish_in(&self, session: &mut Session<'_>, rows: &[RowKey]) -> Result<usize, UnitError> {
         let unchanged = self.layout.unchanged(session, rows).await?;
         if unchanged.is_empty() {
-            return Ok(false);
+            return Ok(0);
         }
         let write = if self.layout.table.keeps_rows() {
             self.layout.list_query(sql::SOURCE_MARK, &unchanged, &[(Flag::SENT, true), (Flag::FENCED, true)])
         } else {
             self.layout.delete(&unchanged, true)
         };
-        Ok(self.bind_leader(write).execute(session).await? == rows.len() as u64)
+        Ok(usize::try_from(self.bind_leader(write).execute(session).await?).unwrap_or(usize::MAX))
     }
 
     /// Returns the sent rows that are still pending and unchanged, which the next read would publish again. Adds the
@@ -294,19 +316,20 @@ impl Leased {
         Ok(remaining.into_iter().map(|row| (row, reason.clone())).collect())
     }
 
-    /// Copies or moves rows to the retry table. Returns whether all of them were still unsent and unchanged.
+    /// Copies or moves rows to the retry table. Leaves out those that are sent or changed, and returns the number
+    /// of the others.
     async fn transfer_in(
         &self,
         session: &mut Session<'_>,
         retries: &Prepared,
         rows: &[RowKey],
         arrival: Arrival,
-    ) -> Result<bool, UnitError> {
+    ) -> Result<usize, UnitError> {
         let found = self.layout.fetch(session, rows).await?;
         let keys: Vec<RowKey> = found.iter().map(|row| row.key.clone()).collect();
         // A row that has changed is read again, and must keep its place until then.
         if keys.is_empty() || arrival == Arrival::New && keys.len() < rows.len() {
-            return Ok(false);
+            return Ok(0);
         }
         copies::insert(session, &self.source, &self.layout, retries, found, arrival).await?;
         let removed = if self.layout.table.keeps_rows() {
@@ -317,7 +340,7 @@ impl Leased {
         // The fence is a query of its own here, because a paused leader must keep no lock on the lease.
         check_count("the move", if self.is_leader_in(session).await? { removed } else { 0 }, keys.len())?;
         failpoint::pass("settle.after_update_before_commit");
-        Ok(keys.len() == rows.len())
+        Ok(keys.len())
     }
 
     pub(super) async fn is_leader(&self) -> Result<bool, StoreError> {
@@ -395,7 +418,7 @@ impl Leased {
                 Some(RowKey { id: id.into(), checksum: checksum.parse().ok()?, ..RowKey::default() })
             };
             let rows: Vec<RowKey> = lines.split('\n').filter_map(key).collect();
-            if let Written::LeaseLost = self.write_rows(&rows, WriteKind::Finish).await? {
+            if let Written::LeaseLost = self.write_rows(&rows, WriteKind::Finish, None).await? {
                 break;
             }
             failpoint::pass("receipt.after_delete");

@@ -5,6 +5,6 @@
 SELECT COUNT(*) AS counted
 FROM (
     SELECT 1 AS found FROM "append_only_table" AS @source WHERE @has_state
--- ? due_only: AND @is_scheduled_now
+-- ? due_only: AND @is_due_or_young
     LIMIT :limit
 ) AS found;

@@ -1,6 +1,7 @@
 -- Purpose: the fragments of the statements on a source table, which has the alias @source. The list `column` holds the columns
 --   of the checksum. outbox/source/fragments.rs writes the macros that depend on the table's settings:
---   @id_value, @payload, @created_at, @available_at, @sequence_text and @text_columns read a row.
+--   @id_value, @payload, @created_at, @scheduled_at, @sequence_text and @text_columns read a row.
+--   @available_at is the later of @scheduled_at and the end of the minimum age.
 --   @aggregate_type, @aggregate_id, @event_type and @sequence are columns, or NULL.
 --   @stored_payload is NULL if an SQL expression computes the payload, and @expressions_hash identifies all expressions.
 --   @kind_columns and @latest_first serve the preview.
@@ -133,6 +134,8 @@ CASE WHEN EXISTS (SELECT 1 FROM consign_copy AS any_link WHERE any_link.outbox =
 -- @define is_scheduled_now
 -- ? available_at: COALESCE(@available_at <= @now, TRUE)
 -- ? !available_at: TRUE
+-- @define is_due_or_young
+COALESCE(@scheduled_at <= @now, TRUE)
 -- @define is_failed
 (@has_failed_values AND NOT COALESCE(@is_sent, FALSE))
 

@@ -7,7 +7,7 @@ SELECT @source_id AS event_id,
     @text(@aggregate_type) AS aggregate_type,
 -- ? available_at: @printed(@available_at) AS due_at,
 -- ? !available_at: NULL AS due_at,
-    @is_scheduled_now AS is_ready,
+    @is_due_or_young AS is_ready,
     FALSE AS is_postponed
 FROM @searched_table
 WHERE @is_unsent
