@@ -9,11 +9,11 @@
 //! request".
 
 mod broker;
-mod command;
-mod connection;
+pub(crate) mod command;
+pub(crate) mod connection;
 mod consumers;
 mod error;
-mod fastjson;
+pub(crate) mod fastjson;
 mod messages;
 mod stored;
 mod topic;
@@ -35,8 +35,9 @@ use crate::options::TlsOptions;
 use crate::topic_kind::TopicKind;
 use broker::{ClusterInfo, RuntimeTable};
 use command::Command;
-use connection::{Connection, Security};
-use topic::RouteData;
+use connection::{Connection, Security, Stream};
+pub(crate) use topic::RouteData;
+use topic::TopicTable;
 
 /// The topic to which a broker moves half messages that exceeded the status check limit or the log retention.
 pub const DISCARDED_TOPIC: &str = "TRANS_CHECK_MAX_TIME_TOPIC";
@@ -48,6 +49,7 @@ mod request {
     pub const QUERY_CONSUMER_OFFSET: i32 = 14;
     pub const UPDATE_CONSUMER_OFFSET: i32 = 15;
     pub const UPDATE_AND_CREATE_TOPIC: i32 = 17;
+    pub const GET_ALL_TOPIC_CONFIGS: i32 = 21;
     pub const GET_BROKER_CONFIG: i32 = 26;
     pub const GET_BROKER_RUNTIME_INFO: i32 = 28;
     pub const GET_MAX_OFFSET: i32 = 30;
@@ -68,6 +70,7 @@ mod request {
 mod response {
     pub const SUCCESS: i32 = 0;
     pub const SYSTEM_ERROR: i32 = 1;
+    pub const REQUEST_CODE_NOT_SUPPORTED: i32 = 3;
     pub const TOPIC_NOT_EXIST: i32 = 17;
     pub const PULL_NOT_FOUND: i32 = 19;
     pub const PULL_RETRY_IMMEDIATELY: i32 = 20;
@@ -178,17 +181,29 @@ impl Admin {
 
     /// Returns a topic's route, or `None` if the name server does not know the topic yet.
     pub async fn route(&self, topic: &str) -> Result<Option<Route>, AdminError> {
+        Ok(self.route_data(topic).await?.map(RouteData::route))
+    }
+
+    pub(crate) async fn route_data(&self, topic: &str) -> Result<Option<RouteData>, AdminError> {
         let request = Command::request(request::GET_ROUTE_OF_TOPIC)
             .with("topic", topic)
             .with("acceptStandardJsonOnly", true);
         let result = self.query_name_server::<RouteData>("for the route of a topic", request).await;
-        Ok(missing_as_none(result, response::TOPIC_NOT_EXIST)?.map(RouteData::route))
+        missing_as_none(result, response::TOPIC_NOT_EXIST)
     }
 
     /// Returns a topic's config on the broker at `address`, or `None` if the topic does not exist there.
     pub async fn topic(&self, address: &str, name: &str) -> Result<Option<TopicConfig>, AdminError> {
         let request = Command::request(request::GET_TOPIC_CONFIG).with("topic", name);
-        missing_as_none(self.ask(address, "for a topic", request).await, response::TOPIC_NOT_EXIST)
+        match self.ask(address, "for a topic", request).await {
+            // RocketMQ 4 can only list all topics.
+            Err(error) if error.is_refusal(response::REQUEST_CODE_NOT_SUPPORTED) => {
+                let request = Command::request(request::GET_ALL_TOPIC_CONFIGS);
+                let mut all: TopicTable = self.ask(address, "for its topics", request).await?;
+                Ok(all.topic_config_table.remove(name))
+            }
+            result => missing_as_none(result, response::TOPIC_NOT_EXIST),
+        }
     }
 
     /// Creates or updates a topic on the broker at `address`. Existing attributes are never removed.
@@ -286,7 +301,7 @@ impl Admin {
         if answer.code == response::SUCCESS {
             Ok(answer)
         } else {
-            Err(rejection_error(connection.address(), call, answer))
+            Err(rejection_error(connection.address(), call, &answer))
         }
     }
 
@@ -305,20 +320,32 @@ impl Admin {
         call: &'static str,
         request: &Command,
     ) -> Result<Command, AdminError> {
-        let deadline = self.options.deadline;
+        connection.exchange(call, &self.sign(request.clone()), self.options.deadline).await
+    }
+
+    /// Returns a new connection on which the server has accepted `request`.
+    pub(crate) async fn open_with(
+        &self,
+        address: &str,
+        call: &'static str,
+        request: Command,
+    ) -> Result<Box<dyn Stream>, AdminError> {
+        let mut connection = self.connection(address);
+        self.call_over(&mut connection, call, request).await?;
+        Ok(connection.into_stream().expect("a connection is open after a response"))
+    }
+
+    /// Signs a request if the client has credentials.
+    pub(crate) fn sign(&self, request: Command) -> Command {
         match &self.login {
-            Some(login) => {
-                connection.exchange(call, &request.clone().signed(&login.current()), deadline).await
-            }
-            None => connection.exchange(call, request, deadline).await,
+            Some(login) => request.signed(&login.current()),
+            None => request,
         }
     }
 }
 
-fn rejection_error(address: &str, call: &'static str, answer: Command) -> AdminError {
-    let remark = answer.remark.unwrap_or_default();
-    // Keep only the first line. Stack traces and links follow it.
-    let remark = remark.lines().next().unwrap_or_default().trim().to_owned();
+fn rejection_error(address: &str, call: &'static str, answer: &Command) -> AdminError {
+    let remark = answer.summary().to_owned();
     AdminError::Refused { address: address.to_owned(), call, code: answer.code, remark }
 }
 

@@ -4,11 +4,13 @@
 //! - [`Consumer`]: receives, acknowledges, postpones and dead-letters messages.
 //! - [`CallError`]: distinguishes calls that were not sent, were rejected, or have an unknown outcome.
 //! - [`admin`]: manages topics, groups and offsets over the remoting protocol of name servers and brokers.
+//! - `classic`: publishes over that protocol, also to RocketMQ 4.9.
 //! - `session`, `route`, `transport`: registration, topic routes and connections for the proxies' gRPC v2
 //!   protocol.
 
 pub mod admin;
 mod body;
+mod classic;
 mod code;
 mod consumer;
 mod credentials;
@@ -16,6 +18,8 @@ mod error;
 mod generated;
 mod group_settings;
 mod identity;
+#[doc(hidden)]
+pub mod internal;
 mod message;
 mod options;
 mod producer;

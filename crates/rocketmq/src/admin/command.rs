@@ -22,7 +22,7 @@ const VERSION: i32 = 473;
 const RESPONSE_FLAG: i32 = 1;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Command {
+pub(crate) struct Command {
     /// The request code, or the response code (0 for success).
     pub code: i32,
     /// The request id.
@@ -36,7 +36,7 @@ pub(super) struct Command {
 }
 
 /// A header field value. All of them are strings on the wire.
-pub(super) struct FieldValue(String);
+pub(crate) struct FieldValue(String);
 
 impl From<&str> for FieldValue {
     fn from(value: &str) -> Self {
@@ -112,14 +112,24 @@ impl Command {
 
     /// Returns whether this is the response to the request with id `opaque`.
     pub fn answers(&self, opaque: i32) -> bool {
-        self.flag & RESPONSE_FLAG != 0 && self.opaque == opaque
+        self.is_response() && self.opaque == opaque
+    }
+
+    pub fn is_response(&self) -> bool {
+        self.flag & RESPONSE_FLAG != 0
+    }
+
+    /// Returns the first line of the remark. Stack traces and links follow it.
+    pub fn summary(&self) -> &str {
+        self.remark.as_deref().and_then(|remark| remark.lines().next()).unwrap_or_default().trim()
     }
 
     pub fn encode(&self) -> Bytes {
         let header = Header {
             code: self.code,
             flag: self.flag,
-            language: Some("RUST".to_owned()),
+            // Early releases of 4.9 do not know "RUST".
+            language: Some("OTHER".to_owned()),
             opaque: self.opaque,
             version: VERSION,
             remark: self.remark.clone(),

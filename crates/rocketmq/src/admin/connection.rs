@@ -35,7 +35,7 @@ impl Security {
 }
 
 /// A plain or TLS socket.
-trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
+pub(crate) trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
 
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> Stream for T {}
 
@@ -55,6 +55,10 @@ impl<'a> Connection<'a> {
         self.address
     }
 
+    pub(super) fn into_stream(self) -> Option<Box<dyn Stream>> {
+        self.stream
+    }
+
     /// Sends a request and returns the response, whatever its code. `deadline` includes connecting.
     pub(super) async fn exchange(
         &mut self,
@@ -72,7 +76,6 @@ impl<'a> Connection<'a> {
     async fn round_trip(&mut self, call: &'static str, request: &Command) -> Result<Command, AdminError> {
         let address = self.address;
         let broken = |cause| AdminError::Broken { address: address.to_owned(), call, cause };
-        let malformed = |reason| AdminError::Malformed { address: address.to_owned(), call, reason };
 
         // The stream is put back only after a complete response.
         let mut stream = match self.stream.take() {
@@ -81,15 +84,7 @@ impl<'a> Connection<'a> {
         };
         stream.write_all(&request.encode()).await.map_err(broken)?;
         loop {
-            let length = stream.read_u32().await.map_err(broken)?;
-            let length = usize::try_from(length).expect("u32 fits in usize on the platforms of tokio");
-            if length > FRAME_BYTES_MAX {
-                return Err(malformed(format!(
-                    "the frame length {length} exceeds the limit of {FRAME_BYTES_MAX} bytes"
-                )));
-            }
-            let frame = read_exactly(&mut *stream, length).await.map_err(broken)?;
-            let answer = Command::decode(&frame).map_err(malformed)?;
+            let answer = read_command(&mut stream, address, call).await?;
             // Ignore requests that the server sends to this client.
             if answer.answers(request.opaque) {
                 self.stream = Some(stream);
@@ -97,6 +92,25 @@ impl<'a> Connection<'a> {
             }
         }
     }
+}
+
+/// Reads the next frame. `address` and `call` are for the error.
+pub(crate) async fn read_command(
+    stream: &mut (impl AsyncRead + Unpin),
+    address: &str,
+    call: &'static str,
+) -> Result<Command, AdminError> {
+    let broken = |cause| AdminError::Broken { address: address.to_owned(), call, cause };
+    let malformed = |reason| AdminError::Malformed { address: address.to_owned(), call, reason };
+    let length = stream.read_u32().await.map_err(broken)?;
+    let length = usize::try_from(length).expect("u32 fits in usize on the platforms of tokio");
+    if length > FRAME_BYTES_MAX {
+        return Err(malformed(format!(
+            "the frame length {length} exceeds the limit of {FRAME_BYTES_MAX} bytes"
+        )));
+    }
+    let frame = read_exactly(stream, length).await.map_err(broken)?;
+    Command::decode(&frame).map_err(malformed)
 }
 
 /// Connects. A TLS failure never falls back to plain text.
@@ -120,7 +134,7 @@ fn host_and_port(address: &str) -> (&str, u16) {
 }
 
 /// Grows the buffer as data arrives, so that a false length cannot force a large allocation.
-async fn read_exactly(stream: &mut dyn Stream, length: usize) -> io::Result<Bytes> {
+async fn read_exactly(stream: &mut (impl AsyncRead + Unpin), length: usize) -> io::Result<Bytes> {
     let mut frame = BytesMut::new();
     while frame.len() < length {
         let missing = u64::try_from(length - frame.len()).expect("a frame's length fits in 64 bits");

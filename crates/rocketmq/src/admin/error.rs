@@ -3,6 +3,8 @@
 use std::io;
 use std::time::Duration;
 
+use super::response::REQUEST_CODE_NOT_SUPPORTED;
+
 /// A failed admin call. Never contains the secret key.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
@@ -26,7 +28,7 @@ pub enum AdminError {
     /// TLS could not be set up, so nothing was sent.
     #[error(
         "cannot establish TLS with {address}: {reason}; use a certificate for this address from a trusted \
-         authority, or turn off TLS for administration"
+         authority, or turn off TLS for name servers and brokers"
     )]
     Insecure {
         /// The server's `host:port`.
@@ -60,7 +62,7 @@ pub enum AdminError {
     /// The response violates the protocol.
     #[error(
         "{address} sent an invalid response to the request {call}: {reason}; check that this is the \
-         remoting port of a RocketMQ 5 name server, broker or proxy"
+         remoting port of a RocketMQ name server, broker or proxy"
     )]
     Malformed {
         /// The server's `host:port`.
@@ -89,14 +91,12 @@ pub enum AdminError {
     },
 }
 
-/// The response code for a request that the server does not know.
-const REQUEST_CODE_NOT_SUPPORTED: i32 = 3;
-
 fn advice(code: i32, remark: &str) -> &'static str {
     if remark.contains("MIXED message type is not supported") {
         "; use a topic of another type, or set enableMixedMessageType=true at the broker"
     } else if code == REQUEST_CODE_NOT_SUPPORTED {
-        "; consign needs RocketMQ 5.3 or later: check the address, and run `consign doctor` to see the broker's version"
+        "; consign needs RocketMQ 5.3 or later, or 4.9 to only publish: check the address, and run `consign doctor` \
+         to see the broker's version"
     } else {
         ""
     }

@@ -2,7 +2,7 @@
 
 use serde::de::DeserializeOwned;
 
-pub(super) fn parse<T: DeserializeOwned>(body: &[u8]) -> Result<T, String> {
+pub(crate) fn parse<T: DeserializeOwned>(body: &[u8]) -> Result<T, String> {
     let text = std::str::from_utf8(body).map_err(|error| format!("the body is not UTF-8: {error}"))?;
     serde_json::from_str(&quote_keys(text))
         .map_err(|error| format!("the body is not the expected JSON: {error}"))

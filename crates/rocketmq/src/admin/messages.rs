@@ -51,7 +51,7 @@ impl Admin {
             response::TOPIC_NOT_EXIST => {
                 return Ok(Pulled { messages: Vec::new(), next_offset: offset, more: false });
             }
-            _ => return Err(rejection_error(address, CALL, answer)),
+            _ => return Err(rejection_error(address, CALL, &answer)),
         };
         Ok(Pulled {
             messages,

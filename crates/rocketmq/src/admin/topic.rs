@@ -95,7 +95,15 @@ pub struct RouteQueues {
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(super) struct RouteData {
+pub(super) struct TopicTable {
+    pub topic_config_table: BTreeMap<String, TopicConfig>,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct RouteData {
+    /// The fixed list of queues that a name server with `orderMessageEnable` has for the topic.
+    pub order_topic_conf: Option<String>,
     #[serde(default)]
     queue_datas: Vec<QueueData>,
     #[serde(default)]
@@ -112,7 +120,7 @@ struct QueueData {
 }
 
 impl RouteData {
-    pub(super) fn route(self) -> Route {
+    pub(crate) fn route(self) -> Route {
         let master = |name: &str| {
             let broker = self.broker_datas.iter().find(|broker| broker.name() == name)?;
             broker.master().map(str::to_owned)

@@ -1,0 +1,11 @@
+//! Publishing over the classic (remoting) protocol of RocketMQ 4.9 and 5, directly to the brokers.
+//!
+//! - `route`: a topic's queues, and the queue of a key.
+//! - `link`: a lasting connection to one broker.
+//! - `send`: the request that stores messages, and its response.
+
+#[cfg(test)]
+mod fuzz;
+pub(crate) mod link;
+pub(crate) mod route;
+pub(crate) mod send;
