@@ -17,7 +17,7 @@ use std::time::Duration;
 use consign_core::delivery::{AckPermit, Delivery, Receipt, ReceiptLost};
 use consign_core::lease::Publish;
 use consign_core::outcome::{Outcome, UnknownReason};
-use consign_core::ports::{Destination, PublishMode, Readiness, Source, SourceFailure};
+use consign_core::ports::{Destination, PublishMode, Readiness, ReportOutcome, Source, SourceFailure};
 use tokio::time::{Instant, timeout_at};
 
 type Boxed<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
@@ -152,6 +152,12 @@ struct Adapter<T>(T);
 
 trait DynDestination: Send + Sync {
     fn publish(&self, mode: PublishMode, publish: Publish) -> Boxed<'_, Outcome>;
+    fn publish_batch<'a>(
+        &'a self,
+        mode: PublishMode,
+        batch: Vec<Publish>,
+        report: &'a mut ReportOutcome<'_>,
+    ) -> Boxed<'a, ()>;
     fn readiness_after<'a>(&'a self, known: &'a Readiness) -> Boxed<'a, Readiness>;
     fn circuit_changed(&self, open: bool);
     fn deduplicates(&self) -> bool;
@@ -160,6 +166,15 @@ trait DynDestination: Send + Sync {
 impl<D: Destination> DynDestination for Adapter<D> {
     fn publish(&self, mode: PublishMode, publish: Publish) -> Boxed<'_, Outcome> {
         Box::pin(self.0.publish(mode, publish))
+    }
+
+    fn publish_batch<'a>(
+        &'a self,
+        mode: PublishMode,
+        batch: Vec<Publish>,
+        report: &'a mut ReportOutcome<'_>,
+    ) -> Boxed<'a, ()> {
+        Box::pin(self.0.publish_batch(mode, batch, report))
     }
 
     fn readiness_after<'a>(&'a self, known: &'a Readiness) -> Boxed<'a, Readiness> {
@@ -178,6 +193,10 @@ impl<D: Destination> DynDestination for Adapter<D> {
 impl Destination for CustomDestination {
     async fn publish(&self, mode: PublishMode, publish: Publish) -> Outcome {
         self.destination.publish(mode, publish).await
+    }
+
+    async fn publish_batch(&self, mode: PublishMode, batch: Vec<Publish>, report: &mut ReportOutcome<'_>) {
+        self.destination.publish_batch(mode, batch, report).await;
     }
 
     async fn readiness_after(&self, known: &Readiness) -> Readiness {

@@ -22,7 +22,12 @@ pub use crate::rabbitmq::{
     resend::{ResendFailure, resend as resend_to_rabbitmq},
 };
 #[cfg(feature = "rocketmq")]
-pub use crate::rocketmq::destination::preview as preview_rocketmq;
+pub use crate::rocketmq::{
+    administration::{PublishPath, with_publish_path},
+    destination::classic::{ClassicConnector, KeyPlacement},
+    destination::{preview as preview_rocketmq, preview_classic},
+    property::SETTABLE as ROCKETMQ_PROPERTIES,
+};
 
 /// Returns why a configured queue may be missing messages that the destination confirms.
 pub fn custom_binding_failure(destination: &crate::custom::CustomDestination) -> Option<String> {
@@ -34,7 +39,7 @@ pub fn custom_binding_failure(destination: &crate::custom::CustomDestination) ->
 pub struct WireMessage {
     /// Where it goes, in the broker's terms: `topic`, `queue`, `exchange`, `routing_key` or `url`.
     pub address: Vec<(&'static str, String)>,
-    /// Kafka's record key, or the message group of a FIFO queue or topic.
+    /// The key that selects a partition or queue, or the message group of a FIFO queue or topic.
     pub key: Option<String>,
     pub headers: Headers,
     pub properties: Vec<(&'static str, String)>,

@@ -1,4 +1,4 @@
-//! RocketMQ 5.
+//! RocketMQ 5 through its proxies. `destination::classic` publishes without a proxy, also to RocketMQ 4.9.
 //!
 //! ```text
 //! Publish ─► message ─► alone or in a batch ─► send status ─► Outcome
@@ -11,11 +11,11 @@
 //! - [`RocketMqHalves`] sends transactional messages, and [`RocketMqLedger`] verifies that the brokers stored
 //!   them.
 
-mod administration;
+pub(crate) mod administration;
 mod consumer;
 pub(crate) mod destination;
 mod message_index;
-mod property;
+pub(crate) mod property;
 mod topology;
 mod transaction;
 
@@ -27,7 +27,10 @@ pub use transaction::{RocketMqHalves, RocketMqLedger, RocketMqOrphan};
 
 /// Advice for a client that cannot connect to any proxy.
 const CONNECT_ADVICE: &str = "start the proxy, or correct url and the certificates; if the topic or the group is missing, run consign \
-                      topology apply";
+                      topology apply; to publish without a proxy, remove url and set name_servers";
+
+/// The topic whose route is queried only to see whether a server answers. It need not exist.
+const PROBE_TOPIC: &str = "consign-probe";
 
 /// Connection options, credentials and subscription types of the RocketMQ client.
 pub use consign_rocketmq::{Credentials, Filter, Options, StartError, Subscription};

@@ -184,6 +184,12 @@ impl RawBroker {
         }
     }
 
+    /// Returns the `brokers` of RocketMQ topics.
+    pub fn fixed_queues(&self) -> Option<rocketmq::classic::FixedQueues> {
+        let Self::RocketMq(keys) = self else { return None };
+        Some(rocketmq::classic::fixed_queues(keys))
+    }
+
     /// Returns the files with an HTTP provider's credentials.
     pub fn provider_secret_files(&self) -> Vec<String> {
         let Self::Http(keys) = self else { return Vec::new() };

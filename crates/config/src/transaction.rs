@@ -10,6 +10,7 @@ use consign_core::transaction::message::StoreName;
 use consign_core::transaction::{InvalidSpans, Spans};
 
 use super::broker::DestinationConfig;
+use super::broker::rocketmq::classic::NEEDS_PROXY;
 use super::broker::rocketmq::kind_word;
 use super::checker::Checker;
 use super::raw::RawTransaction;
@@ -166,6 +167,9 @@ fn check_topics(
         );
         return;
     };
+    if cluster.is_classic() {
+        checker.reject("transaction.destination", format!("transaction messages need {NEEDS_PROXY}"));
+    }
     if cluster.name_servers.is_empty() {
         checker.add_finding(Finding::error(
             "transactions-unwatched",

@@ -17,6 +17,10 @@ const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Returns the cluster's admin client. `bench` names the command in error messages.
 pub fn admin(destination: &DestinationName, cluster: &RocketMqConfig, bench: &str) -> anyhow::Result<Admin> {
+    ensure!(
+        !cluster.proxies.is_empty(),
+        "destination {destination} has no url: add it, because {bench} needs a RocketMQ proxy"
+    );
     parts::rocketmq::admin(cluster)?.with_context(|| {
         format!(
             "destination {destination} has no name_servers: add them, because {bench} needs them to create \

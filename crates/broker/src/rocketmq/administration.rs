@@ -6,7 +6,10 @@ use consign_core::finding::{Finding, counted};
 use consign_core::route::DestinationName;
 use consign_rocketmq::admin::Admin;
 
-use super::{Topology, without_name_server};
+use super::destination::classic::KeyPlacement;
+use super::topology::classic::ClassicTopology;
+use super::topology::proxy_route;
+use super::{Options, Topology, without_name_server};
 use crate::admin::{BrokerAdmin, GroupOffsets, Inspector, Lookup, Request};
 
 /// A cluster, and the topics and groups that it must have.
@@ -16,12 +19,30 @@ pub struct Administration {
     /// The client, or `None` if no name server is known. A proxy alone cannot be administrated.
     pub admin: Option<Admin>,
     pub topology: Topology,
+    path: Option<PublishPath>,
+}
+
+/// How a destination reaches its brokers.
+#[derive(Clone, Debug)]
+pub enum PublishPath {
+    Proxy(Box<Options>),
+    Classic(KeyPlacement),
+}
+
+/// Makes the checks test this path, and fit its protocol.
+pub fn with_publish_path(administration: Administration, path: PublishPath) -> Administration {
+    Administration { path: Some(path), ..administration }
 }
 
 impl Administration {
     /// Describes a cluster. Does not connect.
     pub const fn new(admin: Option<Admin>, topology: Topology) -> Self {
-        Self { admin, topology }
+        Self { admin, topology, path: None }
+    }
+
+    fn classic(&self) -> Option<ClassicTopology<'_>> {
+        let Some(PublishPath::Classic(placement)) = &self.path else { return None };
+        Some(ClassicTopology { topology: &self.topology, admin: self.admin.as_ref()?, placement })
     }
 
     fn topic_of(&self, group: &str) -> Option<&str> {
@@ -33,10 +54,19 @@ impl Administration {
 impl BrokerAdmin for Administration {
     fn check_topology<'a>(&'a self, name: &'a DestinationName) -> Request<'a, Vec<Finding>> {
         Box::pin(async move {
-            Ok(match &self.admin {
-                Some(admin) => self.topology.check(admin).await,
-                None => vec![without_name_server(name.as_str())],
-            })
+            if let Some(classic) = self.classic() {
+                return Ok(classic.check().await);
+            }
+            let mut findings = Vec::new();
+            if let Some(PublishPath::Proxy(options)) = &self.path {
+                findings
+                    .extend(proxy_route::check(options, &self.topology.topics, self.admin.as_ref()).await);
+            }
+            match &self.admin {
+                Some(admin) => findings.extend(self.topology.check(admin).await),
+                None => findings.push(without_name_server(name.as_str())),
+            }
+            Ok(findings)
         })
     }
 
@@ -54,7 +84,10 @@ impl BrokerAdmin for Administration {
                     "destination {name} has no name_servers: add them, or create its topics and groups manually"
                 )
             })?;
-            let applied = self.topology.apply(admin).await?;
+            let applied = match self.classic() {
+                Some(classic) => classic.apply().await?,
+                None => self.topology.apply(admin).await?,
+            };
             Ok(Some(format!(
                 "{} and {} are as configured (newly created: {} and {})",
                 counted(self.topology.topics.len(), "topic"),

@@ -21,6 +21,7 @@ use crate::internal::WireMessage;
 
 mod accepted;
 mod batch;
+pub(crate) mod classic;
 mod groups;
 pub(super) mod mapping;
 mod outcome;
@@ -92,6 +93,14 @@ pub fn preview(options: &DestinationOptions, event: &Event, topic: &str) -> Resu
         properties,
         body: Some(message.body.into()),
     })
+}
+
+pub fn preview_classic(
+    options: &DestinationOptions,
+    event: &Event,
+    topic: &str,
+) -> Result<WireMessage, String> {
+    Ok(WireMessage { key: mapping::hash_key(event).map(str::to_owned), ..preview(options, event, topic)? })
 }
 
 /// A destination whose route keys are topics. The event id is the message id, so duplicates share one id.

@@ -12,6 +12,9 @@ pub(super) const EMPTY: &str = "consign-empty";
 /// A producer's header with one of these names is dropped, because consumers rely on consign's values.
 pub(super) const ALL: [&str; 3] = [EVENT_ID, EVENT_TYPE, EMPTY];
 
+/// The parts of a message that an event can set with a header, after `ROCKETMQ_PROPERTY_PREFIX`.
+pub const SETTABLE: [&str; 2] = ["tag", "keys"];
+
 /// Returns whether RocketMQ reserves this name, or may: names added since 4.x begin with underscores.
 pub(super) fn is_reserved(name: &str) -> bool {
     is_system_property(name) || name.starts_with("__") || name.starts_with("_SYS_")

@@ -7,13 +7,15 @@
 #[cfg(test)]
 mod advice;
 mod check_back;
+pub(super) mod classic;
 mod clocks;
 mod durability;
 mod groups;
 mod proxies;
+pub(super) mod proxy_route;
 mod topics;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use consign_core::finding::Finding;
@@ -127,28 +129,38 @@ impl Topology {
         let mut applied = Applied::default();
         let mut differing: Option<TopologyError> = None;
         for broker in &masters {
-            for topic in &self.topics {
-                if let Some(found) = admin.topic(&broker.address, &topic.name).await? {
-                    differing =
-                        differing.or(differs("topic", &topic.name, broker, topic.differences(&found)));
-                } else {
-                    admin.put_topic(&broker.address, &topic.config()).await?;
-                    applied.topics += 1;
-                }
-            }
+            differing = differing.or(self.apply_to(admin, broker, &mut applied).await?);
             proxies::create_sync_group(admin, broker).await?;
-            for group in &self.groups {
-                if let Some(found) = admin.group(&broker.address, &group.name).await? {
-                    differing =
-                        differing.or(differs("group", &group.name, broker, group.differences(&found)));
-                } else {
-                    admin.put_group(&broker.address, &group.config()).await?;
-                    applied.groups += 1;
-                }
-                applied.starts += groups::record_starts(group, admin, broker).await?;
-            }
         }
         differing.map_or(Ok(applied), Err)
+    }
+
+    /// Creates what one master lacks, and returns the first difference in what it already has.
+    async fn apply_to(
+        &self,
+        admin: &Admin,
+        broker: &Broker,
+        applied: &mut Applied,
+    ) -> Result<Option<TopologyError>, AdminError> {
+        let mut differing = None;
+        for topic in &self.topics {
+            if let Some(found) = admin.topic(&broker.address, &topic.name).await? {
+                differing = differing.or(differs("topic", &topic.name, broker, topic.differences(&found)));
+            } else {
+                admin.put_topic(&broker.address, &topic.config()).await?;
+                applied.topics += 1;
+            }
+        }
+        for group in &self.groups {
+            if let Some(found) = admin.group(&broker.address, &group.name).await? {
+                differing = differing.or(differs("group", &group.name, broker, group.differences(&found)));
+            } else {
+                admin.put_group(&broker.address, &group.config()).await?;
+                applied.groups += 1;
+            }
+            applied.starts += groups::record_starts(group, admin, broker).await?;
+        }
+        Ok(differing)
     }
 
     /// Returns an error finding wherever a master is configured to reject the message type of a topic that
@@ -208,13 +220,24 @@ impl Topology {
             findings.extend(check_back::judge(&broker.name, &settings, transactions));
             findings.extend(clocks::check(self, admin, broker).await?);
         }
+        let existing = self.compare_with(admin, broker, findings).await?;
+        findings.extend(proxies::check(admin, broker, &settings, &existing).await?);
+        findings.extend(topics::delays(&self.topics, &broker.name, &settings));
+        Ok(existing.into_keys().collect())
+    }
+
+    /// Compares the topics and groups with those of one broker, and returns all of its groups.
+    async fn compare_with(
+        &self,
+        admin: &Admin,
+        broker: &Broker,
+        findings: &mut Vec<Finding>,
+    ) -> Result<BTreeMap<String, GroupConfig>, AdminError> {
         for topic in &self.topics {
             let found = admin.topic(&broker.address, &topic.name).await?;
             findings.extend(topics::compare(topic, broker, found.as_ref()));
         }
         let existing = admin.groups(&broker.address).await?;
-        findings.extend(proxies::check(admin, broker, &settings, &existing).await?);
-        findings.extend(topics::delays(&self.topics, &broker.name, &settings));
         for group in &self.groups {
             let found = existing.get(&group.name);
             findings.extend(groups::compare(group, broker, found));
@@ -223,7 +246,7 @@ impl Topology {
                 findings.extend(groups::check_dead_letters(group, admin, broker).await?);
             }
         }
-        Ok(existing.into_keys().collect())
+        Ok(existing)
     }
 }
 

@@ -1,4 +1,4 @@
-//! `type = "rocketmq"`: proxies, message type, topics and consumer groups.
+//! `type = "rocketmq"`: proxies, name servers, message type, topics and consumer groups.
 //!
 //! RocketMQ's message types are mutually exclusive, and a topic accepts only one. Invalid combinations are
 //! rejected here, because silently dropping a message group or a delay would break ordering or timing.
@@ -17,6 +17,7 @@ use crate::envelope::check_content_type;
 use crate::tls::{TlsFiles, check_tls, tls_files};
 use crate::url::ConnectionUrl;
 
+pub mod classic;
 mod cluster;
 pub mod connect;
 mod consumer;
@@ -35,13 +36,15 @@ const TIMEOUT_MAX: u16 = 300;
 const DELAY_MAX: u64 = 86_400;
 /// The invisible durations that a proxy accepts, in seconds.
 const INVISIBLE: std::ops::RangeInclusive<u64> = 10..=43_200;
+const REMOTING_TLS: [(&str, bool); 2] = [("verified", true), ("off", false)];
 
 /// A RocketMQ cluster and the topics and groups that it must have.
 #[derive(Clone, Debug)]
 pub struct RocketMqConfig {
-    /// The URL of the first proxy. Its user is the access key and its password is the secret key.
+    /// The URL of the first proxy, or else of the first name server. Its user is the access key and its password is
+    /// the secret key.
     pub url: ConnectionUrl,
-    /// All proxies, including the first.
+    /// All proxies, including the first. Empty if the relay publishes over the classic protocol.
     pub proxies: Vec<Address>,
     /// The proxies' remoting listeners, used to list group members. May be empty.
     pub remoting_proxies: Vec<Address>,
@@ -126,6 +129,11 @@ impl RocketMqConfig {
         )
     }
 
+    /// Returns whether the relay publishes over the classic protocol, without a proxy.
+    pub(crate) const fn is_classic(&self) -> bool {
+        self.proxies.is_empty()
+    }
+
     /// Two destinations count as one cluster if they share a proxy.
     fn is_same_cluster(&self, other: &Self) -> bool {
         self.proxies.iter().any(|proxy| other.proxies.contains(proxy))
@@ -133,6 +141,7 @@ impl RocketMqConfig {
 }
 
 pub fn read(checker: &mut Checker<'_>, key: &str, raw: Keys, _: &RelaySettings) -> Option<RocketMqConfig> {
+    classic::check_keys(checker, key, &raw);
     let message_type = message_type(checker, key, raw.message_type.as_deref(), raw.delay_seconds);
     let statuses_key = format!("{key}.accept_statuses");
     let statuses = StoredStatus::ALL.map(|status| (status.name(), status));
@@ -172,16 +181,27 @@ pub fn read(checker: &mut Checker<'_>, key: &str, raw: Keys, _: &RelaySettings) 
         read_addresses(checker, &format!("{key}.remoting_endpoints"), &raw.remoting_endpoints, REMOTING_PORT);
     let name_servers =
         read_addresses(checker, &format!("{key}.name_servers"), &raw.name_servers, NAME_SERVER_PORT);
-    let url = read_url(checker, key, raw.url, raw.password_file)?;
-    check_tls(checker, key, &url, "rocketmqs", &tls);
-    if name_servers.is_empty() {
-        let text = "has no effect without name_servers: add name_servers or remove this key";
-        checker.forbid(key, &["remoting_endpoints", "remoting_tls"], text);
-    }
-    let has_name_servers = !name_servers.is_empty();
-    let secure_administration =
-        secure_administration(checker, key, raw.remoting_tls.as_deref(), &url, has_name_servers);
-    proxies.insert(0, Address { host: url.host.clone(), port: url.port.unwrap_or(PROXY_PORT) });
+    let (url, secure_administration) = if raw.url.is_none() && !raw.name_servers.is_empty() {
+        let login = classic::Login {
+            access_key: raw.access_key,
+            secret_key: raw.secret_key,
+            password_file: raw.password_file,
+        };
+        let is_secure = classic::read_tls(checker, key, raw.remoting_tls.as_deref(), &tls);
+        (login.read(checker, key, name_servers.first()?)?, is_secure)
+    } else {
+        let url = read_url(checker, key, raw.url, raw.password_file)?;
+        check_tls(checker, key, &url, "rocketmqs", &tls);
+        if name_servers.is_empty() {
+            let text = "has no effect without name_servers: add name_servers or remove this key";
+            checker.forbid(key, &["remoting_endpoints", "remoting_tls"], text);
+        }
+        let has_name_servers = !name_servers.is_empty();
+        let is_secure =
+            secure_administration(checker, key, raw.remoting_tls.as_deref(), &url, has_name_servers);
+        proxies.insert(0, Address { host: url.host.clone(), port: url.port.unwrap_or(PROXY_PORT) });
+        (url, is_secure)
+    };
     Some(RocketMqConfig {
         url,
         proxies,
@@ -224,7 +244,7 @@ fn secure_administration(
         }
         return false;
     };
-    let secure = checker.choice(&tls_key, word, &[("verified", true), ("off", false)]).unwrap_or_default();
+    let secure = checker.choice(&tls_key, word, &REMOTING_TLS).unwrap_or_default();
     if secure && !behind_tls {
         checker.reject(&tls_key, "\"verified\" requires TLS to the proxies too: write rocketmqs:// in url");
     }
@@ -241,7 +261,9 @@ fn read_url(
     password_file: Option<String>,
 ) -> Option<ConnectionUrl> {
     let url_key = format!("{key}.url");
-    let url = checker.required(&url_key, url, "url = \"rocketmq://access-key@host:8081\"")?;
+    let example =
+        "url = \"rocketmq://access-key@host:8081\" for a proxy, or only name_servers = [\"host:9876\"]";
+    let url = checker.required(&url_key, url, example)?;
     let several = "the URL lists several proxies: keep the first and move the others to endpoints";
     // `Checker::url` would report a list only as an invalid host.
     if consign_socket::url::parse(&url).is_ok_and(|parts| parts.addresses.len() > 1) {

@@ -4,8 +4,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use consign_broker::internal::AMQP_PROPERTIES;
-use consign_core::internal::AMQP_PROPERTY_PREFIX;
+use consign_broker::internal::{AMQP_PROPERTIES, ROCKETMQ_PROPERTIES};
+use consign_core::internal::{AMQP_PROPERTY_PREFIX, ROCKETMQ_PROPERTY_PREFIX};
 use consign_store::ids::IdSettings;
 use consign_store::mapping::Identifier;
 use consign_store::retention::OnSent;
@@ -86,13 +86,14 @@ fn read_source(checker: &mut Checker<'_>, key: &str, raw: RawSource) -> Option<S
     read_header_columns(checker, key, &mut table, &raw.header_columns);
     for (property, value) in &raw.property_columns {
         let key = format!("{key}.property_columns.{property}");
-        checker.known(
-            &key,
-            property,
-            &AMQP_PROPERTIES,
-            &format!("use one of {}", AMQP_PROPERTIES.join(", ")),
-        );
-        add_header(checker, &key, &mut table, format!("{AMQP_PROPERTY_PREFIX}{property}"), value);
+        let known = [&AMQP_PROPERTIES[..], &ROCKETMQ_PROPERTIES[..]].concat();
+        checker.known(&key, property, &known, &format!("use one of {}", known.join(", ")));
+        let prefix = if ROCKETMQ_PROPERTIES.contains(&property.as_str()) {
+            ROCKETMQ_PROPERTY_PREFIX
+        } else {
+            AMQP_PROPERTY_PREFIX
+        };
+        add_header(checker, &key, &mut table, format!("{prefix}{property}"), value);
     }
     for (standard, names) in &raw.columns {
         read_column(checker, &format!("{key}.columns.{standard}"), &mut table, standard, names);

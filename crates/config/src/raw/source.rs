@@ -22,7 +22,8 @@ sections! {
         pub header_columns: BTreeMap<String, Value>,
         /// The same for RabbitMQ's properties: `app_id`, `content_encoding`, `content_type`, `correlation_id`,
         /// `expiration` (milliseconds), `message_id`, `priority`, `reply_to`, `timestamp` (Unix seconds) and
-        /// `type`. NULL keeps the default. Other brokers get them as headers named `consign-amqp-PROPERTY`.
+        /// `type`; and for RocketMQ's `tag` and `keys`. NULL keeps the default. Other brokers get them as headers
+        /// named `consign-amqp-PROPERTY` and `consign-rocketmq-PROPERTY`.
         pub property_columns: BTreeMap<String, Value>,
         /// The rows to publish: each column with its [value](../guides/replace-your-poller.md#markers), or a list of up to 32.
         /// Examples are `{ published = false }` and `{ sent_at = "NULL" }`. Without it, every row is pending.

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use consign_core::route::DestinationName;
 
+use crate::broker::rocketmq::classic::FixedQueues;
 use crate::consumer::applied::Applied;
 use crate::push::direct::is_direct;
 use crate::raw::Raw;
@@ -53,6 +54,8 @@ pub struct Settings {
     pub has_ordered_consumer: bool,
     /// The files with the credentials of HTTP providers, as they are written.
     pub provider_secret_files: Vec<String>,
+    /// The `brokers` of the topics of each RocketMQ destination.
+    pub fixed_queues: BTreeMap<String, FixedQueues>,
     content_types: BTreeMap<String, String>,
     /// The key templates of each destination's routes.
     route_keys: BTreeMap<String, Vec<String>>,
@@ -102,6 +105,7 @@ impl Settings {
         for (name, destination) in &raw.destination {
             let Some(broker) = &destination.broker else { continue };
             settings.provider_secret_files.extend(broker.provider_secret_files());
+            settings.fixed_queues.extend(broker.fixed_queues().map(|topics| (name.clone(), topics)));
             if let Some(content_type) = broker.content_type() {
                 settings.content_types.insert(name.clone(), content_type.to_owned());
             }

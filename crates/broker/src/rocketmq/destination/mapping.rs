@@ -8,6 +8,7 @@ use std::time::{Duration, SystemTime};
 
 use bytes::Bytes;
 use consign_core::event::Event;
+use consign_core::internal::ROCKETMQ_PROPERTY_PREFIX;
 use consign_core::outcome::Outcome;
 use consign_rocketmq::{Code, Kind, Message};
 use sha2::{Digest, Sha256};
@@ -78,7 +79,10 @@ impl Mapping {
         check_characters("event_id", id)?;
         check_characters("event_type", &event.event_type)?;
         let (body, empty) = self.body(event)?;
-        let (tag, type_in_property) = tag(&event.event_type);
+        let (tag, type_in_property) = match own_property(event, "tag")? {
+            Some(own) => (own_tag(own)?, own != event.event_type && !event.event_type.is_empty()),
+            None => tag(&event.event_type),
+        };
         let mut properties = self.properties(event)?;
         if type_in_property {
             properties.insert(property::EVENT_TYPE.to_owned(), event.event_type.clone());
@@ -86,7 +90,10 @@ impl Mapping {
         if empty {
             properties.insert(property::EMPTY.to_owned(), "1".to_owned());
         }
-        let keys = keys(event);
+        let keys = match own_property(event, "keys")? {
+            Some(own) => own.split_whitespace().map(str::to_owned).collect(),
+            None => keys(event),
+        };
         check_size(&properties, tag.as_deref(), &keys)?;
         Ok(Message {
             topic,
@@ -129,15 +136,15 @@ impl Mapping {
     /// Converts the headers and envelope. Empty headers are omitted, because RocketMQ cannot store them.
     fn properties(&self, event: &Event) -> Result<BTreeMap<String, String>, String> {
         let mut properties = BTreeMap::new();
-        for (name, value) in envelope::headers(event, &self.source) {
-            let attribute = name.strip_prefix(envelope::CLOUD_EVENTS_PREFIX);
-            let name =
-                attribute.map_or(name.clone(), |attribute| format!("{CLOUD_EVENTS_PREFIX}{attribute}"));
-            if value.is_empty() || property::ALL.contains(&name.as_str()) {
+        for (name, value) in envelope::borrowed_headers(event, &self.source) {
+            if value.is_empty() || property::ALL.contains(&name) || name.starts_with(ROCKETMQ_PROPERTY_PREFIX)
+            {
                 continue;
             }
+            let attribute = name.strip_prefix(envelope::CLOUD_EVENTS_PREFIX);
+            let name = attribute.map_or_else(|| name.to_owned(), |it| [CLOUD_EVENTS_PREFIX, it].concat());
             check_property(&name, &value)?;
-            properties.insert(name, value);
+            properties.insert(name, value.into_owned());
             // Check inside the loop to stop early, because a row can have any number of headers.
             check_count(properties.len())?;
         }
@@ -238,6 +245,28 @@ pub(in crate::rocketmq) fn tag(event_type: &str) -> (Option<String>, bool) {
         return (None, true);
     }
     (Some(event_type.to_owned()), false)
+}
+
+/// Returns the value that the event gives to one of [`property::SETTABLE`].
+fn own_property<'e>(event: &'e Event, property: &str) -> Result<Option<&'e str>, String> {
+    let header =
+        event.headers.iter().rfind(|(name, _)| name.strip_prefix(ROCKETMQ_PROPERTY_PREFIX) == Some(property));
+    header.map(|(_, value)| check_characters(property, value).map(|()| value.as_str())).transpose()
+}
+
+/// Applications often store `*` for a message without a tag.
+fn own_tag(own: &str) -> Result<Option<String>, String> {
+    match tag(own) {
+        (_, true) if own != "*" => Err(format!(
+            "no subscription can select the tag {own:?}: remove each | and the surrounding spaces"
+        )),
+        (tag, _) => Ok(tag),
+    }
+}
+
+/// Returns the key whose hash selects the queue over the classic protocol.
+pub(super) fn hash_key(event: &Event) -> Option<&str> {
+    event.aggregate.id.as_deref()
 }
 
 /// Returns the keys under which the broker indexes the message: the event id and the business key.

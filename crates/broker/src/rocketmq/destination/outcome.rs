@@ -63,40 +63,63 @@ fn outcome_of_code(code: Code, message: &str, accepted: &[StoredStatus]) -> Outc
     }
 }
 
-/// Classifies an internal server error by its text, because the proxy uses this code for nearly every broker
-/// error. The phrases come from `SendMessageProcessor` and the remoting client in apache/rocketmq. With any
-/// other text, the message may or may not have been stored.
+/// Classifies an internal server error by its text, because the proxy uses this code for nearly every broker error.
 fn classify_by_text(code: Code, message: &str) -> Outcome {
-    const MESSAGE_ERRORS: [&str; 4] = [
-        "message is illegal",
-        "Required message key is missing",
-        "message body size exceeded",
-        "message size exceeded",
-    ];
-    const BROKER_ERRORS: [&str; 9] = [
-        "service not available now",
-        "flow control",
-        "broker busy",
-        "in-sync replicas not enough",
-        "create mapped file failed",
-        "is forbidden",
-        "no master available",
-        "broker unable to service",
-        "timer message is not enabled",
-    ];
-    /// Exceptions which mean that the request never reached the broker.
-    const NOT_REACHED: [&str; 2] = ["RemotingConnectException", "RemotingTooMuchRequestException"];
-    let mentions = |words: &[&str]| words.iter().any(|words| message.contains(words));
-    let no_topic = message.contains("topic[") && message.contains("not exist");
-    // "timer message illegal" is the broker's own delay limit; like `ILLEGAL_DELIVERY_TIME`, it is temporary.
-    if no_topic || message.contains("timer message illegal") {
-        unroutable(code, message)
-    } else if mentions(&MESSAGE_ERRORS) {
-        Outcome::Rejected { reason: format!("{code}: {message}") }
-    } else if mentions(&BROKER_ERRORS) || mentions(&NOT_REACHED) {
-        refused(format!("{code}: {message}"))
-    } else {
-        Outcome::Unknown(UnknownReason::Inconclusive(format!("{code}: {message}")))
+    let text = format!("{code}: {message}");
+    match Cause::of(message) {
+        Cause::Route => unroutable(code, message),
+        Cause::Message => Outcome::Rejected { reason: text },
+        Cause::Broker => refused(text),
+        Cause::Unknown => Outcome::Unknown(UnknownReason::Inconclusive(text)),
+    }
+}
+
+/// Why a send has failed.
+pub(super) enum Cause {
+    Route,
+    Message,
+    Broker,
+    /// The message may or may not have been stored.
+    Unknown,
+}
+
+impl Cause {
+    /// Reads the text of an error. The phrases come from `SendMessageProcessor` and the remoting client in
+    /// apache/rocketmq.
+    pub fn of(message: &str) -> Self {
+        const MESSAGE_ERRORS: [&str; 4] = [
+            "message is illegal",
+            "Required message key is missing",
+            "message body size exceeded",
+            "message size exceeded",
+        ];
+        const BROKER_ERRORS: [&str; 11] = [
+            "service not available now",
+            "flow control",
+            "broker busy",
+            "in-sync replicas not enough",
+            "create mapped file failed",
+            "is forbidden",
+            "no master available",
+            "broker unable to service",
+            "timer message is not enabled",
+            "AclException",
+            "request queueId[",
+        ];
+        /// Exceptions which mean that the request never reached the broker.
+        const NOT_REACHED: [&str; 2] = ["RemotingConnectException", "RemotingTooMuchRequestException"];
+        let mentions = |words: &[&str]| words.iter().any(|words| message.contains(words));
+        let no_topic = message.contains("topic[") && message.contains("not exist");
+        // "timer message illegal" is the broker's own delay limit; like `ILLEGAL_DELIVERY_TIME`, it is temporary.
+        if no_topic || message.contains("timer message illegal") {
+            Self::Route
+        } else if mentions(&MESSAGE_ERRORS) {
+            Self::Message
+        } else if mentions(&BROKER_ERRORS) || mentions(&NOT_REACHED) {
+            Self::Broker
+        } else {
+            Self::Unknown
+        }
     }
 }
 

@@ -5,6 +5,8 @@ use consign_rocketmq::admin::{BrokerRuntime, BrokerSettings, ServerVersion};
 
 /// The first release in which consumers cannot read unflushed messages or lose unacknowledged ones.
 const RELEASE_MIN: ServerVersion = ServerVersion { major: 5, minor: 3, patch: 0 };
+/// The oldest release line that publishing over the classic protocol is tested with.
+const CLASSIC_RELEASE_MIN: ServerVersion = ServerVersion { major: 4, minor: 9, patch: 0 };
 
 /// The disk usage above which a broker rejects all messages. It can be configured lower, but not higher
 /// (`getDiskSpaceWarningLevelRatio` in `DefaultMessageStore`).
@@ -15,7 +17,8 @@ const DISK_CLEANED: f64 = 0.85;
 
 pub(super) fn judge(broker: &str, settings: &BrokerSettings, runtime: BrokerRuntime) -> Vec<Finding> {
     let subject = format!("broker {broker:?}");
-    let mut findings = vec![release(&subject, runtime.version), durability(&subject, settings)];
+    let mut findings =
+        vec![release(&subject, runtime.version), durability(&subject, settings, runtime.version)];
     findings.extend(runtime.disk_used.and_then(|used| disk(&subject, settings, used)));
     let is_on = |name| settings.flag(name) == Some(true);
     // Brokers that track deliveries in RocksDB are not affected (`PopConsumerService` in apache/rocketmq).
@@ -40,6 +43,30 @@ pub(super) fn judge(broker: &str, settings: &BrokerSettings, runtime: BrokerRunt
              need, then set autoCreateSubscriptionGroup=false",
         ));
     }
+    findings
+}
+
+/// Like [`judge`], for a destination that only publishes. The risks of consuming through a proxy do not apply.
+pub(super) fn judge_for_classic(
+    broker: &str,
+    settings: &BrokerSettings,
+    runtime: BrokerRuntime,
+) -> Vec<Finding> {
+    let subject = format!("broker {broker:?}");
+    let version = match runtime.version {
+        Some(version) if version < CLASSIC_RELEASE_MIN => Finding::warning(
+            "broker-old",
+            subject.as_str(),
+            format!("consign is not tested with RocketMQ {version}"),
+            format!("upgrade to {CLASSIC_RELEASE_MIN} or later"),
+        ),
+        Some(version) => Finding::fine("broker-version", subject.as_str(), format!("RocketMQ {version}")),
+        None => release(&subject, None),
+    };
+    let mut findings = vec![version, durability(&subject, settings, runtime.version)];
+    findings.extend(runtime.disk_used.and_then(|used| disk(&subject, settings, used)));
+    // Older brokers have no setting that would fix it.
+    findings.extend(settings.flag("enabledAppendPropCRC").and_then(|_| torn_record(&subject, settings)));
     findings
 }
 
@@ -119,13 +146,13 @@ fn release(subject: &str, version: Option<ServerVersion>) -> Finding {
 }
 
 /// Reports whether a message is flushed and replicated when the broker answers SEND_OK.
-fn durability(subject: &str, settings: &BrokerSettings) -> Finding {
+fn durability(subject: &str, settings: &BrokerSettings, version: Option<ServerVersion>) -> Finding {
     if settings.flag("enableDLegerCommitLog") == Some(true) {
         return replicated_log(subject);
     }
     let on_disk = settings.text("flushDiskType") == Some("SYNC_FLUSH");
     let role = settings.text("brokerRole").unwrap_or("ASYNC_MASTER");
-    let replicas = replicas_waited_for(role, settings);
+    let replicas = replicas_waited_for(role, settings, version);
     let flush = settings.text("flushDiskType").unwrap_or("ASYNC_FLUSH");
     let found = format!(
         "flushDiskType={flush}, brokerRole={role}, inSyncReplicas={}",
@@ -185,12 +212,13 @@ fn replicated_log(subject: &str) -> Finding {
     )
 }
 
-/// Returns whether the broker waits for a replica before it answers. The role alone does not determine that.
-fn replicas_waited_for(role: &str, settings: &BrokerSettings) -> bool {
+/// Returns whether the broker waits for a replica before it answers. Since RocketMQ 5, the role alone does not
+/// determine that.
+fn replicas_waited_for(role: &str, settings: &BrokerSettings, version: Option<ServerVersion>) -> bool {
     let all_in_sync = settings.flag("enableControllerMode") == Some(true)
         && settings.flag("allAckInSyncStateSet") == Some(true);
     let several = settings.number("inSyncReplicas").is_some_and(|replicas| replicas > 1);
-    role == "SYNC_MASTER" && (several || all_in_sync)
+    role == "SYNC_MASTER" && (several || all_in_sync || version.is_some_and(|version| version.major < 5))
 }
 
 #[cfg(test)]
@@ -225,6 +253,16 @@ mod tests {
     }
 
     /// With the default settings, SEND_OK does not guarantee durability (apache/rocketmq#2066).
+    #[test]
+    fn a_synchronous_master_of_release_4_is_enough_for_the_classic_protocol() {
+        let settings = BrokerSettings::from_lines("flushDiskType=SYNC_FLUSH\nbrokerRole=SYNC_MASTER");
+        let runtime = BrokerRuntime { version: ServerVersion::parse("V4_9_7"), disk_used: None };
+
+        let codes: Vec<_> = judge_for_classic("a", &settings, runtime).iter().map(|it| it.code).collect();
+
+        assert_eq!(codes, ["broker-version", "broker-durable"]);
+    }
+
     #[test]
     fn the_default_settings_are_reported_as_not_durable() {
         let defaults = durable("ASYNC_FLUSH", "brokerRole=ASYNC_MASTER\ninSyncReplicas=1");

@@ -149,7 +149,7 @@ fn members_unknown(group: &Group, reason: &str) -> Finding {
     )
 }
 
-fn subscription_mismatch(group: &Group, place: &str, members: &Consumers) -> Option<Finding> {
+pub(super) fn subscription_mismatch(group: &Group, place: &str, members: &Consumers) -> Option<Finding> {
     // Clients of the older protocol also subscribe to the group's retry topic.
     let retry = format!("%RETRY%{}", group.name);
     let other = |found: &&Subscribed| {

@@ -35,7 +35,7 @@ pub(super) fn compare(topic: &Topic, broker: &Broker, found: Option<&TopicConfig
             ),
             format!(
                 "change type or queues in the topology; or drain the topic and run {}",
-                update(topic, broker)
+                update(topic, broker, found)
             ),
         ));
     }
@@ -48,7 +48,7 @@ pub(super) fn compare(topic: &Topic, broker: &Broker, found: Option<&TopicConfig
                 found.permission,
                 if found.readable() { "producers are rejected" } else { "consumers receive no messages" }
             ),
-            format!("run {}", update(topic, broker)),
+            format!("run {}", update(topic, broker, found)),
         ));
     }
     if findings.is_empty() {
@@ -59,23 +59,25 @@ pub(super) fn compare(topic: &Topic, broker: &Broker, found: Option<&TopicConfig
 
 /// Returns the command that makes a topic match the topology, readable and writable. It includes the number
 /// of queues, which would otherwise be reset (`UpdateTopicSubCommand` in apache/rocketmq).
-fn update(topic: &Topic, broker: &Broker) -> String {
+fn update(topic: &Topic, broker: &Broker, found: &TopicConfig) -> String {
     let Topic { name, kind, queues } = topic;
-    format!(
-        "mqadmin updateTopic -b {} -t {name} -r {queues} -w {queues} -p 6 -a +message.type={kind}",
-        broker.address
-    )
+    let command = format!("mqadmin updateTopic -b {} -t {name} -r {queues} -w {queues} -p 6", broker.address);
+    // The mqadmin of RocketMQ 4 has no option for attributes.
+    if *kind == TopicKind::Normal && found.attributes.is_empty() {
+        return command;
+    }
+    format!("{command} -a +message.type={kind}")
 }
 
-/// Returns an error if there is a delay topic and the broker's timer wheel is disabled.
+/// Returns an error if there is a delay topic and the broker's timer wheel is disabled or missing.
 pub(super) fn delays(topics: &[Topic], broker: &str, settings: &BrokerSettings) -> Option<Finding> {
     let delayed = topics.iter().find(|topic| topic.kind == TopicKind::Delay)?;
-    (settings.flag("timerWheelEnable") == Some(false)).then(|| {
+    (settings.flag("timerWheelEnable") != Some(true)).then(|| {
         Finding::error(
             "delays-refused",
             format!("topic {:?} on broker {broker:?}", delayed.name),
-            "timerWheelEnable is off: the broker rejects every delayed message, and events wait in the \
-             outbox",
+            "timerWheelEnable is off, or the broker is older than RocketMQ 5: it cannot delay messages, and events \
+             wait in the outbox",
             "set timerWheelEnable=true at the broker, or delay events with available_at and send them to a \
              topic of type normal",
         )

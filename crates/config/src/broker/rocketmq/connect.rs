@@ -108,6 +108,7 @@ pub fn admin(config: &RocketMqConfig) -> anyhow::Result<Option<Admin>> {
 /// order.
 pub fn order_lost(config: &Config, name: &DestinationName, cluster: &RocketMqConfig) -> Option<Finding> {
     let loses = match cluster.message_type {
+        MessageType::Normal if cluster.is_classic() => return None,
         MessageType::Normal => "spread over their topic's queues",
         MessageType::Delay(_) => "delivered in order of their due time",
         MessageType::Fifo => return None,
@@ -122,7 +123,8 @@ pub fn order_lost(config: &Config, name: &DestinationName, cluster: &RocketMqCon
                 "relay.mode is \"ordered\", but messages of type {word} are {loses}, so consumers may \
                  receive them out of order"
             ),
-            "set message_type = \"fifo\" and use fifo topics, or give the consumers a version guard",
+            "set message_type = \"fifo\" and use fifo topics; or publish normal messages over the classic protocol, \
+             which keeps the order on an ordinary topic (name_servers without url); or give the consumers a version guard",
         )
     })
 }

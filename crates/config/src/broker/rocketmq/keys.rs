@@ -2,11 +2,16 @@
 
 sections! {
     pub struct Keys {
-        /// Required. A proxy: `rocketmq://access-key@host:8081` or `rocketmqs://…`.
+        /// A proxy: `rocketmq://access-key@host:8081` or `rocketmqs://…`. Without it, the relay publishes over
+        /// the [classic protocol](../guides/rocketmq.md#choose-a-protocol), and `name_servers` is required.
         pub url: Option<String>,
-        /// A file with the secret key, instead of a password in the URL.
+        /// The access key of a destination without `url`. It may contain `${NAME}`.
+        pub access_key: Option<String>,
+        /// Its secret key, usually as `"${NAME}"`.
+        pub secret_key: Option<String>,
+        /// A file with the secret key, instead of `secret_key` or a password in the URL.
         pub password_file: Option<String>,
-        /// Certificate authorities to trust (PEM). Needs `rocketmqs://`.
+        /// Certificate authorities to trust (PEM). Needs `rocketmqs://`, or `remoting_tls` without `url`.
         pub tls_ca_file: Option<String>,
         /// The client certificate chain (PEM).
         pub tls_client_cert_file: Option<String>,
@@ -55,8 +60,11 @@ sections! {
         /// The topic's message type: `"normal"`, `"fifo"`, `"delay"`, `"transaction"` or `"mixed"`.
         #[serde(rename = "type")]
         pub kind: String = "normal".into(),
-        /// The number of queues on each broker. Changing it can reorder the messages of a fifo topic.
+        /// The number of queues on each broker. Changing it moves keys to other queues, which can reorder them.
         pub queues: u64 = 8,
+        /// Without `url`: the names of all brokers that have the topic. A key then always
+        /// [waits for its broker](../guides/rocketmq.md#order). Default: those that the name server lists.
+        pub brokers: Vec<String>,
     }
 
     pub struct RawGroup {

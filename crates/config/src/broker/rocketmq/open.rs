@@ -2,14 +2,19 @@
 
 use consign::adapters::AnyBroker;
 use consign_broker::admin::{BrokerAdmin, Inspector};
-use consign_broker::internal::{WireMessage, preview_rocketmq};
+use consign_broker::custom::CustomBroker;
+use consign_broker::internal::{
+    ClassicConnector, KeyPlacement, PublishPath, WireMessage, preview_classic, preview_rocketmq,
+    with_publish_path,
+};
 use consign_broker::rocketmq::{Administration, DestinationOptions, Filter, Topology};
 use consign_core::event::Event;
 use consign_core::finding::Finding;
 use consign_core::relay::Order;
 use consign_core::route::{DestinationName, Route};
 
-use super::connect::{admin, destination_options, order_lost, source_options, topology};
+use super::classic::NEEDS_PROXY;
+use super::connect::{admin, connect_options, destination_options, order_lost, source_options, topology};
 use super::{GroupConfig, RocketMqConfig, cluster, consumer};
 use crate::broker::{At, BrokerConfig, Destinations, Preview, Reach, Reader, Target, Work};
 use crate::checker::Checker;
@@ -21,11 +26,28 @@ impl RocketMqConfig {
         options.source = at.sender().into();
         Ok(options)
     }
+
+    fn administration(&self, at: At<'_>) -> anyhow::Result<Administration> {
+        let path = if self.is_classic() {
+            PublishPath::Classic(key_placement(at))
+        } else {
+            PublishPath::Proxy(Box::new(connect_options(self)?))
+        };
+        Ok(with_publish_path(Administration::new(admin(self)?, topology(at.config, at.name, self)), path))
+    }
+}
+
+fn key_placement(At { config, name }: At<'_>) -> KeyPlacement {
+    KeyPlacement {
+        waits: config.relay.settings.order != Order::Competing,
+        fixed: config.settings().fixed_queues.get(name.as_str()).cloned().unwrap_or_default(),
+    }
 }
 
 impl Preview for RocketMqConfig {
     fn preview(&self, at: At<'_>, event: &Event, key: &str) -> Result<WireMessage, String> {
-        preview_rocketmq(&self.destination_options(at).map_err(|error| error.to_string())?, event, key)
+        let preview = if self.is_classic() { preview_classic } else { preview_rocketmq };
+        preview(&self.destination_options(at).map_err(|error| error.to_string())?, event, key)
     }
 }
 
@@ -63,6 +85,9 @@ impl BrokerConfig for RocketMqConfig {
     }
 
     fn check_consumer(&self, checker: &mut Checker<'_>, key: &str, reader: &Reader<'_>) {
+        if self.is_classic() && !reader.external {
+            checker.reject(&format!("{key}.source"), format!("consign's consumers need {NEEDS_PROXY}"));
+        }
         let Some(group) = self.group(reader.queue) else { return };
         if !reader.external {
             consumer::check_group(checker, key, group, reader);
@@ -77,13 +102,22 @@ impl BrokerConfig for RocketMqConfig {
     fn open<'a>(&'a self, at: At<'a>) -> Work<'a, Option<AnyBroker>> {
         Box::pin(async move {
             let options = self.destination_options(at)?;
+            if let Some(Finding { subject, text, fix, .. }) = order_lost(at.config, at.name, self) {
+                tracing::warn!("{subject}: {text}; {fix}");
+            }
+            if self.is_classic()
+                && let Some(admin) = admin(self)?
+            {
+                let connector = ClassicConnector { admin, options, placement: key_placement(at) };
+                return Ok(Some(AnyBroker::Custom(CustomBroker::new(connector))));
+            }
             let groups = self.groups.iter().map(|group| source_options(&options.connect, group)).collect();
             Ok(Some(AnyBroker::RocketMq(Box::new(options), groups, admin(self)?.map(Box::new))))
         })
     }
 
-    fn create_admin(&self, At { config, name }: At<'_>) -> anyhow::Result<Option<Box<dyn BrokerAdmin>>> {
-        Ok(Some(Box::new(Administration::new(admin(self)?, topology(config, name, self)))))
+    fn create_admin(&self, at: At<'_>) -> anyhow::Result<Option<Box<dyn BrokerAdmin>>> {
+        Ok(Some(Box::new(self.administration(at)?)))
     }
 
     fn create_inspector(&self) -> anyhow::Result<Option<Box<dyn Inspector>>> {
@@ -93,7 +127,7 @@ impl BrokerConfig for RocketMqConfig {
 
     fn check<'a>(&'a self, At { config, name }: At<'a>) -> Work<'a, Vec<Finding>> {
         Box::pin(async move {
-            let administration = Administration::new(admin(self)?, topology(config, name, self));
+            let administration = self.administration(At { config, name })?;
             let mut findings = Vec::from_iter(order_lost(config, name, self));
             findings.extend(administration.check_topology(name).await?);
             Ok(findings)

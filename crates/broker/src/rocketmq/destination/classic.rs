@@ -1,0 +1,153 @@
+//! Publishes over the classic protocol, which needs name servers and no proxy.
+//!
+//! ```text
+//! Publish ─► dispatcher ─► the key's queue ─► batch ─► the broker's link ─► Outcome
+//! ```
+//!
+//! - `dispatcher`: the task that owns all state. It keeps one request in flight for each queue, which keeps the order.
+//! - `cluster`: routes, connections and readiness.
+//! - `layout`: the queue of a key.
+//! - `request`: sends a batch, and isolates a message that fails it.
+//! - `outcome`: the meaning of each response.
+
+use std::collections::BTreeMap;
+
+use consign_core::lease::Publish;
+use consign_core::outcome::Outcome;
+use consign_core::ports::{Destination, PublishMode, Readiness, ReportOutcome};
+use consign_failpoint as failpoint;
+use consign_rocketmq::Kind;
+use consign_rocketmq::admin::Admin;
+use consign_rocketmq::internal::{EncodedMessage, queue_index};
+use tokio::sync::{mpsc, watch};
+use tokio::task::JoinSet;
+use tokio::time::{Instant, timeout_at};
+
+use self::dispatcher::Dispatcher;
+use self::outcome::timed_out;
+use self::request::{Outcomes, Queued};
+use super::DestinationOptions;
+use super::mapping::{Mapping, hash_key};
+use crate::custom::{Connector, CustomDestination, Opening};
+
+mod cluster;
+mod dispatcher;
+mod layout;
+mod outcome;
+mod request;
+
+/// What happens to a key while its broker is unavailable.
+#[derive(Clone, Debug, Default)]
+pub struct KeyPlacement {
+    /// Whether the key waits. Otherwise the keys are spread over the remaining brokers, as by the Java client.
+    pub waits: bool,
+    /// For some topics, all brokers in order, each with its number of queues. The keys of these topics always wait.
+    pub fixed: BTreeMap<String, Vec<(String, u32)>>,
+}
+
+/// Starts destinations that publish over the classic protocol.
+#[derive(Clone, Debug)]
+pub struct ClassicConnector {
+    /// Has the name servers, the credentials and the TLS settings.
+    pub admin: Admin,
+    /// Its `connect` is not used.
+    pub options: DestinationOptions,
+    pub placement: KeyPlacement,
+}
+
+impl Connector for ClassicConnector {
+    fn open_destination<'a>(&'a self, sender: &'a str, origin: Instant) -> Opening<'a, CustomDestination> {
+        Box::pin(async move {
+            let mapping = Mapping { source: sender.into(), ..self.options.mapping() };
+            // The relay's window bounds this channel. Waiting for room could reorder two batches.
+            let (arrivals, arrived) = mpsc::unbounded_channel();
+            let dispatcher = Dispatcher::new(self);
+            let readiness = dispatcher.watch_readiness();
+            let mut task = JoinSet::new();
+            task.spawn(dispatcher.run(arrived));
+            Ok(CustomDestination::new(ClassicDestination {
+                mapping,
+                origin,
+                arrivals,
+                readiness,
+                _task: task,
+            }))
+        })
+    }
+}
+
+struct ClassicDestination {
+    mapping: Mapping,
+    origin: Instant,
+    arrivals: mpsc::UnboundedSender<Vec<Queued>>,
+    readiness: watch::Receiver<Readiness>,
+    _task: JoinSet<()>,
+}
+
+impl ClassicDestination {
+    fn prepare(
+        &self,
+        mode: PublishMode,
+        publish: Publish,
+        index: usize,
+        outcomes: &Outcomes,
+    ) -> Result<Queued, Outcome> {
+        let message = self.mapping.message(&publish.event, publish.route.key)?;
+        Ok(Queued {
+            message: EncodedMessage::new(&message).map_err(|reason| Outcome::Rejected { reason })?,
+            key: hash_key(&publish.event).map(queue_index),
+            is_alone: mode == PublishMode::Quarantine || matches!(message.kind, Kind::Delay { .. }),
+            topic: message.topic,
+            deadline: self.origin + publish.deadline.since_origin(),
+            index,
+            outcomes: outcomes.clone(),
+        })
+    }
+}
+
+impl Destination for ClassicDestination {
+    async fn publish(&self, mode: PublishMode, publish: Publish) -> Outcome {
+        let mut result = None;
+        self.publish_batch(mode, vec![publish], &mut |_, outcome| result = Some(outcome)).await;
+        result.unwrap_or_else(timed_out)
+    }
+
+    async fn publish_batch(&self, mode: PublishMode, batch: Vec<Publish>, report: &mut ReportOutcome<'_>) {
+        let (sender, mut outcomes) = mpsc::unbounded_channel();
+        let mut is_waiting = vec![false; batch.len()];
+        let mut valid = Vec::with_capacity(batch.len());
+        for (index, publish) in batch.into_iter().enumerate() {
+            match self.prepare(mode, publish, index, &sender) {
+                Ok(queued) => {
+                    is_waiting[index] = true;
+                    valid.push(queued);
+                }
+                Err(outcome) => report(index, outcome),
+            }
+        }
+        drop(sender);
+        let Some(deadline) = valid.first().map(|queued| queued.deadline) else { return };
+        // Nothing was awaited so far, so the dispatcher gets the events in the order of the calls.
+        let _ = self.arrivals.send(valid);
+        failpoint::pass("publish.before_confirm");
+        let collect = async {
+            while let Some((index, outcome)) = outcomes.recv().await {
+                is_waiting[index] = false;
+                report(index, outcome);
+            }
+        };
+        let _ = timeout_at(deadline, collect).await;
+        for index in (0..is_waiting.len()).filter(|index| is_waiting[*index]) {
+            report(index, timed_out());
+        }
+    }
+
+    async fn readiness_after(&self, known: &Readiness) -> Readiness {
+        let mut readiness = self.readiness.clone();
+        let changed = readiness.wait_for(|now| now != known).await.map(|now| now.clone());
+        match changed {
+            Ok(now) => now,
+            Err(_) => std::future::pending().await,
+        }
+    }
+}

@@ -1,0 +1,87 @@
+//! The list of queues over which a topic's keys are spread. Any change to that list moves most keys to other queues,
+//! where their events can overtake unconsumed ones.
+
+use consign_rocketmq::internal::{BrokerQueues, PublishRoute};
+
+use super::KeyPlacement;
+
+impl KeyPlacement {
+    /// Returns the layout that follows `known` when a name server reports `route`.
+    pub(super) fn next_layout(
+        &self,
+        topic: &str,
+        known: Option<&PublishRoute>,
+        mut route: PublishRoute,
+    ) -> PublishRoute {
+        if let Some(list) = self.fixed.get(topic) {
+            return route.fixed_to(list);
+        }
+        if route.is_fixed {
+            return route;
+        }
+        route.brokers.retain(|broker| broker.master.is_some());
+        if self.waits
+            && let Some(known) = known
+        {
+            for broker in &known.brokers {
+                if route.master_of(&broker.name).is_none() {
+                    route.brokers.push(BrokerQueues { master: None, ..broker.clone() });
+                }
+            }
+            route.brokers.sort_by(|one, other| one.name.cmp(&other.name));
+        }
+        route
+    }
+}
+
+/// Counts `index` queues through the brokers, wrapping around. Returns `None` if they have no queue.
+pub(super) fn select<'a>(
+    brokers: impl Iterator<Item = &'a BrokerQueues> + Clone,
+    index: u32,
+) -> Option<(&'a str, u32)> {
+    let total = brokers.clone().fold(0, |total: u32, broker| total.saturating_add(broker.queues));
+    let mut rest = index.checked_rem(total)?;
+    for broker in brokers {
+        if rest < broker.queues {
+            return Some((&broker.name, rest));
+        }
+        rest -= broker.queues;
+    }
+    None
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn route(names: &[&str]) -> PublishRoute {
+        let broker =
+            |name: &&str| BrokerQueues { name: (*name).into(), queues: 4, master: Some(format!("{name}:1")) };
+        PublishRoute { brokers: names.iter().map(broker).collect(), is_fixed: false }
+    }
+
+    #[test]
+    fn a_key_leaves_a_missing_broker_only_if_it_need_not_wait() {
+        let both = route(&["a", "b"]);
+        let fixed = [("t".to_owned(), vec![("a".to_owned(), 4), ("b".to_owned(), 4)])].into();
+        let cases = [
+            (KeyPlacement::default(), Some(&both), "b"),
+            (KeyPlacement { waits: true, ..KeyPlacement::default() }, Some(&both), "a"),
+            (KeyPlacement { waits: false, fixed }, None, "a"),
+        ];
+        for (placement, known, broker) in cases {
+            let during = placement.next_layout("t", known, route(&["b"]));
+            let after = placement.next_layout("t", Some(&during), both.clone());
+
+            assert_eq!(select(during.brokers.iter(), 9), Some((broker, 1)));
+            assert_eq!(select(during.brokers.iter(), 14), Some(("b", 2)));
+            assert_eq!(during.master_of("a"), None);
+            assert_eq!(after.brokers, both.brokers);
+        }
+    }
+
+    #[test]
+    fn a_topic_without_write_queues_has_no_queue_for_a_key() {
+        assert_eq!(select(route(&[]).brokers.iter(), 9), None);
+    }
+}

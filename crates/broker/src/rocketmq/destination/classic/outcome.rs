@@ -1,0 +1,150 @@
+//! Converts the result of a request to an [`Outcome`] (`ResponseCode` and `SendMessageProcessor` in apache/rocketmq).
+//!
+//! The failure of one broker is reported as that of a partition, so that the other brokers keep getting their events.
+
+use consign_core::outcome::{Outcome, Proof, UnknownReason, partition_reason};
+use consign_rocketmq::internal::{LinkError, Queue, SendResponse};
+
+use crate::rocketmq::StoredStatus;
+use crate::rocketmq::destination::outcome::{Cause, refused};
+
+const SEND_OK: i32 = 0;
+const SYSTEM_BUSY: i32 = 2;
+const FLUSH_DISK_TIMEOUT: i32 = 10;
+const SLAVE_NOT_AVAILABLE: i32 = 11;
+const FLUSH_SLAVE_TIMEOUT: i32 = 12;
+const MESSAGE_ILLEGAL: i32 = 13;
+const SERVICE_NOT_AVAILABLE: i32 = 14;
+const NO_PERMISSION: i32 = 16;
+const TOPIC_NOT_EXIST: i32 = 17;
+
+enum Meaning {
+    Stored,
+    NotDurable(StoredStatus),
+    Failed(Cause),
+}
+
+fn meaning(response: &SendResponse) -> Meaning {
+    match response.code {
+        SEND_OK => Meaning::Stored,
+        FLUSH_DISK_TIMEOUT => Meaning::NotDurable(StoredStatus::MasterPersistenceTimeout),
+        SLAVE_NOT_AVAILABLE => Meaning::NotDurable(StoredStatus::HaNotAvailable),
+        FLUSH_SLAVE_TIMEOUT => Meaning::NotDurable(StoredStatus::SlavePersistenceTimeout),
+        SYSTEM_BUSY | SERVICE_NOT_AVAILABLE | NO_PERMISSION => Meaning::Failed(Cause::Broker),
+        TOPIC_NOT_EXIST => Meaning::Failed(Cause::Route),
+        code => Meaning::Failed(match Cause::of(&response.remark) {
+            Cause::Unknown if code == MESSAGE_ILLEGAL => Cause::Message,
+            cause => cause,
+        }),
+    }
+}
+
+/// Returns whether a single message can have caused this response to a batch.
+pub(super) fn may_concern_one_message(response: &SendResponse) -> bool {
+    matches!(meaning(response), Meaning::Failed(Cause::Message | Cause::Unknown))
+}
+
+/// Returns the outcome of the message at `position` in the request.
+pub(super) fn outcome(
+    result: &Result<SendResponse, LinkError>,
+    queue: &Queue,
+    position: i64,
+    accepted: &[StoredStatus],
+) -> Outcome {
+    let broker = &queue.broker;
+    let response = match result {
+        Ok(response) => response,
+        Err(LinkError::NotSent(reason)) => return postponed(&format!("broker {broker}: {reason}")),
+        Err(LinkError::Lost(reason)) => return in_doubt(&format!("broker {broker}: {reason}")),
+        Err(LinkError::TimedOut) => return timed_out(),
+    };
+    let text = || format!("broker {broker} answered code {}: {}", response.code, response.remark);
+    let inconclusive = |text| Outcome::Unknown(UnknownReason::Inconclusive(text));
+    match meaning(response) {
+        Meaning::Stored => match response.offset {
+            Some(first) => Outcome::Confirmed(Proof::Stored {
+                endpoint: broker.clone(),
+                offset: first.saturating_add(position),
+            }),
+            None => inconclusive(format!("broker {broker} answered without an offset")),
+        },
+        Meaning::NotDurable(status) if accepted.contains(&status) => {
+            Outcome::Confirmed(Proof::AcceptedAs { status: status.name() })
+        }
+        // Each retry stores a duplicate, so this must be able to open the circuit.
+        Meaning::NotDurable(status) => inconclusive(format!("broker {broker} answered {}", status.name())),
+        Meaning::Failed(Cause::Route) => unroutable(response.code, text()),
+        Meaning::Failed(Cause::Message) => Outcome::Rejected { reason: text() },
+        Meaning::Failed(Cause::Broker) => postponed(&text()),
+        Meaning::Failed(Cause::Unknown) => inconclusive(text()),
+    }
+}
+
+pub(super) fn missing_topic(topic: &str) -> Outcome {
+    let text = format!(
+        "the name server has no route for topic {topic}: correct the name, or run consign topology apply"
+    );
+    unroutable(TOPIC_NOT_EXIST, text)
+}
+
+fn unroutable(code: i32, text: String) -> Outcome {
+    Outcome::Unroutable { code: code.try_into().unwrap_or(u16::MAX), text }
+}
+
+/// The message was not stored, and its event waits without using an attempt.
+pub(super) fn postponed(reason: &str) -> Outcome {
+    refused(partition_reason(reason))
+}
+
+/// The message may have been stored, and its event waits without using an attempt.
+pub(super) fn in_doubt(reason: &str) -> Outcome {
+    Outcome::Unknown(UnknownReason::Inconclusive(partition_reason(reason)))
+}
+
+pub(super) fn timed_out() -> Outcome {
+    in_doubt("no response before the publish deadline")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn judge(code: i32, remark: &str, offset: Option<i64>, accepted: &[StoredStatus]) -> Outcome {
+        let queue = Queue { topic: "t".into(), broker: "a".into(), id: 0 };
+        outcome(&Ok(SendResponse { code, remark: remark.into(), offset }), &queue, 0, accepted)
+    }
+
+    #[test]
+    fn only_send_ok_with_an_offset_and_the_accepted_statuses_confirm() {
+        let confirming = |offset, accepted: &[StoredStatus]| -> Vec<i32> {
+            (-1..3000)
+                .filter(|code| matches!(judge(*code, "", offset, accepted), Outcome::Confirmed(_)))
+                .collect()
+        };
+
+        assert_eq!(confirming(Some(7), &[]), [0]);
+        assert!(confirming(None, &[]).is_empty());
+        for (status, code) in StoredStatus::ALL.into_iter().zip([10, 12, 11]) {
+            assert_eq!(confirming(Some(7), &[status]), [0, code]);
+        }
+    }
+
+    #[test]
+    fn a_failure_is_judged_by_its_code_and_then_by_its_remark() {
+        for (code, remark, kind) in [
+            (1, "org.apache.rocketmq.acl.common.AclException: No acl config for app", "Refused"),
+            (1, "[PC_SYNCHRONIZED]broker busy", "Refused"),
+            (29, "request queueId[7] is illegal", "Refused"),
+            (1, "java.lang.RuntimeException: message body size exceeded", "Rejected"),
+            (1, "UNKNOWN_ERROR", "Unknown"),
+            (10, "", "Unknown"),
+            (13, "", "Rejected"),
+            (13, "timer message illegal", "Unroutable"),
+            (14, "", "Refused"),
+            (17, "", "Unroutable"),
+        ] {
+            let outcome = format!("{:?}", judge(code, remark, None, &[]));
+            assert!(outcome.starts_with(kind), "{code} {remark}: {outcome}");
+        }
+    }
+}

@@ -1,0 +1,135 @@
+//! Sends one batch to its queue.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use consign_core::outcome::Outcome;
+use consign_rocketmq::internal::{EncodedMessage, Link, LinkError, Queue, SendResponse};
+use tokio::sync::mpsc;
+use tokio::time::Instant;
+
+use super::outcome::{in_doubt, may_concern_one_message, outcome, postponed};
+use crate::rocketmq::StoredStatus;
+
+/// Takes the outcomes of one `publish_batch`, each with the index of its event.
+pub(super) type Outcomes = mpsc::UnboundedSender<(usize, Outcome)>;
+
+/// An event that has no outcome yet.
+pub(super) struct Queued {
+    pub message: EncodedMessage,
+    pub topic: String,
+    /// The hash of its key.
+    pub key: Option<u32>,
+    /// Whether it needs a request of its own.
+    pub is_alone: bool,
+    pub deadline: Instant,
+    pub index: usize,
+    pub outcomes: Outcomes,
+}
+
+impl Queued {
+    pub fn report(&self, outcome: Outcome) {
+        // The receiver is gone after the deadline.
+        let _ = self.outcomes.send((self.index, outcome));
+    }
+}
+
+/// The keys with an event that the relay will publish again, each with the outcome for its later events. Sending those
+/// would reorder the key.
+#[derive(Default)]
+pub(super) struct FailedKeys(HashMap<u32, Outcome>);
+
+impl FailedKeys {
+    pub fn record(&mut self, event: &Queued, outcome: &Outcome) {
+        let refusal = match outcome {
+            Outcome::Refused { .. } => outcome.clone(),
+            Outcome::Unknown(_) => postponed("an earlier event of its key was not confirmed"),
+            // An event that fails by itself holds back its key only in ordered mode, where the relay does that.
+            Outcome::Confirmed(_)
+            | Outcome::Rejected { .. }
+            | Outcome::Unroutable { .. }
+            | Outcome::Declined { .. }
+            | Outcome::Doubtful { .. } => return,
+        };
+        self.0.extend(event.key.map(|key| (key, refusal)));
+    }
+
+    pub fn refusal(&self, event: &Queued) -> Option<Outcome> {
+        self.0.get(&event.key?).cloned()
+    }
+}
+
+pub(super) struct Request {
+    pub queue: Queue,
+    /// `None` while the queue's broker has no writable master.
+    pub link: Option<Link>,
+    pub accepted: Arc<[StoredStatus]>,
+}
+
+impl Request {
+    /// Returns each event with its outcome.
+    pub async fn send(&self, batch: Vec<Queued>) -> Vec<(Queued, Outcome)> {
+        let now = Instant::now();
+        let mut failed = FailedKeys::default();
+        let mut done = Vec::with_capacity(batch.len());
+        let mut live = Vec::with_capacity(batch.len());
+        for event in batch {
+            let expired =
+                (event.deadline <= now).then(|| postponed("the publish deadline passed before sending"));
+            if let Some(refusal) = expired.or_else(|| failed.refusal(&event)) {
+                failed.record(&event, &refusal);
+                done.push((event, refusal));
+            } else {
+                live.push(event);
+            }
+        }
+        let result = self.exchange(&live).await;
+        if live.len() > 1 && result.as_ref().is_ok_and(may_concern_one_message) {
+            done.extend(self.send_each(live, &self.outcome(&result, 0)).await);
+        } else {
+            done.extend(
+                live.into_iter().zip(0..).map(|(event, position)| (event, self.outcome(&result, position))),
+            );
+        }
+        done
+    }
+
+    /// Repeats a failed batch one message at a time, because the broker does not name the message that failed it.
+    async fn send_each(&self, batch: Vec<Queued>, of_batch: &Outcome) -> Vec<(Queued, Outcome)> {
+        let mut failed = FailedKeys::default();
+        let mut done = Vec::with_capacity(batch.len());
+        for event in batch {
+            let mut outcome = match failed.refusal(&event) {
+                Some(refusal) => refusal,
+                None => self.outcome(&self.exchange(std::slice::from_ref(&event)).await, 0),
+            };
+            // A refusal says that the broker does not have the message, but it may have stored the batch.
+            if let (Outcome::Refused { .. }, Outcome::Unknown(reason)) = (&outcome, of_batch) {
+                outcome = in_doubt(&reason.to_string());
+            }
+            failed.record(&event, &outcome);
+            done.push((event, outcome));
+        }
+        done
+    }
+
+    async fn exchange(&self, events: &[Queued]) -> Result<SendResponse, LinkError> {
+        let not_sent = |reason: &str| LinkError::NotSent(reason.to_owned());
+        let earliest = events.iter().map(|event| event.deadline).min();
+        let deadline = earliest
+            .filter(|deadline| *deadline > Instant::now())
+            .ok_or_else(|| not_sent("the publish deadline passed before sending"))?;
+        let link = self.link.as_ref().ok_or_else(|| {
+            not_sent(
+                "no writable master has the topic, and its keys wait to keep their order: start the broker; if it is \
+                 gone for good, remove it from the topic's brokers and restart the relay",
+            )
+        })?;
+        let messages: Vec<&EncodedMessage> = events.iter().map(|event| &event.message).collect();
+        link.send(&self.queue, &messages, deadline).await
+    }
+
+    fn outcome(&self, result: &Result<SendResponse, LinkError>, position: i64) -> Outcome {
+        outcome(result, &self.queue, position, &self.accepted)
+    }
+}
