@@ -1,12 +1,16 @@
 //! `consign preview`: shows the messages that the relay would publish. It writes and publishes nothing.
 //!
 //! `messages` builds and prints them. For `--compare`, `recorded` reads the old poller's messages, `matching` finds
-//! their rows, and `difference` compares the two.
+//! their rows, and `difference` compares the two. `suggestion` looks for the setting that removes a difference, with
+//! `inference` and `spelling`.
 
 mod difference;
+mod inference;
 mod matching;
 pub mod messages;
 mod recorded;
+mod spelling;
+mod suggestion;
 
 use std::collections::{BTreeSet, HashSet};
 use std::path::PathBuf;
@@ -125,6 +129,11 @@ async fn preview(arguments: &Arguments) -> anyhow::Result<Exit> {
             "events of other types have the same body as those of {ambiguous:?}, so a wrong route can look right: \
              pass --type with the old message's type"
         ));
+    }
+    for outbox in &config.outboxes {
+        if let Err(error) = suggestion::add_settings(&config, outbox, &mut comparisons, rules).await {
+            warnings.push(format!("cannot look for the settings that remove the differences: {error:#}"));
+        }
     }
     report(&preview, &comparisons, warnings, arguments)
 }

@@ -1,6 +1,7 @@
 //! `consign preview`. `pollers.rs` compares its output with what real brokers deliver.
 
 use crate::harness::command::{run_command, run_json, set_up};
+use crate::harness::config::base_config;
 use crate::harness::{Broker, Database, Deployment, path_text};
 
 fn init(deployment: &Deployment, flags: &[&str]) -> String {
@@ -64,7 +65,7 @@ async fn compare_finds_the_row_of_an_old_message_and_names_the_setting() {
         run_command(&[&["preview", "--compare", path_text(&old)], flags].concat(), &deployment.config)
     };
 
-    compare(&[]).assert_stdout(3, &["n-1234", "wraps the payload in the field \"data\"", "columns.payload"]);
+    compare(&[]).assert_stdout(3, &["n-1234", "json_object('data', json(payload))", "it lacks /at"]);
     compute_payload(&deployment, "json_object('at', date('now'), 'data', json(payload))");
     compare(&[]).assert_stdout(3, &["n-1234", "body /at", "a duplicate or a replay can differ"]);
     compare(&["--ignore", "/at"]).assert_stdout(0, &["n-1234", "read as a body alone"]);
@@ -72,6 +73,72 @@ async fn compare_finds_the_row_of_an_old_message_and_names_the_setting() {
     compare(&["--ignore", "/at"]).assert_stdout(3, &["body /data/order"]);
     compare(&["--shape"]).assert_success();
     run_command(&["preview", "--compare"], &deployment.config).assert_rejected(2, &["pass --compare FILE"]);
+}
+
+/// `time` is the row's creation time as the poller sent it.
+async fn check_suggested_settings(database: Database, payload_type: &str, time: &str) {
+    let deployment = Deployment::new(database, Broker::Embedded).await;
+    deployment
+        .run(&format!(
+            r#"CREATE TABLE outbox (id INT PRIMARY KEY, type TEXT, tenant TEXT, payload {payload_type}, made TIMESTAMP NULL);
+               INSERT INTO outbox VALUES (1, 'Paid', 'acme', '{{"order": 701}}', '2025-03-04 05:06:07'),
+                                         (2, 'Sent', 'acme', '{{"order": 702}}', '2025-03-04 05:06:07')"#
+        ))
+        .await;
+    deployment.write_config(&format!(
+        "{}[destination.main]\ntype = 'embedded'\npath = 'queue.db'\nqueue = [{{ name = 'all', bindings = ['*'] }}]\n\
+         [[route]]\nevent_type = '*'\ndestination = 'main'\n[[outbox]]\nid_prefix = 'n-'\n\
+         [outbox.source]\ntable = 'outbox'\nsent = 'delete'\ncolumns.event_type = 'type'\n",
+        base_config(&deployment.store_url())
+    ));
+    let compare = |id: u32, kind: &str, code| {
+        let old = serde_json::json!({
+            "headers": { "__TypeId__": format!("shop.{kind}"), "x.tenant": "acme", "origin": "Ada's: shop?" },
+            "body": { "data": { "order": 700 + id }, "meta": { "id": id.to_string(), "at": time, "version": 1 }, "pattern": kind },
+        });
+        let old = deployment.write_file("old.json", &old.to_string());
+        run_json(&["preview", "--compare", path_text(&old)], &deployment.config, code)
+    };
+
+    let report = compare(1, "Paid", 3);
+
+    for difference in report["comparisons"][0]["differences"].as_array().unwrap() {
+        let setting = difference["setting"].as_str().unwrap_or_else(|| panic!("{difference}"));
+        deployment.append_config(&format!("{setting}\n"));
+    }
+    // The settings also fit a message from which they were not inferred.
+    compare(2, "Sent", 0);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_suggested_settings_remove_the_differences_on_sqlite() {
+    check_suggested_settings(Database::Sqlite, "TEXT", "2025-03-04 05:06:07").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and PostgreSQL"]
+async fn the_suggested_settings_remove_the_differences_on_servers() {
+    for (database, payload_type) in [
+        (Database::MySql, "JSON"),
+        (Database::MySql, "TEXT"),
+        (Database::Postgres, "JSONB"),
+        (Database::Postgres, "BYTEA"),
+    ] {
+        check_suggested_settings(database, payload_type, "2025-03-04T05:06:07.000Z").await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_envelope_that_would_hide_the_type_is_not_suggested() {
+    let (deployment, _) = deploy().await;
+    deployment.run("UPDATE outbox SET payload = json_set(payload, '$.kind', type)").await;
+    deployment.replace_in_config("columns.event_type = \"type\"", "event_type_field = \"kind\"");
+    let old = deployment.write_file("old.json", r#"{"data": {"order": 8234, "kind": "Paid"}}"#);
+
+    let output = run_command(&["preview", "--compare", path_text(&old)], &deployment.config);
+
+    output.assert_stdout(3, &["wraps the payload in the field \"data\""]);
+    assert!(!output.mentions("json_object"), "{}", output.stdout);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -23,6 +23,8 @@ pub struct Difference {
     pub old: Option<String>,
     pub new: Option<String>,
     pub fix: String,
+    /// The line of `[outbox.source]` that was shown to remove the difference.
+    pub setting: Option<String>,
 }
 
 impl Difference {
@@ -91,6 +93,7 @@ fn partition_difference(old: &Recorded, new: &WireMessage) -> Option<Difference>
         part: "partition".into(),
         old: old.partition.clone(),
         new: Some(partition.clone()),
+        setting: None,
         fix: "none: consign partitions keys as the Java client does. To keep each key's order, let consumers catch up \
               before you start consign, and pass --ignore partition"
             .into(),
@@ -103,7 +106,7 @@ impl Rules<'_> {
         let has_typed_headers = is_amqp || find(&new.headers, OTHER_ATTRIBUTES).is_some();
         let mut all = address_differences(old, new, is_amqp);
         let mut add = |part: String, old: &Json, new: Option<&String>, fix: String| {
-            all.push(Difference { part, old: text(old), new: new.cloned(), fix });
+            all.push(Difference { part, old: text(old), new: new.cloned(), fix, setting: None });
         };
         if let Some(key) = old.key.as_ref().filter(|_| !self.ignores("key")) {
             // The bytes of a key select its partition, so it is not compared as JSON.
@@ -206,7 +209,7 @@ impl Rules<'_> {
         };
         let shown =
             |body: Option<&[u8]>| body.map(|body| String::from_utf8_lossy(body).trim_end().to_owned());
-        vec![Difference { part: "body".into(), old: shown(old), new: shown(new), fix }]
+        vec![Difference { part: "body".into(), old: shown(old), new: shown(new), fix, setting: None }]
     }
 
     fn compare_json(
@@ -246,6 +249,7 @@ impl Rules<'_> {
                 old: old.map(Json::canonical),
                 new: new.map(Json::canonical),
                 fix: PAYLOAD_FIX.into(),
+                setting: None,
             }),
         }
     }
@@ -269,6 +273,7 @@ fn address_differences(old: &Recorded, new: &WireMessage, is_amqp: bool) -> Vec<
         part: (*kind).into(),
         old: Some(format!("{name:?}")),
         new: find(&address, kind).map(|name| format!("{name:?}")),
+        setting: None,
         fix: match *kind {
             "exchange" if name.is_empty() => "remove exchange from the destination".into(),
             "exchange" => format!("set exchange = {{ name = {name:?}, declared_elsewhere = true }} in the destination"),

@@ -5,7 +5,7 @@ use std::collections::{BTreeSet, HashMap};
 use std::fmt::Write;
 
 use consign_broker::internal::WireMessage;
-use consign_operations::output::{printable, shortened};
+use consign_operations::output::{printable, printable_json, shortened};
 use serde_json::{Value, json};
 
 use super::difference::{Difference, Rules};
@@ -95,7 +95,7 @@ impl Comparison<'_> {
         let shown = |value: &Option<String>| {
             printable(&shortened(value.as_deref().unwrap_or("(none)"), SHOWN_CHARACTERS_MAX))
         };
-        for Difference { part, old, new, fix } in &self.differences {
+        for Difference { part, old, new, fix, setting } in &self.differences {
             let _ = writeln!(
                 text,
                 "  {}\n    poller   {}\n    consign  {}",
@@ -104,13 +104,16 @@ impl Comparison<'_> {
                 shown(new)
             );
             let _ = writeln!(text, "    fix      {}", printable(fix));
+            if let Some(setting) = setting {
+                let _ = writeln!(text, "    setting  {}", printable_json(setting));
+            }
         }
         text
     }
 
     pub fn document(&self) -> Value {
         let differences = (self.differences.iter())
-            .map(|it| json!({ "part": it.part, "old": it.old, "new": it.new, "fix": it.fix }));
+            .map(|it| json!({ "part": it.part, "old": it.old, "new": it.new, "fix": it.fix, "setting": it.setting }));
         json!({
             "outbox": self.new.outbox, "id": self.new.id, "type": self.new.event_type,
             "differences": differences.collect::<Vec<_>>(),

@@ -143,7 +143,7 @@ fn describe_address(message: &WireMessage) -> String {
 }
 
 impl Previewed {
-    fn new(config: &Config, outbox: &str, LatestRow { id, event }: LatestRow) -> Self {
+    pub fn new(config: &Config, outbox: &str, LatestRow { id, event }: LatestRow) -> Self {
         let mut found_route = None;
         let message = event.as_ref().map_err(String::clone).and_then(|event| {
             let route = found_route

@@ -1,0 +1,277 @@
+//! Infers an SQL expression from the values of old messages and of their rows, without any I/O.
+//!
+//! Every list of values has one entry for each message. The expression must also be right for later rows, so an id or
+//! a time never becomes a constant, and a body always contains the stored payload as a whole.
+
+use std::collections::BTreeSet;
+
+use consign_core::json::Json;
+
+use super::recorded::text;
+use super::spelling::{Spelling, literal};
+
+/// A shorter value, such as 1, may equal a column by chance.
+const DISTINCTIVE_BYTES_MIN: usize = 3;
+/// Text with more digits is probably an id or a time.
+const CONSTANT_DIGITS_MAX: usize = 3;
+/// The number of a payload's fields that are considered.
+const FIELDS_MAX: usize = 100;
+
+/// An expression, with its value in each row.
+#[derive(Clone, Debug)]
+pub struct Term {
+    /// The column or field that it reads.
+    pub name: String,
+    pub sql: String,
+    pub values: Vec<Json>,
+    pub is_payload: bool,
+}
+
+#[derive(Debug, Default)]
+pub struct Inferred {
+    pub sql: String,
+    /// The values that the expression takes from the old messages, and not from the row.
+    pub constants: Vec<String>,
+    /// Pointers to the fields of the body that the expression leaves out.
+    pub missing: Vec<String>,
+    has_payload: bool,
+}
+
+pub struct Inference {
+    spelling: Spelling,
+    terms: Vec<Term>,
+}
+
+fn fields(value: &Json) -> &[(String, Json)] {
+    if let Json::Object(fields) = value { fields } else { &[] }
+}
+
+fn values_at(values: &[Json], pointer: &str) -> Vec<Json> {
+    values.iter().map(|value| value.pointer(pointer).cloned().unwrap_or(Json::Null)).collect()
+}
+
+fn is_uniform(values: &[Json]) -> bool {
+    values.iter().all(|value| *value == values[0])
+}
+
+fn is_distinctive(values: &[Json]) -> bool {
+    let is_long = text(&values[0]).is_some_and(|text| text.len() >= DISTINCTIVE_BYTES_MIN);
+    !is_uniform(values) || is_long && !matches!(values[0], Json::Boolean(_))
+}
+
+fn letters(name: &str) -> String {
+    name.replace(|next: char| !next.is_alphanumeric(), "").to_lowercase()
+}
+
+fn has_few_digits(text: &str) -> bool {
+    text.matches(char::is_numeric).count() <= CONSTANT_DIGITS_MAX
+}
+
+impl Inference {
+    /// Adds the conversions of `terms` between text and JSON, and the payload's fields.
+    pub fn new(spelling: Spelling, mut terms: Vec<Term>) -> Self {
+        let parse = |value: &Json| match value {
+            Json::Text(text) => Json::parse(text.as_bytes()).ok(),
+            _ => None,
+        };
+        for term in terms.clone() {
+            if let Some(values) = term.values.iter().map(parse).collect() {
+                terms.push(Term { sql: spelling.json(&term.sql), values, ..term });
+            }
+        }
+        for payload in terms.clone().iter().filter(|term| term.is_payload) {
+            let is_plain = |name: &str| name.chars().all(|next| next.is_ascii_alphanumeric() || next == '_');
+            for (name, value) in
+                fields(&payload.values[0]).iter().filter(|it| is_plain(&it.0)).take(FIELDS_MAX)
+            {
+                terms.push(Term {
+                    name: name.clone(),
+                    sql: spelling.field(&payload.sql, name, matches!(value, Json::Text(_))),
+                    values: values_at(&payload.values, &format!("/{name}")),
+                    is_payload: false,
+                });
+            }
+        }
+        for term in terms.clone() {
+            if let Some(values) = term.values.iter().map(|it| it.number_text().map(Json::Text)).collect() {
+                terms.push(Term { sql: spelling.text(&term.sql), values, ..term });
+            }
+        }
+        Self { spelling, terms }
+    }
+
+    /// Returns the expression for a key, a header or a property, which are sent as text.
+    pub fn infer_text(&self, name: &str, values: &[Json]) -> Option<Inferred> {
+        let mut inferred = Inferred::default();
+        let term =
+            self.find_term(name, values, |term| term.values.iter().map(text).eq(values.iter().map(text)));
+        inferred.sql = match term {
+            Some(term) => term.sql.clone(),
+            None => self.write_with_constant(name, values, &mut inferred)?,
+        };
+        Some(inferred)
+    }
+
+    pub fn infer_body(&self, bodies: &[Json]) -> Option<Inferred> {
+        let mut inferred = Inferred::default();
+        inferred.sql = self.write("", bodies, &mut inferred)?;
+        let is_stored = self.terms.iter().any(|term| term.sql == inferred.sql);
+        (inferred.has_payload || is_stored).then_some(inferred)
+    }
+
+    /// Among the terms with the right values, prefers one with the same name, and then one with a similar name.
+    fn find_term(&self, name: &str, values: &[Json], matches: impl Fn(&Term) -> bool) -> Option<&Term> {
+        let name = letters(name);
+        let is_similar = |own: &str| !name.is_empty() && (own.ends_with(&name) || name.ends_with(own));
+        let matching = || self.terms.iter().filter(|term| matches(term));
+        matching()
+            .find(|term| letters(&term.name) == name)
+            .or_else(|| matching().find(|term| is_similar(&letters(&term.name))))
+            .or_else(|| matching().next().filter(|_| is_distinctive(values)))
+    }
+
+    fn write(&self, pointer: &str, values: &[Json], inferred: &mut Inferred) -> Option<String> {
+        let name = pointer.rsplit('/').next().unwrap_or_default();
+        if let Some(term) = self.find_term(name, values, |term| term.values == values) {
+            inferred.has_payload |= term.is_payload;
+            return Some(term.sql.clone());
+        }
+        match &values[0] {
+            Json::Object(_) => self.write_object(pointer, values, inferred),
+            Json::Array(items) => {
+                let steps = (0..items.len()).map(|index| format!("/{index}"));
+                let items = steps
+                    .map(|step| self.write(&format!("{pointer}{step}"), &values_at(values, &step), inferred));
+                Some(self.spelling.array(&items.collect::<Option<Vec<_>>>()?))
+            }
+            _ => self.write_with_constant(name, values, inferred),
+        }
+    }
+
+    /// Builds an object, or adds fields to the payload if the object has all of the payload's.
+    fn write_object(&self, pointer: &str, values: &[Json], inferred: &mut Inferred) -> Option<String> {
+        let is_part = |(part, whole): (&Json, &Json)| {
+            let is_nested = fields(whole).iter().any(|(_, value)| value == part);
+            !is_nested
+                && !fields(part).is_empty()
+                && fields(part).iter().all(|field| fields(whole).contains(field))
+        };
+        let base =
+            self.terms.iter().find(|term| term.is_payload && term.values.iter().zip(values).all(is_part));
+        let mut names: BTreeSet<&String> = values.iter().flat_map(fields).map(|(name, _)| name).collect();
+        for (name, _) in base.iter().flat_map(|base| &base.values).flat_map(fields) {
+            names.remove(name);
+        }
+        let mut items = Vec::new();
+        for name in names {
+            let step = format!("/{}", name.replace('~', "~0").replace('/', "~1"));
+            let pointer = format!("{pointer}{step}");
+            let had_payload = inferred.has_payload;
+            if let Some(sql) = self.write(&pointer, &values_at(values, &step), inferred) {
+                items.extend([literal(name)?, sql]);
+            } else {
+                inferred.has_payload = had_payload;
+                inferred.missing.push(pointer);
+            }
+        }
+        let object = self.spelling.object(&items);
+        let Some(base) = base else { return Some(object) };
+        inferred.has_payload = true;
+        Some(if items.is_empty() { base.sql.clone() } else { self.spelling.merge(&base.sql, &object) })
+    }
+
+    /// Writes a constant, or a term behind a constant prefix, such as a package before a type.
+    fn write_with_constant(&self, name: &str, values: &[Json], inferred: &mut Inferred) -> Option<String> {
+        if let Some((prefix, term)) =
+            self.terms.iter().find_map(|term| Some((common_prefix(term, values)?, term)))
+        {
+            let sql = self.spelling.concat(&prefix, &term.sql);
+            inferred.constants.push(prefix);
+            return Some(sql);
+        }
+        let name = letters(name);
+        let is_id =
+            (name.ends_with("id") || name.ends_with("key")) && !["typeid", "appid"].contains(&name.as_str());
+        let is_setting = ["version", "priority", "expiration"].iter().any(|word| name.ends_with(word));
+        let sql = match &values[0] {
+            _ if is_id || !is_uniform(values) => return None,
+            Json::Null => "NULL".into(),
+            Json::Boolean(truth) => self.spelling.json(&format!("'{truth}'")),
+            Json::Text(text) if is_setting || has_few_digits(text) && text.parse::<i64>().is_err() => {
+                literal(text)?
+            }
+            Json::Number(number) if is_setting => number.plain()?,
+            _ => return None,
+        };
+        inferred.constants.push(sql.clone());
+        Some(sql)
+    }
+}
+
+/// Returns the literal that precedes the term's value in each of `values`. It must end in a separator.
+fn common_prefix(term: &Term, values: &[Json]) -> Option<String> {
+    let prefixes = values.iter().zip(&term.values).map(|pair| match pair {
+        (Json::Text(whole), Json::Text(end)) => whole.strip_suffix(end.as_str()),
+        _ => None,
+    });
+    let prefixes: BTreeSet<&str> = prefixes.collect::<Option<_>>()?;
+    let prefix = prefixes.first().filter(|_| prefixes.len() == 1 && is_distinctive(&term.values))?;
+    literal(prefix)
+        .filter(|_| prefix.ends_with(|last: char| last.is_ascii_punctuation()) && has_few_digits(prefix))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn values(json: &str) -> Vec<Json> {
+        vec![Json::parse(json.as_bytes()).unwrap()]
+    }
+
+    fn inference() -> Inference {
+        let row = [("id", "1"), ("type", r#""Paid""#), ("body", r#"{"order": 8234, "items": [5]}"#)];
+        let term = |(name, json): (&str, &str)| Term {
+            name: name.into(),
+            sql: name.into(),
+            values: values(json),
+            is_payload: name == "body",
+        };
+        Inference::new(Spelling::Sqlite, row.map(term).into())
+    }
+
+    #[test]
+    fn a_body_is_built_only_around_the_stored_payload() {
+        for (old, sql) in [
+            (r#"{"data": {$}, "pattern": "Paid"}"#, Some("json_object('data', body, 'pattern', type)")),
+            (r#"{"data": {$}, "version": 1}"#, Some("json_object('data', body, 'version', 1)")),
+            (r#"{"data": {$}, "at": "2025-01-01"}"#, Some("json_object('data', body)")),
+            (r#"{$, "eventId": "1"}"#, Some("json_patch(body, json_object('eventId', CAST(id AS TEXT)))")),
+            ("[[], {$}, {}]", Some("json_array(json_array(), body, json_object())")),
+            ("[5]", Some("(body -> 'items')")),
+            (r#"{"order": 8234, "buyer": "Ada"}"#, None),
+            (r#"{"arguments": [{$}, 77]}"#, None),
+        ] {
+            let bodies = values(&old.replace('$', r#""order": 8234, "items": [5]"#));
+
+            assert_eq!(inference().infer_body(&bodies).map(|it| it.sql).as_deref(), sql, "{old}");
+        }
+    }
+
+    #[test]
+    fn an_id_or_a_time_never_becomes_a_constant() {
+        for (name, old, sql) in [
+            ("__TypeId__", "shop.Paid", Some("'shop.' || type")),
+            ("key", "8234", Some("(body -> 'order')")),
+            ("source", "Ada's shop", Some("'Ada''s shop'")),
+            ("source", "shop\\", None),
+            ("key", "abc", None),
+            ("message_id", "abc", None),
+            ("sent", "2025-01-01", None),
+            ("user", "7", None),
+        ] {
+            let inferred = inference().infer_text(name, &[Json::Text(old.into())]);
+
+            assert_eq!(inferred.map(|it| it.sql).as_deref(), sql, "{name}: {old}");
+        }
+    }
+}
