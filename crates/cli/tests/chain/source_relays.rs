@@ -76,6 +76,36 @@ async fn relays_with_different_pending_settings_are_reported_until_they_agree() 
     );
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_row_that_another_program_marks_first_is_reported() {
+    const CODE: &str = "source-marked-by-others";
+    let deployment = deploy(Database::Sqlite).await;
+    let config = write_config(&deployment, "outbox", "retry", BILLING);
+    // The trigger stands for a program that always marks a row just before the relay does.
+    deployment
+        .run(
+            "CREATE TRIGGER poller BEFORE UPDATE ON outbox BEGIN
+                 UPDATE outbox SET sent_at = CURRENT_TIMESTAMP WHERE id = OLD.id; SELECT RAISE(IGNORE);
+             END",
+        )
+        .await;
+
+    let relay = Child::start("relay", &config, &[]);
+    // A row does not count if the relay has lost its lease meanwhile, so rows keep coming.
+    let is_logged = async || {
+        deployment
+            .run("INSERT INTO outbox SELECT COUNT(*) + 1, 'billing', 'T', '{}', NULL FROM outbox")
+            .await;
+        relay.log().contains(CODE)
+    };
+    deployment.eventually(WAIT_LIMIT, "the relay warns", is_logged).await;
+
+    assert_contains(&until_problem(&config, CODE).await, &["another program marked"]);
+    let warns =
+        async || doctor_finding(&config, CODE).is_some_and(|finding| finding["severity"] == "warning");
+    deployment.eventually(WAIT_LIMIT, "doctor warns", warns).await;
+}
+
 /// Writes a config that publishes the table of [`deploy`] in order. Events of the type `T` go to a queue with room for
 /// one message, and those of the type `Other` to a queue without a limit.
 fn write_rabbitmq_config(deployment: &Deployment, url: &str) -> PathBuf {
