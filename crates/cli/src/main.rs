@@ -97,7 +97,7 @@ enum Command {
     Calls(command::effects::Arguments),
     /// Follow one event from the outbox through the broker to each consumer.
     Trace(command::trace::Arguments),
-    /// Print the SQL statements that consign runs on your tables.
+    /// Print the SQL statements that consign runs on your tables, or the GRANTs that it needs.
     Sql(command::sql::Arguments),
     /// Find and repair differences between business rows, events and consumers.
     Reconcile(command::reconcile::Arguments),

@@ -1,16 +1,24 @@
 //! `consign sql`: prints the statements that consign runs, for a database administrator.
 
+mod grants;
+mod named_tables;
+mod needs;
+
 use std::fmt::Write;
 
 use anyhow::Context;
+use consign_config::internal::load_for_databases;
 use consign_config::{ConfigArguments, parts};
 use consign_operations::output::{self, Exit};
 use consign_store::internal::source_statements;
+
+use super::usage;
 
 #[derive(Debug, clap::Args)]
 #[command(
     after_help = "Examples:\n  consign sql --config consign.toml\n  consign sql claim_select claim_mark\n  \
          consign sql dead_event_select --with by_event_type\n  consign sql source_read source_mark\n  \
+         consign sql --grants consign\n  consign sql --grants consign_relay --role relay\n  \
          consign sql --json\n\nThe statements use your \
          table and column names, and work in PREPARE. Lists and multi-row inserts are shown with one item. \
          Filters and other options are off unless you name them with --with. Statements on missing tables \
@@ -28,13 +36,24 @@ pub struct Arguments {
     /// Turn on these options of the statements, separated by commas.
     #[arg(long, value_name = "OPTIONS", value_delimiter = ',')]
     with: Vec<String>,
+    /// Print the GRANT statements that this account needs for the config. On MySQL, NAME@HOST is also accepted.
+    #[arg(long, value_name = "ACCOUNT", value_parser = grants::parse_account, conflicts_with_all = ["names", "outbox", "with"])]
+    grants: Option<String>,
+    /// With --grants: the command that the account runs. `operator` adds the commands that inspect and repair to `run`.
+    #[arg(long, value_enum, default_value = "run", requires = "grants")]
+    role: needs::Role,
     /// Print one JSON document.
     #[arg(long)]
     json: bool,
 }
 
 pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
-    let Arguments { config, names, outbox, with, json } = arguments;
+    let Arguments { config, names, outbox, with, grants, role, json } = arguments;
+    if let Some(account) = grants {
+        return grants::print(&load_for_databases(&config)?, &account, role, json)
+            .await
+            .or_else(usage::report);
+    }
     let config = config.load()?;
     let outbox = config.outboxes.iter().find(|known| outbox.as_ref().is_none_or(|name| *name == known.name));
     let configured = outbox.context("the config has no outbox of this name: `consign status` lists them")?;

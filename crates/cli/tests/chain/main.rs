@@ -33,6 +33,7 @@ mod crash;
 mod deployment;
 mod evidence;
 mod exclusive;
+mod grants;
 mod harness;
 mod init;
 mod interop;

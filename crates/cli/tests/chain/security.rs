@@ -195,10 +195,12 @@ async fn the_documented_privileges_are_sufficient() {
     }
     run_all(grants(page, "migrate", &deployment)).await;
     run_command(&["migrate"], &config("migrate")).assert_success();
-    run_all(grants(page, "relay", &deployment)).await;
-    run_all(grants(page, "consume", &deployment)).await;
-    // Grant the privilege that the second consumer's statement needs.
-    run_all(vec![format!("GRANT INSERT ON {}.sms_message TO '{name}_consume'@'%'", deployment.name)]).await;
+    for role in ["relay", "consume"] {
+        let printed =
+            run_command(&["sql", "--grants", &format!("{name}_{role}"), "--role", role], &config("migrate"));
+        printed.assert_success();
+        deployment.run(&printed.stdout).await;
+    }
     let _accounts = ["relay", "consume"].map(|role| {
         let patterns = patterns(page, &format!("consign {role}"), &deployment);
         Account::add(Broker::RabbitMq, format!("{name}_{role}"), patterns.each_ref().map(String::as_str))
