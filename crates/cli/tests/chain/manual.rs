@@ -12,6 +12,7 @@ use crate::harness::rabbitmq::RabbitMqClient;
 use crate::harness::{Broker, Child, Database, Deployment, WAIT_LIMIT};
 
 const README: &str = include_str!("../../../../README.md");
+const POLLER_GUIDE: &str = include_str!("../../../../docs/guides/replace-your-poller.md");
 const TUTORIAL: &str = include_str!("../../../../docs/tutorial.md");
 
 /// The language and the content of each fenced code block.
@@ -85,9 +86,8 @@ async fn the_tutorial_prints_what_it_shows() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs RabbitMQ and the sqlite3 program"]
 async fn the_guide_on_replacing_a_poller_prints_what_it_shows() {
-    let page = include_str!("../../../../docs/guides/replace-your-poller.md");
     // `examples/frameworks` tests the recipes.
-    let (steps, _) = page.split_once("\n## Recipes\n").unwrap();
+    let (steps, _) = POLLER_GUIDE.split_once("\n## Recipes\n").unwrap();
     let deployment = Deployment::on_sqlite(Broker::RabbitMq4);
     let broker = deployment.broker.url();
     let queue = deployment.queue_name("audit");
@@ -100,7 +100,7 @@ async fn the_guide_on_replacing_a_poller_prints_what_it_shows() {
     let received = RabbitMqClient::open(deployment.broker).await.take(&queue).await.unwrap();
     assert_eq!(received.body, br#"{"orderId": 42}"#);
     let config = deployment.read_config();
-    let (_, excerpt) = blocks(page).into_iter().find(|(language, _)| *language == "text").unwrap();
+    let (_, excerpt) = blocks(POLLER_GUIDE).into_iter().find(|(language, _)| *language == "text").unwrap();
     assert!(excerpt.lines().all(|line| config.contains(line)), "{config}");
 }
 
@@ -157,6 +157,10 @@ async fn doctor_has_no_warning_for_the_first_config_of_a_guide() {
 fn the_chinese_pages_have_the_same_code_blocks() {
     assert_eq!(blocks(include_str!("../../../../README.zh-CN.md")), blocks(README));
     assert_eq!(blocks(include_str!("../../../../docs/tutorial.zh-CN.md")), blocks(TUTORIAL));
+    assert_eq!(
+        blocks(include_str!("../../../../docs/guides/replace-your-poller.zh-CN.md")),
+        blocks(POLLER_GUIDE)
+    );
 }
 
 #[test]

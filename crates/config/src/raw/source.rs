@@ -9,7 +9,7 @@ sections! {
     pub struct RawSource {
         /// Required. Your table, as `table` or `schema.table`.
         pub table: Option<String>,
-        /// Your names for the [columns that the relay reads](../guides/replace-your-poller.md#columns):
+        /// Your names for the [columns that the relay reads](source-tables.md#columns):
         /// `{ event_id = "id", payload = "payload" }` unless you name others. Both may also be lists. A part of
         /// the message may be an SQL expression: `{ sql = "lower(type)" }`.
         pub columns: BTreeMap<String, Value>,
@@ -25,7 +25,7 @@ sections! {
         /// `type`; and for RocketMQ's `tag` and `keys`. NULL keeps the default. Other brokers get them as headers
         /// named `consign-amqp-PROPERTY` and `consign-rocketmq-PROPERTY`.
         pub property_columns: BTreeMap<String, Value>,
-        /// The rows to publish: each column with its [value](../guides/replace-your-poller.md#markers), or a list of up to 32.
+        /// The rows to publish: each column with its [value](source-tables.md#markers), or a list of up to 32.
         /// Examples are `{ published = false }` and `{ sent_at = "NULL" }`. Without it, every row is pending.
         pub pending: BTreeMap<String, Value>,
         /// Leaves a row to [an application that publishes it itself](../guides/replace-your-poller.md#an-application-that-publishes-first)
