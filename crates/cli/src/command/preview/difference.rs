@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use consign_broker::internal::{AMQP_PROPERTIES, WireMessage};
+use consign_broker::internal::{AMQP_PROPERTIES, ROCKETMQ_PROPERTIES, WireMessage};
 use consign_core::json::Json;
 
 use super::messages::OTHER_ATTRIBUTES;
@@ -151,7 +151,10 @@ impl Rules<'_> {
             }
             let fix = match name.as_str() {
                 name if is_amqp && AMQP_PROPERTIES.contains(&name) => setting_fix("property_columns", name),
-                "tag" | "type" => setting_fix("columns", "event_type"),
+                name if !is_amqp && ROCKETMQ_PROPERTIES.contains(&name) => {
+                    setting_fix("property_columns", name)
+                }
+                "type" => setting_fix("columns", "event_type"),
                 _ => "none: consign cannot set this property".into(),
             };
             add(format!("property {name}"), value, own, fix);

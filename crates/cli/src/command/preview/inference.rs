@@ -190,8 +190,8 @@ impl Inference {
             return Some(sql);
         }
         let name = letters(name);
-        let is_id =
-            (name.ends_with("id") || name.ends_with("key")) && !["typeid", "appid"].contains(&name.as_str());
+        let is_id = ["id", "key", "keys"].iter().any(|word| name.ends_with(word))
+            && !["typeid", "appid"].contains(&name.as_str());
         let is_setting = ["version", "priority", "expiration"].iter().any(|word| name.ends_with(word));
         let sql = match &values[0] {
             _ if is_id || !is_uniform(values) => return None,

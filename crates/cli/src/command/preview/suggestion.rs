@@ -3,10 +3,10 @@
 
 use std::collections::{BTreeMap, HashSet};
 
-use consign_broker::internal::AMQP_PROPERTIES;
+use consign_broker::internal::{AMQP_PROPERTIES, ROCKETMQ_PROPERTIES};
 use consign_config::{Config, OutboxConfig, parts};
 use consign_core::finding::counted;
-use consign_core::internal::AMQP_PROPERTY_PREFIX;
+use consign_core::internal::{AMQP_PROPERTY_PREFIX, ROCKETMQ_PROPERTY_PREFIX};
 use consign_core::json::Json;
 use consign_core::ports::StoreError;
 use consign_core::relay::Order;
@@ -45,7 +45,9 @@ impl Part {
             ("body", _) => Some(Self::Body),
             ("key", _) => Some(Self::Key),
             ("header", name) if is_valid(name) => Some(Self::Header(name.into())),
-            ("property", name) if AMQP_PROPERTIES.contains(&name) => Some(Self::Property(name.into())),
+            ("property", name) if AMQP_PROPERTIES.contains(&name) || ROCKETMQ_PROPERTIES.contains(&name) => {
+                Some(Self::Property(name.into()))
+            }
             _ => None,
         }
     }
@@ -79,6 +81,9 @@ impl Part {
             Self::Body => return table.set_expression("payload", sql).then_some(table),
             Self::Key => return table.set_expression("aggregate_id", sql).then_some(table),
             Self::Header(name) => name.clone(),
+            Self::Property(name) if ROCKETMQ_PROPERTIES.contains(&name.as_str()) => {
+                format!("{ROCKETMQ_PROPERTY_PREFIX}{name}")
+            }
             Self::Property(name) => format!("{AMQP_PROPERTY_PREFIX}{name}"),
         };
         table.header_columns.retain(|(name, _)| *name != header);
