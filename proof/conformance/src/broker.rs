@@ -23,8 +23,33 @@ pub const NULL_PAYLOAD_HEADER: &str = "consign-null";
 #[macro_export]
 macro_rules! broker_suite {
     ($module:ident, $fixture:ident, $kind:expr $(, ignore = $reason:literal)?) => {
+        $crate::publishing_suite! {
+            @with $module, $fixture, $kind, [$(#[ignore = $reason])?],
+            consume: [
+                an_ack_removes_the_message,
+                a_retry_delivers_the_message_again,
+                a_retried_message_does_not_hold_up_the_others,
+                a_dropped_source_requeues_its_unacknowledged_messages,
+                two_sources_share_one_queue,
+                stop_ends_the_source_and_leaves_receipts_valid,
+                a_closed_source_requeues_only_unacknowledged_messages,
+                a_source_waits_for_messages_to_come,
+                a_dropped_next_loses_no_message,
+            ]
+            fault: [a_receipt_from_a_lost_connection_acknowledges_no_other_message]
+        }
+    };
+}
+
+/// Expands the part of [`broker_suite!`] that tests the destination. The fixture's source only has to read messages.
+#[macro_export]
+macro_rules! publishing_suite {
+    ($module:ident, $fixture:ident, $kind:expr $(, ignore = $reason:literal)?) => {
+        $crate::publishing_suite! { @with $module, $fixture, $kind, [$(#[ignore = $reason])?], }
+    };
+    (@with $module:ident, $fixture:ident, $kind:expr, $attributes:tt, $($further:tt)*) => {
         $crate::expand_suite! {
-            $module, $fixture, $kind, [$(#[ignore = $reason])?], broker,
+            $module, $fixture, $kind, $attributes, broker,
             publish: [
                 a_publish_is_confirmed_and_delivered_once_unchanged,
                 both_publish_modes_confirm,
@@ -41,17 +66,6 @@ macro_rules! broker_suite {
                 a_dropped_publish_does_not_affect_later_ones,
                 a_reachable_destination_accepts,
             ]
-            consume: [
-                an_ack_removes_the_message,
-                a_retry_delivers_the_message_again,
-                a_retried_message_does_not_hold_up_the_others,
-                a_dropped_source_requeues_its_unacknowledged_messages,
-                two_sources_share_one_queue,
-                stop_ends_the_source_and_leaves_receipts_valid,
-                a_closed_source_requeues_only_unacknowledged_messages,
-                a_source_waits_for_messages_to_come,
-                a_dropped_next_loses_no_message,
-            ]
             fault: [
                 a_confirmed_message_survives_a_restart,
                 a_destination_and_a_source_recover_after_a_restart,
@@ -61,8 +75,8 @@ macro_rules! broker_suite {
                 a_publish_on_a_cut_connection_is_unconfirmed_and_the_next_one_succeeds,
                 a_connection_cut_in_the_middle_of_a_message_is_never_confirmed,
                 an_unreachable_broker_is_reported_unavailable_until_it_recovers,
-                a_receipt_from_a_lost_connection_acknowledges_no_other_message,
             ]
+            $($further)*
         }
     };
 }

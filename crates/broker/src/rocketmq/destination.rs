@@ -84,7 +84,8 @@ impl DestinationOptions {
 pub fn preview(options: &DestinationOptions, event: &Event, topic: &str) -> Result<WireMessage, String> {
     mapping::check_topic(topic)?;
     let message = options.mapping().convert(event, topic.into())?;
-    let mut properties = vec![("message_id", message.message_id), ("keys", message.keys.join(" "))];
+    let mut properties = vec![("message_id", message.message_id)];
+    properties.extend((!message.keys.is_empty()).then(|| ("keys", message.keys.join(" "))));
     properties.extend(message.tag.map(|tag| ("tag", tag)));
     Ok(WireMessage {
         address: vec![("topic", message.topic)],

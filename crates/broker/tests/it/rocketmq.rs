@@ -3,6 +3,7 @@
 //! host:port).
 
 mod attempts;
+mod classic;
 mod consumer;
 mod destination;
 mod fixture;

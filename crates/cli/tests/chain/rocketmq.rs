@@ -10,6 +10,7 @@ use crate::harness::config::section_mut;
 use crate::harness::{Child, Deployment, assert_contains, environment, proxied};
 
 mod benches;
+mod classic;
 mod permission;
 mod transactions;
 

@@ -293,3 +293,62 @@ async fn a_check_back_commits_a_transaction_whose_end_reached_another_proxy() {
     deployment.eventually(DEADLINE, "the committed message is in its topic", kept).await;
     assert_eq!(deployment.count_copies(&topic, "dropped").await, 0);
 }
+
+/// Writes a config for a relay that publishes over the classic protocol.
+fn copy_without_proxy(deployment: &Deployment, file: &str, keys: &str) -> PathBuf {
+    deployment.copy_parsed_config(file, |table| {
+        for section in ["consumer", "transaction", "setup", "reconcile"] {
+            table.remove(section);
+        }
+        let points = section_mut(section_mut(table, "destination"), "points");
+        points.remove("url");
+        points.extend(keys.parse::<Table>().unwrap());
+    })
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RocketMQ (--full)"]
+async fn a_classic_relay_loses_nothing_when_rocketmq_is_killed() {
+    const WAITING: u32 = 3_000;
+    const ORDERS: u32 = WAITING + 50;
+    let (servers, deployment) = deploy_on_rocketmq(use_long_deadline).await;
+    deployment.insert_paid_events(WAITING).await;
+    let relay = Child::monitored("relay", &copy_without_proxy(&deployment, "classic.toml", ""), &[]);
+    deployment.until_sent_beyond(DEADLINE, 100).await;
+
+    servers.control(&["kill", ROCKETMQ]);
+    relay.until_destination_unavailable().await;
+    deployment.purchase_all(WAITING + 1..=ORDERS).await;
+    servers.control_async(&["up", ROCKETMQ]).await;
+
+    let _consumers = Child::start("consume", &deployment.config, &[]);
+    deployment.until_sent_and_consumed(DEADLINE, ORDERS).await;
+    deployment.assert_in_topic_and_applied_once(ORDERS).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RocketMQ (--full)"]
+async fn a_classic_relay_publishes_only_with_the_right_secret() {
+    const ORDERS: u32 = 30;
+    let (_servers, deployment) = deploy_on_strict_rocketmq(use_long_deadline).await;
+    let login = deployment.broker.url().parse::<Options>().unwrap().credentials.unwrap();
+    let start_relay = |file, secret: &str| {
+        let keys = format!(
+            "access_key = {:?}\nsecret_key = {secret:?}\naccept_statuses = ['MASTER_PERSISTENCE_TIMEOUT']",
+            login.access_key
+        );
+        Child::start("relay", &copy_without_proxy(&deployment, file, &keys), &[])
+    };
+    deployment.insert_paid_events(ORDERS).await;
+
+    let mut rejected = start_relay("wrong.toml", "mistaken-secret");
+    let is_rejected = async || rejected.log().contains("rejected the request");
+    deployment.eventually(DEADLINE, "the broker rejects the relay", is_rejected).await;
+    rejected.drain(DEADLINE).await;
+    assert_eq!(deployment.count_status("SENT").await, 0);
+
+    let _relay = start_relay("right.toml", &login.secret_key);
+    let _consumers = Child::start("consume", &deployment.config, &[]);
+    deployment.until_sent_and_consumed(DEADLINE, ORDERS).await;
+    deployment.assert_in_topic_and_applied_once(ORDERS).await;
+}

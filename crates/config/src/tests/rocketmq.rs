@@ -5,6 +5,7 @@ use consign_broker::rocketmq::{Filter, MessageType, StoredStatus, TopicKind};
 use super::*;
 
 mod broker_rules;
+mod classic;
 
 /// A valid RocketMQ config. Tests depend on its line numbers.
 const CLUSTER: &str = r#"[store]

@@ -29,7 +29,7 @@ fn classic_responses() {
             .with("queueOffset", source.number().to_string());
         let frame = response.encode();
         let stream = frame.repeat(3);
-        let cut = usize::try_from(source.below(stream.len() as u64 + 1)).expect("small");
+        let cut = source.index(stream.len() + 1);
 
         assert_eq!(read_all(&stream[..cut]), vec![SendResponse::new(&response); cut / frame.len()]);
 

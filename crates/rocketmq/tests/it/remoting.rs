@@ -1,4 +1,4 @@
-//! An independent sender for the remoting protocol. consign's own producers use only gRPC.
+//! A sender for the remoting protocol that shares no code with the client.
 
 use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};

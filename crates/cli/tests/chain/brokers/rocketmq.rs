@@ -8,6 +8,7 @@ use consign_testkit::servers::closed_port;
 use tokio::time::{Instant, sleep};
 
 use super::{Checked, apply_topology, check_topology, run_doctor};
+use crate::harness::command::run_command;
 use crate::harness::{Broker, Deployment, WAIT_LIMIT, environment};
 
 /// Findings about the test cluster itself, which do not depend on the topology.
@@ -206,6 +207,25 @@ async fn fixes_make_the_cluster_visible_and_reachable() {
     let fix = hidden.fixes("group-members-hidden")[0];
     assert!(fix.starts_with("set remoting_endpoints to the remoting port of every proxy"), "{fix}");
     assert_eq!(with_endpoint.fixes("group-members-hidden"), Vec::<&str>::new());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs RocketMQ"]
+async fn a_url_that_is_no_proxy_is_an_error_until_it_is_removed() {
+    let deployment = Deployment::on_sqlite(Broker::RocketMq);
+    let url = format!("url = \"rocketmq://{}\"", name_server());
+
+    let before = run_doctor(&deployment, &format!("{url}\nname_servers = [\"{}\"]", name_server()));
+
+    let is_remedy = |fix: &&str| fix.contains("remove url") && fix.contains("mqbroker --enable-proxy");
+    assert!(before.fixes("broker-unreachable").iter().any(is_remedy), "{:#?}", before.problems);
+    deployment.replace_in_config(&url, "");
+    // A request to a busy broker can time out.
+    let is_reached = async || {
+        let after = run_command(&["doctor", "--json"], &deployment.config);
+        after.mentions("broker-version") && !after.mentions("broker-unreachable")
+    };
+    deployment.eventually(WAIT_LIMIT, "doctor reaches the brokers", is_reached).await;
 }
 
 /// These findings come from the config alone, without a request to the cluster.

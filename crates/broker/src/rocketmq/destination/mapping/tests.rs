@@ -310,3 +310,16 @@ mod untrusted_headers {
         }
     }
 }
+
+#[test]
+fn an_event_with_its_own_tag_keeps_its_type_in_a_property() {
+    for (own, tag) in [("paid", Some("paid")), ("", None), ("*", None)] {
+        let message = message(&with_header("consign-rocketmq-tag", own));
+
+        assert_eq!(message.tag.as_deref(), tag);
+        assert_eq!(message.properties[property::EVENT_TYPE], "OrderPaid");
+        assert!(!message.properties.contains_key("consign-rocketmq-tag"));
+    }
+    assert!(rejection(&with_header("consign-rocketmq-tag", "a||b")).contains("no subscription"));
+    assert!(rejection(&with_header("consign-rocketmq-keys", "a\u{2}b")).contains("control character"));
+}

@@ -1,0 +1,152 @@
+//! A fake name server and broker, which share no code with the client.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::sync::{Arc, Mutex};
+
+use bytes::{Buf, Bytes};
+use serde_json::{Value, json};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::{mpsc, oneshot};
+use tokio::task::JoinSet;
+
+use crate::events::within;
+
+pub const QUEUES: u32 = 4;
+
+/// A request. Dropping it without an answer closes its connection.
+pub struct Request {
+    header: Value,
+    body: Bytes,
+    response: oneshot::Sender<(i32, String)>,
+}
+
+impl Request {
+    pub fn field(&self, name: &str) -> &str {
+        self.header["extFields"][name].as_str().unwrap_or_default()
+    }
+
+    /// Returns the bodies of the messages to store, separated by spaces.
+    pub fn bodies(&self) -> String {
+        let text = |body: Bytes| String::from_utf8(body.into()).unwrap();
+        let mut rest = self.body.clone();
+        if self.field("m") != "true" {
+            return text(rest);
+        }
+        let mut bodies = Vec::new();
+        while !rest.is_empty() {
+            let size = rest.clone().get_u32() as usize;
+            let mut entry = rest.split_to(size).split_off(16);
+            let length = entry.get_u32() as usize;
+            bodies.push(text(entry.split_to(length)));
+        }
+        bodies.join(" ")
+    }
+
+    pub fn answer(self, code: i32) {
+        let _ = self.response.send((code, String::new()));
+    }
+
+    fn answer_with(self, body: &Value) {
+        let _ = self.response.send((0, body.to_string()));
+    }
+}
+
+async fn listen(handle: impl Fn(Request) + Clone + Send + 'static) -> (String, JoinSet<()>) {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = listener.local_addr().unwrap().to_string();
+    let mut task = JoinSet::new();
+    task.spawn(async move {
+        let mut connections = JoinSet::new();
+        while let Ok((stream, _)) = listener.accept().await {
+            connections.spawn(serve(stream, handle.clone()));
+        }
+    });
+    (address, task)
+}
+
+async fn serve(mut stream: TcpStream, handle: impl Fn(Request)) -> io::Result<()> {
+    loop {
+        let mut frame = vec![0; stream.read_u32().await? as usize];
+        stream.read_exact(&mut frame).await?;
+        let mut body = Bytes::from(frame);
+        let length = body.get_u32() as usize;
+        let header: Value = serde_json::from_slice(&body.split_to(length))?;
+        let opaque = header["opaque"].clone();
+        let (response, answered) = oneshot::channel();
+        handle(Request { header, body, response });
+        let Ok((code, body)) = answered.await else { return Ok(()) };
+        let header =
+            json!({ "code": code, "flag": 1, "opaque": opaque, "extFields": { "queueOffset": "0" } })
+                .to_string();
+        let lengths =
+            [4 + header.len() + body.len(), header.len()].map(|it| u32::try_from(it).unwrap().to_be_bytes());
+        stream.write_all(&[lengths.as_flattened(), header.as_bytes(), body.as_bytes()].concat()).await?;
+    }
+}
+
+/// For each topic, the names and addresses of its masters.
+type Routes = BTreeMap<String, Vec<(String, String)>>;
+
+pub struct NameServer {
+    pub address: String,
+    routes: Arc<Mutex<Routes>>,
+    _task: JoinSet<()>,
+}
+
+impl NameServer {
+    pub async fn start() -> Self {
+        let routes = Arc::new(Mutex::new(Routes::new()));
+        let shared = Arc::clone(&routes);
+        let (address, task) = listen(move |request| Self::answer(request, &shared.lock().unwrap())).await;
+        Self { address, routes, _task: task }
+    }
+
+    pub fn set_route(&self, topic: &str, masters: &[(&str, &str)]) {
+        let masters = masters.iter().map(|&(name, address)| (name.into(), address.into())).collect();
+        self.routes.lock().unwrap().insert(topic.to_owned(), masters);
+    }
+
+    fn answer(request: Request, routes: &Routes) {
+        let broker = |(name, address): &(String, String)| json!({ "brokerName": name, "brokerAddrs": { "0": address } });
+        let queues = |(name, _): &(String, String)| json!({ "brokerName": name, "readQueueNums": QUEUES, "writeQueueNums": QUEUES, "perm": 6 });
+        if request.header["code"] == 106 {
+            let all: Value = routes.values().flatten().map(|it| (it.0.clone(), broker(it))).collect();
+            return request.answer_with(&json!({ "brokerAddrTable": all }));
+        }
+        let Some(masters) = routes.get(request.field("topic")) else { return request.answer(17) };
+        let brokers: Value = masters.iter().map(broker).collect();
+        let queues: Value = masters.iter().map(queues).collect();
+        request.answer_with(&json!({ "brokerDatas": brokers, "queueDatas": queues }));
+    }
+}
+
+/// Leaves each send to the test, and answers other requests with an empty success.
+pub struct Broker {
+    pub address: String,
+    sends: mpsc::UnboundedReceiver<Request>,
+    _task: JoinSet<()>,
+}
+
+impl Broker {
+    pub async fn start() -> Self {
+        let (sender, sends) = mpsc::unbounded_channel();
+        let handle = move |request: Request| {
+            if request.header["code"] == 310 {
+                let _ = sender.send(request);
+            } else {
+                request.answer(0);
+            }
+        };
+        let (address, task) = listen(handle).await;
+        Self { address, sends, _task: task }
+    }
+
+    /// Returns the next send, which must have these bodies.
+    pub async fn expect(&mut self, bodies: &str) -> Request {
+        let request = within("a send", self.sends.recv()).await.unwrap();
+        assert_eq!(request.bodies(), bodies);
+        request
+    }
+}

@@ -1,0 +1,47 @@
+//! A RocketMQ destination without `url`.
+
+use super::*;
+
+fn classic(keys: &str) -> String {
+    format!("{LEAST}[destination.points]\ntype = 'rocketmq'\nname_servers = ['ns.example']\n{keys}\n")
+}
+
+#[test]
+fn the_credentials_and_tls_need_no_url() {
+    let cluster = cluster(&classic("access_key = 'app'\nsecret_key = 's3cr3t'\nremoting_tls = 'verified'"));
+
+    let admin = crate::parts::rocketmq::admin(&cluster).unwrap().unwrap();
+
+    let credentials = admin.options().credentials.as_ref().unwrap();
+    assert_eq!((&*credentials.access_key, &*credentials.secret_key), ("app", "s3cr3t"));
+    assert!(cluster.is_classic() && admin.options().tls.is_some());
+    assert!(!format!("{cluster:?}").contains("s3cr3t"));
+}
+
+#[test]
+fn the_brokers_of_a_topic_are_in_the_order_of_the_java_client() {
+    let config = read(&classic("topic = [{ name = 't', queues = 4, brokers = ['b', 'a', 'b'] }]")).unwrap();
+
+    assert_eq!(config.settings().fixed_queues["points"]["t"], [("a".to_owned(), 4), ("b".to_owned(), 4)]);
+}
+
+#[test]
+fn a_feature_of_the_other_protocol_is_an_error() {
+    let proxies = "url = \"rocketmq://access:s3cr3t@mq.example\"\nendpoints = [\"mq-2.example:8082\"]\n";
+    for (text, error) in [
+        (altered(proxies, ""), "consumers need a RocketMQ 5 proxy"),
+        (classic("[transaction]\ndestination = 'points'"), "transaction messages need a RocketMQ 5 proxy"),
+        (classic("endpoints = ['mq.example']"), "add url, or remove this key"),
+        (classic("access_key = 'app'"), "incomplete credentials"),
+        (classic("secret_key = 's3cr3t'"), "incomplete credentials"),
+        (classic("url = 'rocketmq://mq.example'\naccess_key = 'app'"), "applies only without url"),
+        (
+            classic("url = 'rocketmq://mq.example'\ntopic = [{ name = 't', brokers = ['a'] }]"),
+            "the proxy chooses",
+        ),
+    ] {
+        let errors = error_messages(&text).concat();
+
+        assert!(errors.contains(error), "{error}: {errors}");
+    }
+}
