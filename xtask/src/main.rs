@@ -49,6 +49,7 @@ usage: cargo xtask <command>
         rabbitmq rabbitmq4 rabbitmq4b rabbitmq43 rabbitmq-cluster (the nodes rabbitmqc1 rabbitmqc2 rabbitmqc3)
         rocketmq rocketmqsync (replication always times out) rocketmqflush (disk flushes time out)
         rocketmqproxy (an additional proxy for rocketmq, in cluster mode)
+        rocketmq4 (version 4.9) rocketmq4b (its second master)
         kafka kafka36 kafka-cluster (the nodes kafkac1 kafkac2 kafkac3) sqs sns
         `up` and `fetch` default to: mysql mariadb postgres pgbouncer rabbitmq rabbitmq4
 
@@ -87,10 +88,11 @@ usage: cargo xtask <command>
           [--keys 100|10000] [--limit-seconds N] [--json]
         run Debezium and consign (FILE, or a dist build) in turn; print rates, CPU time, latency and memory
         NAME, as in `--only mysql/kafka --only backlog`; those in brackets run only if they are named:
-          mysql postgres, rabbitmq kafka, append_only exclusive competing source_table source_ordered (lean),
-          backlog bulk steady (large growth delay)
+          mysql postgres, rabbitmq kafka (rocketmq), backlog bulk steady (large growth delay),
+          append_only exclusive competing source_table source_ordered (lean)
         source_table and source_ordered run on Kafka against a batch poller, with 10000 and 100 keys unless
         --keys selects one; each of their backlogs ends after --limit-seconds (1-300, default 10)
+        rocketmq limits the run to these two modes, and has a poller on the classic Java client
         --baseline adds an older consign to each round; --no-postponed skips the wait for an empty table
         defaults: 5 rounds (1-100), backlogs that last 5 s (1-60) unless --events sets a size (10000-1000000),
         3 s of steady load (1-600), and Debezium's poll.interval.ms at 10 under steady load (1-1000)

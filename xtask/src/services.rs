@@ -10,8 +10,8 @@
 //! - [`archive`], [`maven`], [`python`], [`conda`], [`cache`], [`program`] and [`relocation`] turn packages into
 //!   runnable programs.
 //! - [`server`] starts and stops servers, using [`process`] and [`probe`] to check their state.
-//! - [`database`], [`postgres`], [`rabbitmq`], [`rocketmq`], [`kafka`], [`aws`] and [`certificate`] configure
-//!   them.
+//! - [`database`], [`postgres`], [`rabbitmq`], [`rocketmq`], [`rocketmq4`], [`kafka`], [`aws`] and
+//!   [`certificate`] configure them.
 
 pub mod archive;
 pub mod aws;
@@ -31,6 +31,7 @@ mod python;
 mod rabbitmq;
 mod relocation;
 mod rocketmq;
+mod rocketmq4;
 pub mod server;
 pub mod site;
 

@@ -40,6 +40,10 @@ pub enum Service {
     Rocketmqflush,
     /// An additional proxy for `rocketmq` in cluster mode, as in a deployment with several proxies.
     Rocketmqproxy,
+    /// RocketMQ 4.9 (name server and broker), the oldest supported series.
+    Rocketmq4,
+    /// A second master for `rocketmq4`.
+    Rocketmq4b,
     /// A single Kafka 4 node, with a second listener that requires TLS and SASL.
     Kafka,
     /// Like `Kafka`, in the oldest supported version.
@@ -155,6 +159,15 @@ static ROCKETMQ: Package = Package {
         others: &[],
     }),
 };
+static ROCKETMQ4: Package = Package {
+    name: "rocketmq4",
+    origin: Origin::Maven(Maven {
+        group: "org.apache.rocketmq",
+        artifacts: &["rocketmq-broker", "rocketmq-namesrv"],
+        version: "4.9.7",
+        others: &[],
+    }),
+};
 static KAFKA: Package = kafka("kafka", "4.4.0");
 static KAFKA36: Package = kafka("kafka36", "3.6.1");
 static ELASTICMQ: Package = Package {
@@ -195,7 +208,7 @@ impl RocketmqPorts {
 }
 
 impl Service {
-    pub const ALL: [Self; 26] = [
+    pub const ALL: [Self; 28] = [
         Self::Mysql,
         Self::Mysql80,
         Self::Mariadb,
@@ -215,6 +228,8 @@ impl Service {
         Self::Rocketmqsync,
         Self::Rocketmqflush,
         Self::Rocketmqproxy,
+        Self::Rocketmq4,
+        Self::Rocketmq4b,
         Self::Kafka,
         Self::Kafka36,
         Self::Kafkac1,
@@ -261,6 +276,8 @@ impl Service {
             Self::Rocketmqsync => "rocketmqsync",
             Self::Rocketmqflush => "rocketmqflush",
             Self::Rocketmqproxy => "rocketmqproxy",
+            Self::Rocketmq4 => "rocketmq4",
+            Self::Rocketmq4b => "rocketmq4b",
             Self::Kafka => "kafka",
             Self::Kafka36 => "kafka36",
             Self::Kafkac1 => "kafkac1",
@@ -286,6 +303,7 @@ impl Service {
             }
             Self::Rabbitmq43 => &RABBITMQ43,
             Self::Rocketmq | Self::Rocketmqsync | Self::Rocketmqflush | Self::Rocketmqproxy => &ROCKETMQ,
+            Self::Rocketmq4 | Self::Rocketmq4b => &ROCKETMQ4,
             Self::Kafka | Self::Kafkac1 | Self::Kafkac2 | Self::Kafkac3 => &KAFKA,
             Self::Kafka36 => &KAFKA36,
             Self::Sqs => &ELASTICMQ,
@@ -303,7 +321,7 @@ impl Service {
 
     /// Returns true if the service includes a RocketMQ broker.
     pub fn is_rocketmq(self) -> bool {
-        matches!(self, Self::Rocketmq | Self::Rocketmqsync | Self::Rocketmqflush)
+        self.rocketmq_ports(0).is_some() || self.rocketmq4_broker_port(0).is_some()
     }
 
     /// For a standalone proxy, returns the RocketMQ service behind it.
@@ -313,7 +331,11 @@ impl Service {
 
     /// Returns the service that must run before this one starts.
     pub fn upstream(self) -> Option<Self> {
-        matches!(self, Self::Pgbouncer | Self::PostgresReplica).then_some(Self::Postgres).or(self.backend())
+        match self {
+            Self::Pgbouncer | Self::PostgresReplica => Some(Self::Postgres),
+            Self::Rocketmq4b => Some(Self::Rocketmq4),
+            _ => self.backend(),
+        }
     }
 
     /// Returns the node whose cluster this node joins.
@@ -354,19 +376,30 @@ impl Service {
             Self::Rocketmqsync => 100,
             Self::Rocketmqflush => 110,
             Self::Rocketmqproxy => 120,
+            Self::Rocketmq4 => 130,
+            Self::Rocketmq4b => 145,
         }
     }
 
-    /// Returns the internal ports of a RocketMQ service.
+    /// Returns the internal ports of a RocketMQ 5 service.
     pub fn rocketmq_ports(self, base: u16) -> Option<RocketmqPorts> {
         let proxy = self.port(base);
-        self.is_rocketmq().then_some(RocketmqPorts {
+        matches!(self, Self::Rocketmq | Self::Rocketmqsync | Self::Rocketmqflush).then_some(RocketmqPorts {
             name_server: proxy + 1,
             proxy_remoting: self.remoting_port(base),
             broker_fast: proxy + 3,
             broker: proxy + 5,
             broker_replication: proxy + 6,
         })
+    }
+
+    /// Returns the broker's port of a RocketMQ 4 service. The port of `rocketmq4` itself is the name server's.
+    pub fn rocketmq4_broker_port(self, base: u16) -> Option<u16> {
+        match self {
+            Self::Rocketmq4 => Some(self.port(base) + 5),
+            Self::Rocketmq4b => Some(self.port(base)),
+            _ => None,
+        }
     }
 
     /// Returns the port on which a RocketMQ proxy serves the older remoting protocol.
@@ -381,6 +414,13 @@ impl Service {
 
     /// Returns the internal ports that must be free before the service starts.
     pub fn inner_ports(self, base: u16) -> Vec<u16> {
+        if let Some(broker) = self.rocketmq4_broker_port(base) {
+            // See `RocketmqPorts` for the broker's two further ports.
+            return [broker - 2, broker, broker + 1]
+                .into_iter()
+                .filter(|&port| port != self.port(base))
+                .collect();
+        }
         let whole = self.rocketmq_ports(base).into_iter().flat_map(RocketmqPorts::all);
         let controller = self.is_kafka().then(|| self.controller_port(base));
         whole.chain(self.backend().map(|_| self.remoting_port(base))).chain(controller).collect()
@@ -429,6 +469,7 @@ impl Service {
             Self::Rocketmq | Self::Rocketmqsync | Self::Rocketmqproxy => {
                 format!("rocketmq://127.0.0.1:{port}")
             }
+            Self::Rocketmq4 | Self::Rocketmq4b => format!("127.0.0.1:{port}"),
             Self::Rocketmqflush => {
                 let (user, secret) = ACCOUNT;
                 format!("rocketmq://{user}:{secret}@127.0.0.1:{port}")
@@ -453,7 +494,8 @@ impl Service {
 
     /// Returns the name of the environment variable for [`Service::url`].
     pub fn url_variable(self) -> String {
-        format!("CONSIGN_TEST_{}_URL", self.name().to_uppercase().replace('-', "_"))
+        let kind = if self == Self::Rocketmq4 { "NAMESRV" } else { "URL" };
+        format!("CONSIGN_TEST_{}_{kind}", self.name().to_uppercase().replace('-', "_"))
     }
 
     /// Returns the name of the environment variable for [`Service::tls_url`].

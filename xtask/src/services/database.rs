@@ -51,6 +51,8 @@ pub fn initialisation(site: &Site, service: Service, program: &Program) -> Optio
         | Service::Rocketmqsync
         | Service::Rocketmqflush
         | Service::Rocketmqproxy
+        | Service::Rocketmq4
+        | Service::Rocketmq4b
         | Service::Kafka
         | Service::Kafka36
         | Service::Kafkac1

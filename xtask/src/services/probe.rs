@@ -7,7 +7,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 
 use super::catalog::Service;
-use super::rocketmq;
+use super::{rocketmq, rocketmq4};
 
 const CONNECT_LIMIT: Duration = Duration::from_secs(1);
 const ANSWER_LIMIT: Duration = Duration::from_secs(2);
@@ -46,7 +46,14 @@ pub fn answers(service: Service, base: u16) -> bool {
         // The proxy accepts clients before the broker has registered its topics with the name server.
         Service::Rocketmq | Service::Rocketmqsync | Service::Rocketmqflush => {
             speaks_http2(port)
-                && service.rocketmq_ports(base).is_some_and(|ports| knows_topics(ports.name_server))
+                && service
+                    .rocketmq_ports(base)
+                    .is_some_and(|ports| has_route(ports.name_server, rocketmq::TOPICS[0].0))
+        }
+        // The name server may still have the route of a broker that was just killed.
+        Service::Rocketmq4 | Service::Rocketmq4b => {
+            service.rocketmq4_broker_port(base).and_then(connect).is_some()
+                && has_route(Service::Rocketmq4.port(base), rocketmq4::broker_name(service))
         }
         // The reply has its length, a correlation id, a throttle time and then the error code.
         Service::Kafka | Service::Kafka36 | Service::Kafkac1 | Service::Kafkac2 | Service::Kafkac3 => {
@@ -72,9 +79,9 @@ fn speaks_http2(port: u16) -> bool {
     exchange(port, HTTP2_START, 4).is_some_and(|bytes| bytes[3] == HTTP2_SETTINGS)
 }
 
-/// Returns true if the name server has a route for the first predefined topic.
-fn knows_topics(port: u16) -> bool {
-    let fields = json!({ "topic": rocketmq::TOPICS[0].0 });
+/// Returns true if the name server has a route for the topic.
+fn has_route(port: u16, topic: &str) -> bool {
+    let fields = json!({ "topic": topic });
     // Request code 105 queries a topic's route. The reply code is 0 if the route exists.
     let header = json!({ "code": 105, "extFields": fields, "flag": 0, "language": "OTHER", "opaque": 1,
                          "serializeTypeCurrentRPC": "JSON", "version": 0 });

@@ -33,6 +33,19 @@ const JAVA_OPTIONS: &[&str] = &[
     "--add-opens=java.base/java.util=ALL-UNNAMED",
 ];
 
+/// JVM options for a broker. Build machines often have full disks, so it gets the highest ratios that it accepts.
+pub const BROKER_OPTIONS: &str = "-Xmx512m -XX:MaxDirectMemorySize=512m \
+    -Drocketmq.broker.diskSpaceWarningLevelRatio=0.90 -Drocketmq.broker.diskSpaceCleanForciblyRatio=0.85";
+
+/// A broker's storage settings. Small files make startup and recovery fast.
+pub const SMALL_STORE: &str = "mappedFileSizeCommitLog=16777216\n\
+    mappedFileSizeConsumeQueue=600000\n\
+    maxHashSlotNum=10000\n\
+    maxIndexNum=40000\n\
+    diskMaxUsedSpaceRatio=95\n\
+    cleanFileForciblyEnable=false\n\
+    fileReservedTime=12\n";
+
 /// The disk usage above which a 5.5.0 broker rejects every message, regardless of its configuration
 /// (`DefaultMessageStore.getDiskSpaceWarningLevelRatio`). Checking it first avoids many confusing test
 /// failures.
@@ -94,18 +107,15 @@ pub fn server(site: &Site, service: Service, program: &Program) -> Result<Comman
     let data = site.data(service);
     let ports = service.rocketmq_ports(site.port_base).context("not a RocketMQ service")?;
     let java = maven::java()?.display().to_string();
-    let brief = if site.flushes { &[] } else { BRIEF_OPTIONS };
-    let options = format!("{} {}", [JAVA_OPTIONS, brief].concat().join(" "), encryption(site, service));
+    let options = format!("{} {}", java_options(site), encryption(site, service));
     let folder = data.display();
     // Each process writes its logs below its `user.home`.
     let name_server = format!(
         "{java} -Xmx128m {options} -Duser.home={folder}/name-server \
          org.apache.rocketmq.namesrv.NamesrvStartup -c {folder}/namesrv.conf"
     );
-    // Build machines often have full disks, so use the highest disk ratios that the broker accepts.
     let broker = format!(
-        "{java} -Xmx512m -XX:MaxDirectMemorySize=512m {options} -Duser.home={folder}/broker \
-         -Drocketmq.broker.diskSpaceWarningLevelRatio=0.90 -Drocketmq.broker.diskSpaceCleanForciblyRatio=0.85 \
+        "{java} {BROKER_OPTIONS} {options} -Duser.home={folder}/broker \
          org.apache.rocketmq.proxy.ProxyStartup -n 127.0.0.1:{} -pm local -bc {folder}/broker.conf \
          -pc {folder}/proxy.json",
         ports.name_server
@@ -115,6 +125,13 @@ pub fn server(site: &Site, service: Service, program: &Program) -> Result<Comman
     command.env("CLASSPATH", maven::class_path(&program.folder)?);
     command.env("ROCKETMQ_HOME", &data).env("RMQ_PROXY_HOME", &data);
     Ok(command)
+}
+
+/// Returns the JVM options that a name server and a broker share.
+pub fn java_options(site: &Site) -> String {
+    // `xtask compare` subtracts the CPU time of the compiler threads, which it cannot read after they exit.
+    let compilers = if site.flushes { &["-XX:-UseDynamicNumberOfCompilerThreads"] } else { BRIEF_OPTIONS };
+    [JAVA_OPTIONS, compilers].concat().join(" ")
 }
 
 /// Returns the TLS options for the name server and broker. Both still accept plain connections.
@@ -204,11 +221,11 @@ fn broker(site: &Site, service: Service, ports: RocketmqPorts, data: &Path) -> S
         let value = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
         lines + &format!("{key}={value}\n")
     });
-    // Small files make startup and recovery fast, and transactions are checked every second to speed up
-    // tests. The merge buffer prevents message loss when a consumer crashes, and the checksums detect a torn
-    // message after a broker crash; `doctor` checks both. The default send queue timeout of 200 ms is too
-    // short for a build machine. Flushing the timer wheel every second, the default, uses a fifth of a core
-    // when idle. `TransactionMetricsFlushService` busy-loops during its first interval.
+    // Transactions are checked every second to speed up tests. The merge buffer prevents message loss when a
+    // consumer crashes, and the checksums detect a torn message after a broker crash; `doctor` checks both.
+    // The default send queue timeout of 200 ms is too short for a build machine. Flushing the timer wheel
+    // every second, the default, uses a fifth of a core when idle.
+    // `TransactionMetricsFlushService` busy-loops during its first interval.
     format!(
         "brokerClusterName=DefaultCluster\n\
          brokerName=broker-a\n\
@@ -221,14 +238,8 @@ fn broker(site: &Site, service: Service, ports: RocketmqPorts, data: &Path) -> S
          autoCreateTopicEnable=false\n\
          autoCreateSubscriptionGroup={creates_groups}\n\
          {safety}\
-         mappedFileSizeCommitLog=16777216\n\
-         mappedFileSizeConsumeQueue=600000\n\
-         maxHashSlotNum=10000\n\
-         maxIndexNum=40000\n\
+         {SMALL_STORE}\
          mappedFileSizeTimerLog=1048576\n\
-         diskMaxUsedSpaceRatio=95\n\
-         cleanFileForciblyEnable=false\n\
-         fileReservedTime=12\n\
          transactionTimeOut=1000\n\
          transactionCheckInterval=1000\n\
          transactionCheckMax=5\n\

@@ -14,7 +14,7 @@ use super::catalog::Service;
 use super::process::{Leader, POLL_INTERVAL, until};
 use super::program::{self, Program};
 use super::site::Site;
-use super::{aws, certificate, database, kafka, postgres, probe, progress, rabbitmq, rocketmq};
+use super::{aws, certificate, database, kafka, postgres, probe, progress, rabbitmq, rocketmq, rocketmq4};
 
 /// Maximum wait for a server to exit or for a port to become free.
 const END_LIMIT: Duration = Duration::from_secs(30);
@@ -79,7 +79,7 @@ pub fn up(site: &Site, service: Service) -> Result<UpResult> {
             last_lines(&log_file(site, service), 0)
         );
     }
-    if service.rocketmq_ports(site.port_base).is_some() {
+    if service.is_rocketmq() {
         rocketmq::ensure_disk_space(site)?;
     }
     if let Some(upstream) = service.upstream() {
@@ -96,7 +96,9 @@ pub fn up(site: &Site, service: Service) -> Result<UpResult> {
     if let Some(first) = service.joins() {
         join_cluster(site, service, first, &program)?;
     }
-    if let (Some(leader), Some(_)) = (leader(site, service), service.rocketmq_ports(site.port_base)) {
+    if service.is_rocketmq()
+        && let Some(leader) = leader(site, service)
+    {
         rocketmq::reduce_idle_cpu(site, leader.pid)?;
     }
     progress(&format!(
@@ -271,8 +273,11 @@ fn prepare(site: &Site, service: Service) -> Result<()> {
     if service.is_rabbitmq() {
         rabbitmq::configure(site, service)?;
     }
-    if service.is_rocketmq() {
+    if service.rocketmq_ports(site.port_base).is_some() {
         rocketmq::configure(site, service)?;
+    }
+    if service.rocketmq4_broker_port(site.port_base).is_some() {
+        rocketmq4::configure(site, service)?;
     }
     if service.is_kafka() {
         kafka::configure(site, service)?;
@@ -314,6 +319,7 @@ fn command(site: &Site, service: Service, program: &Program) -> Result<Command> 
         Service::Rocketmq | Service::Rocketmqsync | Service::Rocketmqflush => {
             rocketmq::server(site, service, program)?
         }
+        Service::Rocketmq4 | Service::Rocketmq4b => rocketmq4::server(site, service, program)?,
         Service::Rocketmqproxy => rocketmq::standalone_proxy(site, service, program)?,
         Service::Kafka | Service::Kafka36 | Service::Kafkac1 | Service::Kafkac2 | Service::Kafkac3 => {
             kafka::server(site, service, program)?
@@ -389,10 +395,10 @@ fn end(site: &Site, service: Service) -> Result<()> {
         match service {
             // PostgreSQL waits for its clients after SIGTERM, but not after SIGINT.
             Service::Postgres | Service::PostgresReplica => leader.signal_leader(Signal::INT),
-            // Proxies have no state, and a graceful stop takes half a minute or waits for clients.
-            _ if service.upstream().is_some() => leader.signal_leader(Signal::KILL),
             // Signal both the name server and the broker.
             _ if service.is_rocketmq() => leader.signal_all(Signal::TERM)?,
+            // Proxies have no state, and a graceful stop takes half a minute or waits for clients.
+            _ if service.upstream().is_some() => leader.signal_leader(Signal::KILL),
             _ => leader.signal_leader(Signal::TERM),
         }
         if !until(END_LIMIT, || !leader.is_alive()) {

@@ -6,7 +6,7 @@ use crate::services::catalog::Service;
 const FULL_RUN: &str = "(--full)";
 
 /// The names of servers in a reason, with the services that each name stands for.
-const SERVERS: [(&str, &[Service]); 12] = [
+const SERVERS: [(&str, &[Service]); 13] = [
     ("MySQL", &[Service::Mysql]),
     ("MariaDB", &[Service::Mariadb]),
     ("PostgreSQL", &[Service::Postgres, Service::Pgbouncer]),
@@ -14,6 +14,7 @@ const SERVERS: [(&str, &[Service]); 12] = [
     ("Redis", &[Service::Redis]),
     ("RabbitMQ", &[Service::Rabbitmq4]),
     ("RocketMQ", &[Service::Rocketmq]),
+    ("RocketMQ 4", &[Service::Rocketmq4, Service::Rocketmq4b]),
     ("second RocketMQ proxy", &[Service::Rocketmqproxy]),
     ("Kafka", &[Service::Kafka]),
     ("SQS", &[Service::Sqs]),

@@ -56,7 +56,9 @@ impl Suite {
         let mut services = vec![Service::Mysql, Service::Postgres, Service::Rabbitmq4];
         if self.step == Step::Frameworks {
             services.push(Service::Kafka);
-            services.extend(is_full.then_some(Service::Rocketmq));
+            if is_full {
+                services.extend([Service::Rocketmq, Service::Rocketmq4, Service::Rocketmq4b]);
+            }
         }
         services
     }
