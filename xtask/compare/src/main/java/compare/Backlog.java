@@ -44,8 +44,9 @@ class Backlog {
 
     /** Drains short backlogs of {@code eventsMin} to {@code eventsMax} events. Returns the highest rate. */
     final double warmUp(String title, int eventsMin, int eventsMax) throws Exception {
-        // Debezium comes first, and has to warm its own JVM as well as the servers.
-        int drainsMax = WARM_UP_DRAINS_MAX * (stage.contender() == Contender.DEBEZIUM ? 2 : 1);
+        // These two come first, and have to warm their own JVM as well as the servers.
+        boolean hasColdJvm = stage.contender() == Contender.DEBEZIUM || stage.relay() instanceof RocketMqPollerRelay;
+        int drainsMax = WARM_UP_DRAINS_MAX * (hasColdJvm ? 2 : 1);
         String name = title + ", warm-up: " + Options.name(stage.contender());
         double previous = 0;
         double highest = 0;

@@ -8,7 +8,9 @@ import java.util.function.Consumer;
 interface Broker extends Closeable {
     enum Kind {
         RABBITMQ("rabbitmq4"),
-        KAFKA("kafka");
+        KAFKA("kafka"),
+        /** Only for source tables. */
+        ROCKETMQ("rocketmq");
 
         /** The name of the server in {@code cargo xtask services}. */
         final String service;

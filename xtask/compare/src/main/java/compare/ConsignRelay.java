@@ -40,10 +40,10 @@ final class ConsignRelay implements Relay {
     }
 
     /** Lets {@code consign init} write the config for a {@link SourceTable}, and creates consign's tables. */
-    static ConsignRelay forSourceTable(Path binary, Servers servers, String storeUrl, int kafkaPort, boolean isOrdered)
-            throws Exception {
+    static ConsignRelay forSourceTable(
+            Path binary, Servers servers, String storeUrl, String brokerOption, boolean isOrdered) throws Exception {
         ConsignRelay relay = new ConsignRelay(binary, servers.newFolder());
-        relay.run("init", "--database", storeUrl, "--broker", "kafka://127.0.0.1:" + kafkaPort,
+        relay.run("init", "--database", storeUrl, brokerOption,
                 "--table", SourceTable.NAME, "--topic", SourceTable.TOPIC, "--id-prefix", "orders-", "--yes");
         if (isOrdered) {
             Path config = relay.folder.resolve("consign.toml");

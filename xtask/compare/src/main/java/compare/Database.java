@@ -46,10 +46,14 @@ final class Database implements AutoCloseable {
     }
 
     private Connection connect(String database) throws SQLException {
+        return DriverManager.getConnection(jdbcUrl(database));
+    }
+
+    String jdbcUrl(String database) {
         String url = choose(
                 "jdbc:mysql://127.0.0.1:%d/%s?user=root&sslMode=DISABLED&useServerPrepStmts=true",
                 "jdbc:postgresql://127.0.0.1:%d/%s?user=postgres&sslmode=disable&stringtype=unspecified");
-        return DriverManager.getConnection(url.formatted(server.port(), database));
+        return url.formatted(server.port(), database);
     }
 
     String consignUrl(int port) {

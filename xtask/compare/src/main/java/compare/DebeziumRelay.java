@@ -1,10 +1,7 @@
 package compare;
 
-import java.io.BufferedReader;
 import java.io.IOException;
 import java.io.Writer;
-import java.lang.ProcessBuilder.Redirect;
-import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
@@ -17,9 +14,7 @@ final class DebeziumRelay implements Relay, AutoCloseable {
     private static final List<String> POSITION_FILES = List.of("offsets", "history");
 
     private final Path folder;
-    private final Process jvm;
-    private final Writer commands;
-    private final BufferedReader replies;
+    private final Jvm jvm;
     private final Properties settings = new Properties();
     private Database database;
 
@@ -35,21 +30,8 @@ final class DebeziumRelay implements Relay, AutoCloseable {
                 "tombstones.on.delete", "false",
                 "transforms", "outbox",
                 "transforms.outbox.type", "io.debezium.transforms.outbox.EventRouter"));
-        // The parallel collector needs less CPU time than the default one, and the limit keeps the heap small.
-        jvm = Servers.spawn(new ProcessBuilder(
-                Path.of(System.getProperty("java.home"), "bin", "java").toString(),
-                "-XX:+UseParallelGC",
-                "-Xmx512m",
-                "-XX:-UseDynamicNumberOfCompilerThreads",
-                "-Dorg.slf4j.simpleLogger.defaultLogLevel=error",
-                "-cp",
-                System.getProperty("java.class.path"),
-                DebeziumEngineMain.class.getName(),
-                broker.name(),
-                String.valueOf(servers.get(broker.service).port()))
-                .redirectError(Redirect.INHERIT));
-        commands = jvm.outputWriter(StandardCharsets.UTF_8);
-        replies = jvm.inputReader(StandardCharsets.UTF_8);
+        String port = String.valueOf(servers.get(broker.service).port());
+        jvm = new Jvm("Debezium", DebeziumEngineMain.class, broker.name(), port);
     }
 
     /** Selects the database and the tables for the following calls. */
@@ -110,14 +92,12 @@ final class DebeziumRelay implements Relay, AutoCloseable {
         try (Writer writer = Files.newBufferedWriter(file)) {
             settings.store(writer, null);
         }
-        send(file.toString());
+        jvm.send(file.toString());
     }
 
     @Override
     public void stop() throws Exception {
-        send("stop");
-        Wait.until("Debezium to stop", () -> process().isAlive() && replies.ready());
-        replies.readLine();
+        jvm.stop();
     }
 
     @Override
@@ -128,16 +108,11 @@ final class DebeziumRelay implements Relay, AutoCloseable {
 
     @Override
     public ProcessHandle process() {
-        return Relay.alive("Debezium", jvm);
-    }
-
-    private void send(String line) throws IOException {
-        commands.write(line + "\n");
-        commands.flush();
+        return jvm.process();
     }
 
     @Override
     public void close() {
-        jvm.destroyForcibly();
+        jvm.kill();
     }
 }

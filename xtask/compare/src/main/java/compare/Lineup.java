@@ -18,6 +18,7 @@ final class Lineup implements Closeable {
     private final Broker broker;
     private final Map<Contender, Stage> stages = new EnumMap<>(Contender.class);
     private DebeziumRelay debezium;
+    private Jvm rocketMqPoller;
     private Broker sourceTopic;
 
     Lineup(Options options, Servers servers, Database.Kind databaseKind, Broker.Kind brokerKind) throws Exception {
@@ -25,9 +26,11 @@ final class Lineup implements Closeable {
         this.servers = servers;
         this.databaseKind = databaseKind;
         this.brokerKind = brokerKind;
-        broker = brokerKind == Broker.Kind.KAFKA
-                ? new KafkaTopics(brokerPort(), List.of(Broker.DESTINATION))
-                : new QuorumQueue(brokerPort());
+        broker = switch (brokerKind) {
+            case RABBITMQ -> new QuorumQueue(brokerPort());
+            case KAFKA -> new KafkaTopics(brokerPort(), List.of(Broker.DESTINATION));
+            case ROCKETMQ -> new RocketMqTopic(brokerPort());
+        };
         broker.reset();
     }
 
@@ -63,6 +66,9 @@ final class Lineup implements Closeable {
     }
 
     private Broker sourceTopic() throws Exception {
+        if (brokerKind == Broker.Kind.ROCKETMQ) {
+            return broker;
+        }
         if (sourceTopic == null) {
             sourceTopic = new KafkaTopics(brokerPort(), List.of(SourceTable.TOPIC), SourceTable.PARTITIONS);
             sourceTopic.reset();
@@ -72,12 +78,16 @@ final class Lineup implements Closeable {
 
     /** Returns null for the contender without an outbox. */
     private Relay relay(Contender contender, Database database) throws Exception {
+        if (contender.isPoller()) {
+            return poller(database);
+        }
         if (contender.hasSourceTable()) {
             String url = database.consignUrl(databasePort());
             boolean isOrdered = contender.mode == Mode.SOURCE_ORDERED;
-            return contender.isPoller()
-                    ? new PollerRelay(url, brokerPort())
-                    : ConsignRelay.forSourceTable(binary(contender), servers, url, brokerPort(), isOrdered);
+            String brokerOption = brokerKind == Broker.Kind.KAFKA
+                    ? "--broker=kafka://127.0.0.1:" + brokerPort()
+                    : "--name-server=" + RocketMqTopic.nameServer(brokerPort());
+            return ConsignRelay.forSourceTable(binary(contender), servers, url, brokerOption, isOrdered);
         }
         if (contender.mode == null) {
             return contender.isDebezium() ? debezium() : null;
@@ -87,6 +97,16 @@ final class Lineup implements Closeable {
             consign.adopt();
         }
         return consign;
+    }
+
+    private Relay poller(Database database) throws Exception {
+        if (brokerKind == Broker.Kind.KAFKA) {
+            return new PollerRelay(database.consignUrl(databasePort()), brokerPort());
+        }
+        if (rocketMqPoller == null) {
+            rocketMqPoller = new Jvm("the poller", RocketMqPollerMain.class, RocketMqTopic.nameServer(brokerPort()));
+        }
+        return new RocketMqPollerRelay(rocketMqPoller, database.jdbcUrl(database.name));
     }
 
     private Path binary(Contender contender) {
@@ -122,6 +142,9 @@ final class Lineup implements Closeable {
     public void close() throws IOException {
         if (debezium != null) {
             debezium.close();
+        }
+        if (rocketMqPoller != null) {
+            rocketMqPoller.kill();
         }
         if (sourceTopic != null) {
             sourceTopic.close();

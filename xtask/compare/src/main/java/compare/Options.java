@@ -94,7 +94,8 @@ record Options(
         }
         List<Database.Kind> databases = take(only, Database.Kind.values(), List.of(Database.Kind.values()));
         Broker.Kind[] knownBrokers = wire ? new Broker.Kind[] {Broker.Kind.KAFKA} : Broker.Kind.values();
-        List<Broker.Kind> brokers = take(only, knownBrokers, List.of(knownBrokers));
+        List<Broker.Kind> brokers =
+                take(only, knownBrokers, Arrays.stream(knownBrokers).filter(it -> it != Broker.Kind.ROCKETMQ).toList());
         List<Workload> workloads = List.of();
         List<Mode> modes = List.of();
         boolean bulk = false;
@@ -115,11 +116,17 @@ record Options(
             }
             brokers = List.of(Broker.Kind.RABBITMQ);
         }
-        if (!wire && modes.stream().allMatch(Mode::hasSourceTable)) {
-            if (!brokers.contains(Broker.Kind.KAFKA)) {
-                throw new IllegalArgumentException("the modes of source tables need the broker kafka");
+        if (brokers.contains(Broker.Kind.ROCKETMQ)) {
+            modes = modes.stream().filter(Mode::hasSourceTable).toList();
+            if (modes.isEmpty()) {
+                throw new IllegalArgumentException("the broker rocketmq needs the mode source_table or source_ordered");
             }
-            brokers = List.of(Broker.Kind.KAFKA);
+        }
+        if (!wire && modes.stream().allMatch(Mode::hasSourceTable)) {
+            brokers = brokers.stream().filter(it -> it != Broker.Kind.RABBITMQ).toList();
+            if (brokers.isEmpty()) {
+                throw new IllegalArgumentException("the modes of source tables need the broker kafka or rocketmq");
+            }
             // These modes are compared with the poller.
             debezium = false;
         }
@@ -157,7 +164,7 @@ record Options(
     private boolean fits(Contender contender, Workload workload, Broker.Kind broker) {
         boolean hasWorkload =
                 workload == Workload.BACKLOG || workload == Workload.GROWTH && contender.mode == Mode.SOURCE_TABLE;
-        return hasWorkload && broker == Broker.Kind.KAFKA && keys.orElse(contender.keys) == contender.keys;
+        return hasWorkload && broker != Broker.Kind.RABBITMQ && keys.orElse(contender.keys) == contender.keys;
     }
 
     /** Returns the name of a constant on the command line and in the results. */

@@ -68,7 +68,7 @@ final class Pair {
         Contender firstPoller = contenders(workload).stream().filter(Contender::isPoller).findFirst().orElse(null);
         for (Contender contender : contenders(workload)) {
             Backlog backlog = newBacklog(contender, payloadBytes, contender == Contender.DEBEZIUM_BULK);
-            // The contenders with a source table have no JVM, so one of them warms up the broker for all.
+            // With a source table, one poller warms up the broker for all, and the JVM that RocketMQ's pollers share.
             Contender sizedBy = contender.hasSourceTable() ? firstPoller : contender;
             if (contender == sizedBy) {
                 warmUp(workload, backlog);
@@ -191,7 +191,7 @@ final class Pair {
 
     private void warmUp(Workload workload, Backlog backlog) throws Exception {
         // The first backlog must outlast a few batches of the fastest relay.
-        int eventsMin = result.broker() == Broker.Kind.KAFKA && workload != Workload.LARGE ? 30_000 : 10_000;
+        int eventsMin = result.broker() != Broker.Kind.RABBITMQ && workload != Workload.LARGE ? 30_000 : 10_000;
         double rate = backlog.warmUp(title(workload), eventsMin, options.events().orElse(Integer.MAX_VALUE));
         warmRates.put(backlog.stage.contender(), rate);
     }

@@ -145,8 +145,9 @@ final class Report {
                         .formatted(options.debeziumPollMillis()),
                 "consign needs neither MySQL's binary log nor wal_level = logical, but pays for both here.",
                 "Others: the share of the machine that the kernel and other processes took."));
-        if (options.brokers().contains(Broker.Kind.KAFKA)
-                && options.contenders(Workload.BACKLOG, Broker.Kind.KAFKA).stream().anyMatch(Contender::isPoller)) {
+        if (options.brokers().stream()
+                .flatMap(broker -> options.contenders(Workload.BACKLOG, broker).stream())
+                .anyMatch(Contender::isPoller)) {
             notes.add("Source tables: a backlog ends after at most %d s. The poller has the same backlog and keys."
                     .formatted(options.limitSeconds()));
             notes.add("Out of order: events that first arrived after a later one of their key, in the worst round.");

@@ -20,7 +20,7 @@ import java.util.stream.Stream;
 final class Servers {
     record Server(long pid, int port, String version) {}
 
-    private static final List<String> ALL = List.of("mysql", "postgres", "rabbitmq4", "kafka");
+    private static final List<String> ALL = List.of("mysql", "postgres", "rabbitmq4", "kafka", "rocketmq");
     private static final Path FOLDER = Path.of(System.getenv("CONSIGN_SERVICES_DIR"), "relays");
     private static volatile boolean stopping;
 
@@ -36,6 +36,7 @@ final class Servers {
         // A comparison that was killed with SIGKILL has left its servers running.
         remove();
         Files.createDirectories(FOLDER);
+        System.setProperty(Jvm.ROCKETMQ_LOGS, FOLDER.toString());
         xtask(List.of("up"), names);
         Servers servers = new Servers();
         for (JsonNode row : new ObjectMapper().readTree(xtask(List.of("status", "--json"), names))) {

@@ -9,7 +9,7 @@ import java.util.stream.Stream;
 /**
  * CPU time in microseconds, from /proc. A server includes its child processes.
  *
- * <p>The time of the JIT compilers of Debezium and Kafka is counted apart, because it ends in a JVM that has
+ * <p>The time of the JIT compilers of relays and brokers is counted apart, because it ends in a JVM that has
  * run for long enough. {@code others} is the time of everything but these processes and the harness.
  */
 record Usage(long nanos, double database, double broker, double relay, double compilers, double others) {
@@ -93,7 +93,7 @@ record Usage(long nanos, double database, double broker, double relay, double co
                 try {
                     sum += Files.readString(thread.resolve("comm")).contains("CompilerThre") ? threadMicros(thread) : 0;
                 } catch (IOException exited) {
-                    // Not a compiler: both JVMs run with a fixed set of compiler threads.
+                    // Not a compiler: the JVMs run with a fixed set of compiler threads.
                 }
             }
         }
