@@ -49,6 +49,7 @@ pub fn configure(site: &Site, service: Service) -> Result<()> {
     let data = site.data(service);
     let name_server = Service::Rocketmq4.port(site.port_base);
     // Topics are created automatically, as by default, so that a test can show that consign creates none.
+    // This series has no timer, but reports the unknown key `timerWheelEnable` among its settings.
     let broker = format!(
         "brokerClusterName=DefaultCluster\n\
          brokerName={name}\n\
@@ -58,6 +59,7 @@ pub fn configure(site: &Site, service: Service) -> Result<()> {
          namesrvAddr=127.0.0.1:{name_server}\n\
          storePathRootDir={folder}/store\n\
          autoCreateTopicEnable=true\n\
+         timerWheelEnable=true\n\
          {SMALL_STORE}\
          sendMessageThreadPoolNums=2\n\
          waitTimeMillsInSendQueue=10000\n\

@@ -4,12 +4,14 @@
 //! These tests need exclusive use of the MySQL, PostgreSQL, RabbitMQ 4, RocketMQ and Redis servers that
 //! `cargo xtask services` runs. `cargo xtask test` arranges that. To run them alone with `--ignored`, export `CONSIGN_XTASK`
 //! (the path of the xtask binary), `CONSIGN_TEST_MYSQL_URL`, `CONSIGN_TEST_RABBITMQ4_URL`,
-//! `CONSIGN_TEST_POSTGRES_URL`, `CONSIGN_TEST_ROCKETMQ_URL` and `CONSIGN_TEST_REDIS_URL`.
+//! `CONSIGN_TEST_POSTGRES_URL`, `CONSIGN_TEST_ROCKETMQ_URL`, `CONSIGN_TEST_ROCKETMQ4_NAMESRV` and
+//! `CONSIGN_TEST_REDIS_URL`.
 
 #[path = "../chain/harness.rs"]
 mod harness;
 mod inbox;
 mod rocketmq;
+mod rocketmq4;
 mod rocketmq_settings;
 mod servers;
 mod standby;

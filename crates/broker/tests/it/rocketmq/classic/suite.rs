@@ -23,6 +23,12 @@ use crate::events::{accepting, freeze, interrupt, route};
 pub const RELEASE_5: &str = "CONSIGN_TEST_ROCKETMQ_NAMESRV";
 
 consign_conformance::publishing_suite!(on_5, Classic, RELEASE_5, ignore = "needs RocketMQ");
+consign_conformance::publishing_suite!(
+    on_4,
+    Classic,
+    "CONSIGN_TEST_ROCKETMQ4_NAMESRV",
+    ignore = "needs RocketMQ 4 (--full)"
+);
 
 pub(super) struct Classic {
     admin: Admin,
