@@ -29,9 +29,11 @@ pub use crate::outbox::idle::{WatchedTable, quiet_since, record_activity, watch_
 pub use crate::outbox::ordered::scheduled::{ScheduledBlocker, find_scheduled_blockers};
 pub use crate::outbox::resend::{read_as_published, read_sequences};
 pub use crate::outbox::sent_index::{SentIndex, SentRow};
+pub use crate::outbox::source::filter::{RowFilter, row_filters};
 pub use crate::outbox::source::latest::{LatestEvents, LatestRow, latest_events};
 pub use crate::outbox::source::listing::source_statements;
 pub use crate::outbox::source::state::count_due_rows;
+pub use crate::outbox::source::survey::filtered_value_counts;
 pub use crate::outbox::source::trace::has_ignored_row;
 pub use crate::outbox::source::{foreign_marks, take_marking_failure, waiting_rows};
 pub use crate::outbox::status::find_unreadable_rows;

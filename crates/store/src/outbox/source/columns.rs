@@ -23,7 +23,7 @@ const RESERVED: [&str; 8] = [
 
 /// The actual definition of every column that the settings name.
 #[derive(Debug)]
-pub(super) struct Columns(BTreeMap<Identifier, Column>);
+pub(super) struct Columns(pub(super) BTreeMap<Identifier, Column>);
 
 /// Builds the error for an unusable table. `problem` completes a sentence whose subject is the table.
 pub(super) fn unfit(table: &SourceTable, problem: impl std::fmt::Display) -> StoreError {

@@ -9,6 +9,7 @@
 
 use super::columns::{Columns, is_binary_uuid};
 use super::expression::SqlExpression;
+use super::filter::{RowFilter, row_filters};
 use super::key::ID_PARTS;
 use super::row::{Field, Origin};
 use super::table::{ColumnValue, ID_COLUMNS_MAX, SourceTable, TypeSource};
@@ -98,6 +99,7 @@ impl Fragments<'_> {
             ("latest_first", join(by_age.map(|name| format!("{} DESC", qualified(name))), ", ")),
             ("is_pending", self.has_values(&table.pending, qualified, "TRUE")),
             ("index_condition", self.has_values(&table.pending, unqualified, "TRUE")),
+            ("passes_filters", self.passes(&row_filters(table))),
             ("is_ignored", self.is_ignored()),
             ("is_sent", self.is_marked(table.sent_values())),
             ("has_failed_values", self.is_marked(&table.failed)),
@@ -331,13 +333,14 @@ impl Fragments<'_> {
         all(values.iter().filter_map(has_written), "FALSE")
     }
 
-    /// Whether a row has the ignored values, or is held back by an accepted column that the relay does not write.
+    pub(super) fn passes(&self, filters: &[RowFilter]) -> String {
+        self.has_values(filters, qualified, "TRUE")
+    }
+
+    /// Whether a row has the ignored values, or a filter excludes it.
     fn is_ignored(&self) -> String {
         let table = self.table;
-        let is_written = |name| table.sent_values().iter().chain(&table.failed).any(|(it, _)| it == name);
-        let filters =
-            table.pending.iter().filter(|(name, _)| table.accepted.contains(name) && !is_written(name));
-        let passes = all(filters.map(|(name, values)| self.has_value(name, values, qualified)), "TRUE");
+        let passes = self.passes(&row_filters(table));
         format!("({} OR NOT COALESCE({passes}, FALSE))", self.has_values(&table.ignored, qualified, "FALSE"))
     }
 

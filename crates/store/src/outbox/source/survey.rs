@@ -5,6 +5,7 @@ use consign_core::event::Event;
 use consign_core::ports::StoreError;
 use futures_util::FutureExt;
 
+use super::filter::{self, RowFilter};
 use super::layout::Layout;
 use super::state::{Intake, StrandedRows};
 use super::table::SourceTable;
@@ -49,6 +50,27 @@ fn in_time<T>(result: Result<T, StoreError>) -> Result<Option<T>, StoreError> {
         Err(StoreError::Contended(_)) => Ok(None),
         result => result.map(Some),
     }
+}
+
+/// Like [`Database::value_counts`], for the rows that pass `filters`. Counts any rows if the database does not find
+/// those in time.
+pub async fn filtered_value_counts(
+    database: &Database,
+    table: &Identifier,
+    columns: &[&Column],
+    presence: &[&Column],
+    depth: u64,
+    filters: &[RowFilter],
+) -> Result<ValueCounts, StoreError> {
+    if !filters.is_empty() {
+        let condition = filter::condition(database, table, filters).await?;
+        if let Some(counts) =
+            in_time(database.value_counts_where(table, columns, presence, depth, &condition).await)?
+        {
+            return Ok(counts);
+        }
+    }
+    database.value_counts(table, columns, presence, depth).await
 }
 
 impl Database {
@@ -101,6 +123,17 @@ impl Database {
         presence: &[&Column],
         depth: u64,
     ) -> Result<ValueCounts, StoreError> {
+        self.value_counts_where(table, columns, presence, depth, "TRUE").await
+    }
+
+    async fn value_counts_where(
+        &self,
+        table: &Identifier,
+        columns: &[&Column],
+        presence: &[&Column],
+        depth: u64,
+        condition: &str,
+    ) -> Result<ValueCounts, StoreError> {
         let name = |column: &Column| {
             Identifier::column(&column.name).map_err(|it| StoreError::Schema(it.to_string()))
         };
@@ -119,6 +152,7 @@ impl Database {
         let aliased: Vec<String> =
             values.iter().zip(&aliases).map(|(value, alias)| format!("{value} AS {alias}")).collect();
         let mut names = Names::from([("append_only_table", table.clone())]);
+        names.define("passes_filters", condition.to_owned());
         names.define("value_aliases", aliases.join(", "));
         names.define("value_columns", aliased.join(", "));
         let text = Sql::new(self.dialect(), sql::SOURCE_VALUES, &names, &TableShape::default());

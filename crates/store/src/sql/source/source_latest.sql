@@ -4,6 +4,6 @@
 -- Index: one on the sort columns, backwards. Without it the table is sorted, and after a timeout any rows are taken `unsorted`.
 SELECT @source_id AS event_id, @kind_columns
 FROM "append_only_table" AS @source
-WHERE @usable_id(@id_value)
+WHERE @usable_id(@id_value) AND @passes_filters
 -- ? !unsorted: ORDER BY @latest_first
 LIMIT :limit;

@@ -5,7 +5,7 @@
 --   @aggregate_type, @aggregate_id, @event_type and @sequence are columns, or NULL.
 --   @stored_payload is NULL if an SQL expression computes the payload, and @expressions_hash identifies all expressions.
 --   @kind_columns and @latest_first serve the preview.
---   @is_listed, @is_pending, @is_sent, @has_failed_values and @is_ignored are conditions.
+--   @is_listed, @is_pending, @is_sent, @has_failed_values, @passes_filters and @is_ignored are conditions.
 --   @set_sent, @set_failed and @set_retrying are assignments.
 --   @sort_columns, @cursor_values, @is_after_expanded, @is_page_row and the two that begin with `page` belong to a pass.
 --   @index_columns, @deciding_columns and @index_condition describe the index of the pending rows.
