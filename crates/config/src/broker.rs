@@ -411,12 +411,17 @@ pub trait BrokerConfig: Send + Sync + 'static {
     }
 }
 
-/// What `consign preview` and a repair need from each type. It is not part of [`BrokerConfig`],
+/// What `consign preview`, `doctor` and a repair need from each type. It is not part of [`BrokerConfig`],
 /// because that trait is API.
 pub(crate) trait Preview: Sync {
     /// Builds the message that the relay would publish with this route key, or says why it could not. Does not
     /// connect.
     fn preview(&self, at: At<'_>, event: &Event, key: &str) -> Result<WireMessage, String>;
+
+    /// Returns a check of the queue or topic that a route key names, unless the destination declares it.
+    fn probe_for(&self, _key: &str) -> anyhow::Result<Option<TargetProbe>> {
+        Ok(None)
+    }
 
     /// Returns whether the type implements `resend_to_queue`.
     fn can_address_queue(&self) -> bool {
@@ -437,6 +442,16 @@ pub(crate) trait Preview: Sync {
     fn last_records<'a>(&'a self, _topic: &'a str, _count: u16) -> Work<'a, Option<Vec<Message>>> {
         Box::pin(async { Ok(None) })
     }
+}
+
+/// Finds out whether one queue or topic exists.
+pub(crate) struct TargetProbe {
+    /// A client whose topology has only that object.
+    pub admin: Box<dyn BrokerAdmin>,
+    /// `queue` or `topic`.
+    pub noun: &'static str,
+    /// The code of the finding with which the client reports that the object does not exist.
+    pub missing_code: &'static str,
 }
 
 /// Lets the list treat boxed and unboxed configs alike.

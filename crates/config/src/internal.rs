@@ -20,6 +20,7 @@ pub use crate::parts::store::schema::MigrationPlan;
 pub use crate::parts::store::servers::{DASHBOARD_CONNECTIONS, login_key};
 pub use crate::parts::store::{for_each_outbox, outboxes_by_database};
 pub use crate::reference::key_paths;
+pub use crate::topology::publish_path::{check_publish_paths, is_unreachable};
 use crate::{Config, ConfigArguments, ConfigError, Environment};
 
 /// From this number of outboxes on, they are polled together, and commands and pages show only the worst.

@@ -8,6 +8,8 @@ use consign_core::route::DestinationName;
 
 use crate::{At, Config};
 
+pub(crate) mod publish_path;
+
 /// Checks of a RabbitMQ destination that need no connection to the broker.
 pub mod rabbitmq {
     pub use crate::broker::rabbitmq::{errors, timeout_in_milliseconds};

@@ -7,7 +7,7 @@ use consign_config::internal::{
     self, MANY_OUTBOXES, OutboxFinding, for_each_outbox, has_shards, open_store_for_outboxes,
 };
 use consign_config::parts::Store;
-use consign_config::{Config, topology};
+use consign_config::Config;
 use consign_core::finding::{Finding, Severity};
 use consign_store::diagnostic::counted;
 
@@ -60,7 +60,7 @@ pub async fn findings_by_outbox(
             "start the database, or correct [store] url and its secret",
         ))),
     }
-    findings.extend(topology::check(config).await?.into_iter().map(general));
+    findings.extend(internal::check_publish_paths(config).await?.into_iter().map(general));
     findings.extend(growth::queue_findings(config).await.into_iter().map(general));
     findings.extend(growth::dead_queue_findings(config).await.into_iter().map(general));
     // Drop the "fine" finding of a provider that accepts connections but fails requests.

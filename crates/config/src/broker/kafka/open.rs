@@ -3,7 +3,7 @@
 use consign::adapters::AnyBroker;
 use consign_broker::admin::{BrokerAdmin, Inspector};
 use consign_broker::internal::{WireMessage, last_records, preview_kafka, topic_size_limits};
-use consign_broker::kafka::{Admin, Administration, DestinationOptions, Group, Topology};
+use consign_broker::kafka::{Admin, Administration, DestinationOptions, Group, Topic, Topology};
 use consign_core::delivery::Message;
 use consign_core::event::Event;
 use consign_core::finding::{Finding, Severity};
@@ -13,7 +13,7 @@ use consign_store::AppendOnlyTable;
 use consign_store::introspection::Column;
 
 use super::{KafkaConfig, debezium, routes};
-use crate::broker::{At, BrokerConfig, Destinations, NeededSetting, Preview, Target, Work};
+use crate::broker::{At, BrokerConfig, Destinations, NeededSetting, Preview, Target, TargetProbe, Work};
 use crate::checker::Checker;
 
 impl KafkaConfig {
@@ -80,6 +80,17 @@ impl Preview for KafkaConfig {
 
     fn last_records<'a>(&'a self, topic: &'a str, count: u16) -> Work<'a, Option<Vec<Message>>> {
         Box::pin(async move { Ok(Some(last_records(&self.admin()?, topic, count).await?)) })
+    }
+
+    fn probe_for(&self, key: &str) -> anyhow::Result<Option<TargetProbe>> {
+        if self.topic(key).is_some() {
+            return Ok(None);
+        }
+        let admin = Administration::new(
+            self.admin()?,
+            Topology { topics: vec![Topic::new(key, 1, 1)], groups: Vec::new() },
+        );
+        Ok(Some(TargetProbe { admin: Box::new(admin), noun: "topic", missing_code: "topic-missing" }))
     }
 }
 

@@ -3,14 +3,16 @@
 use consign::adapters::AnyBroker;
 use consign_broker::admin::{BrokerAdmin, Inspector};
 use consign_broker::internal::{ResendFailure, WireMessage, preview_rabbitmq, resend_to_rabbitmq};
-use consign_broker::rabbitmq::{Administration, ConnectOptions, DestinationOptions, QueueKind, Topology};
+use consign_broker::rabbitmq::{
+    Administration, ConnectOptions, DestinationOptions, Queue, QueueKind, Topology,
+};
 use consign_core::event::Event;
 use consign_core::finding::Finding;
 
 use super::{
     RabbitMqConfig, connect_options, dead_letters, errors, order, reach, timeout_in_milliseconds, topology,
 };
-use crate::broker::{At, BrokerConfig, Preview, Reach, Reader, Work};
+use crate::broker::{At, BrokerConfig, Preview, Reach, Reader, TargetProbe, Work};
 use crate::checker::Checker;
 use crate::scratch::description::Scratch;
 
@@ -49,6 +51,18 @@ impl Preview for RabbitMqConfig {
         Box::pin(async move {
             resend_to_rabbitmq(&self.destination_options(at)?, self.lean_properties, queue, events).await
         })
+    }
+
+    fn probe_for(&self, key: &str) -> anyhow::Result<Option<TargetProbe>> {
+        // AMQP does not report the bindings of an exchange.
+        if self.exchange().is_some() || self.queue_names().contains(&key) {
+            return Ok(None);
+        }
+        let mut queue = Queue::durable(key, QueueKind::Quorum);
+        queue.external = true;
+        let admin =
+            Administration::new(self.connect()?, Topology { exchanges: Vec::new(), queues: vec![queue] });
+        Ok(Some(TargetProbe { admin: Box::new(admin), noun: "queue", missing_code: "queue-missing" }))
     }
 }
 

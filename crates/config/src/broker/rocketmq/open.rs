@@ -7,7 +7,7 @@ use consign_broker::internal::{
     ClassicConnector, KeyPlacement, PublishPath, WireMessage, preview_classic, preview_rocketmq,
     with_publish_path,
 };
-use consign_broker::rocketmq::{Administration, DestinationOptions, Filter, Topology};
+use consign_broker::rocketmq::{Administration, DestinationOptions, Filter, Topic, TopicKind, Topology};
 use consign_core::event::Event;
 use consign_core::finding::Finding;
 use consign_core::relay::Order;
@@ -16,7 +16,7 @@ use consign_core::route::{DestinationName, Route};
 use super::classic::NEEDS_PROXY;
 use super::connect::{admin, connect_options, destination_options, order_lost, source_options, topology};
 use super::{GroupConfig, RocketMqConfig, cluster, consumer};
-use crate::broker::{At, BrokerConfig, Destinations, Preview, Reach, Reader, Target, Work};
+use crate::broker::{At, BrokerConfig, Destinations, Preview, Reach, Reader, Target, TargetProbe, Work};
 use crate::checker::Checker;
 
 impl RocketMqConfig {
@@ -48,6 +48,15 @@ impl Preview for RocketMqConfig {
     fn preview(&self, at: At<'_>, event: &Event, key: &str) -> Result<WireMessage, String> {
         let preview = if self.is_classic() { preview_classic } else { preview_rocketmq };
         preview(&self.destination_options(at).map_err(|error| error.to_string())?, event, key)
+    }
+
+    fn probe_for(&self, key: &str) -> anyhow::Result<Option<TargetProbe>> {
+        if self.topic(key).is_some() {
+            return Ok(None);
+        }
+        let topics = vec![Topic { name: key.into(), kind: TopicKind::Normal, queues: 1 }];
+        let admin = Administration::new(admin(self)?, Topology { topics, ..Topology::default() });
+        Ok(Some(TargetProbe { admin: Box::new(admin), noun: "topic", missing_code: "topic-not-routed" }))
     }
 }
 

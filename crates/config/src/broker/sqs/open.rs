@@ -12,7 +12,7 @@ use consign_core::route::{DestinationName, Route, RouteTable, Rule, Template};
 
 use super::AwsConfig;
 use crate::TlsFiles;
-use crate::broker::{At, BrokerConfig, Destinations, Preview, Reach, Target, Work};
+use crate::broker::{At, BrokerConfig, Destinations, Preview, Reach, Target, TargetProbe, Work};
 use crate::checker::Checker;
 use crate::scratch::description::Scratch;
 
@@ -67,6 +67,29 @@ fn needs_subscriber(routes: &RouteTable, destination: &DestinationName, topic: &
 impl Preview for AwsConfig {
     fn preview(&self, at: At<'_>, event: &Event, key: &str) -> Result<WireMessage, String> {
         preview_aws(&self.broker, &at.sender(), event, key)
+    }
+
+    fn probe_for(&self, key: &str) -> anyhow::Result<Option<TargetProbe>> {
+        if self.broker.route_keys().contains(&key) {
+            return Ok(None);
+        }
+        let service = self.broker.connect.service;
+        let mut broker = aws::AwsBroker::new(self.broker.connect.clone());
+        let missing_code = match service {
+            Service::Sqs => {
+                broker.queues.push(aws::Queue::new(key));
+                "queue-missing"
+            }
+            Service::Sns => {
+                broker.topics.push(key.into());
+                "topic-missing"
+            }
+        };
+        Ok(Some(TargetProbe {
+            admin: Box::new(Administration::new(broker)),
+            noun: service.noun(),
+            missing_code,
+        }))
     }
 }
 

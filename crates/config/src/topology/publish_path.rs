@@ -1,0 +1,93 @@
+//! Tests the path on which a relay publishes, for `doctor` and `init`. It publishes no message.
+
+use std::collections::BTreeMap;
+
+use consign_core::finding::{Finding, Severity};
+
+use crate::broker::TargetProbe;
+use crate::{At, Config};
+
+/// The most undeclared queues or topics of one destination that are looked up. Each needs a connection.
+const PROBES_MAX: usize = 20;
+
+/// Connects to each destination over the protocol that publishes, compares its topology with the config, and looks up
+/// the other queues and topics that routes name.
+pub async fn check_publish_paths(config: &Config) -> anyhow::Result<Vec<Finding>> {
+    let mut all = Vec::new();
+    for name in config.destinations.keys() {
+        let mut findings = super::check_destination(config, name).await?;
+        // The check of a destination that declares nothing may have sent no request.
+        if findings.is_empty()
+            && let Some(reason) = super::unreachable(config, name).await
+        {
+            let fix = format!("check the network, the credentials, and url in [destination.{name}]");
+            findings.push(Finding::error("broker-unreachable", format!("destination {name}"), reason, fix));
+        }
+        if !findings.iter().any(is_unreachable) {
+            findings.extend(find_missing_targets(At { config, name }).await?);
+        }
+        all.extend(findings);
+    }
+    Ok(all)
+}
+
+/// Returns whether the finding shows that no request gets through to a broker.
+pub fn is_unreachable(finding: &Finding) -> bool {
+    finding.severity == Severity::Error && ["broker-unreachable", "broker-address"].contains(&finding.code)
+}
+
+async fn find_missing_targets(at: At<'_>) -> anyhow::Result<Vec<Finding>> {
+    let At { config, name } = at;
+    let destination = config.destinations[name].previewer();
+    let mut probes = Vec::new();
+    for (key, severity) in known_keys(at) {
+        probes.extend(destination.probe_for(&key)?.map(|probe| (key, severity, probe)));
+    }
+    probes.truncate(PROBES_MAX);
+    let mut findings = Vec::new();
+    for (key, severity, TargetProbe { admin, noun, missing_code }) in probes {
+        let found = admin.check_topology(name).await?;
+        if let Some(failure) = found.iter().find(|finding| is_unreachable(finding)) {
+            findings.push(failure.clone());
+            break;
+        }
+        if found.iter().any(|finding| finding.code == missing_code) {
+            let finding = Finding::error(
+                "route-target-missing",
+                format!("destination {name}, {noun} {key:?}"),
+                format!(
+                    "a route leads to this {noun}, which does not exist, so its events wait in the outbox"
+                ),
+                format!(
+                    "correct the route's key, or add the {noun} to [destination.{name}] and run `consign topology apply`"
+                ),
+            );
+            findings.push(Finding { severity, ..finding });
+        }
+    }
+    Ok(findings)
+}
+
+/// Returns the route keys that follow from the config alone, each with the severity of a missing target.
+fn known_keys(At { config, name }: At<'_>) -> BTreeMap<String, Severity> {
+    let mut sources = config.outboxes.iter().filter_map(|outbox| outbox.append_only.as_ref());
+    let mut keys = BTreeMap::new();
+    // A row's own key replaces the route's.
+    if sources.any(|table| table.route_key.is_some() || table.expression("route_key").is_some()) {
+        return keys;
+    }
+    let rules = config.routes.rules().iter();
+    for rule in
+        rules.filter(|rule| rule.destination == *name && !config.routes.has_optional_subscribers(rule))
+    {
+        let template = rule.key.to_string();
+        let key = template.replace("{event_type}", &rule.event_type);
+        if !template.contains('{') {
+            keys.insert(key, Severity::Error);
+        } else if rule.prefix().is_none() && !key.contains('{') {
+            // This may be the default key of a route whose events all have their own.
+            keys.entry(key).or_insert(Severity::Warning);
+        }
+    }
+    keys
+}
