@@ -3,7 +3,7 @@
 //! `draft` collects the text and asks questions. `table` chooses the outbox. `source` describes an
 //! application's own table, and `columns` and `statuses` map one that consign may change. `schema` offers a
 //! separate schema, and `broker` writes the destination: a new one, or with `poller` the one that is in use. `push`
-//! writes a consumer instead. `production` adds the settings of a new outbox.
+//! writes a consumer instead. `rocketmq` has the keys of that broker, and `production` adds the settings of a new outbox.
 
 mod broker;
 mod columns;
@@ -11,6 +11,7 @@ mod draft;
 mod poller;
 mod production;
 mod push;
+mod rocketmq;
 mod schema;
 mod source;
 mod statuses;
@@ -41,6 +42,7 @@ use draft::{Draft, Usage};
     consign init --database sqlite:shop.db --broker embedded:queues.db --yes\n  \
     consign init --table outbox --queue orders --yes\n  \
     consign init --table outbox --topic orders --route PaymentFailed=payments\n  \
+    consign init --table local_message --name-server 127.0.0.1:9876 --topic orders --yes\n  \
     consign init --table outbox --exchange shop --routing-key '{event_type}'\n  \
     consign init --table outbox --column payload=body --status NEW=pending --status SENT=done\n\n\
     An existing outbox table is published as it is, to the topic, queue or exchange that you name. The command shows what it has inferred about the table, and asks \
@@ -77,12 +79,13 @@ pub struct Arguments {
     /// For a new table: whether the events of each aggregate must arrive in order [default: ask, and no with --yes].
     #[arg(long, value_parser = ["yes", "no"])]
     ordered: Option<String>,
-    /// PostgreSQL: a separate schema for consign's tables, or "none" [default: consign if the outbox is new and a
-    /// migration tool manages the database].
+    /// PostgreSQL: a separate schema for consign's tables, or "none" [default: consign if a migration tool
+    /// manages the database].
     #[arg(long, value_name = "NAME")]
     schema: Option<String>,
     /// Your name for a standard column, such as payload=body, status=published or sent_at=processed_on. Can be
-    /// repeated. event_id and payload take several names with commas, and no name leaves a column unused.
+    /// repeated. event_id and payload take several names with commas, and no name leaves a column unused. RocketMQ also
+    /// has tag and keys.
     #[arg(long, value_name = "STANDARD=YOURS", value_parser = pair)]
     column: Vec<(String, String)>,
     /// The meaning of a status value: NEW, SENDING, SENT, DEAD, DISCARDED or ignore. Can be repeated.
@@ -117,9 +120,13 @@ pub struct Arguments {
     /// The prefix that makes numeric event ids unique among all services.
     #[arg(long, value_name = "PREFIX")]
     id_prefix: Option<String>,
-    /// A name server of RocketMQ.
+    /// RocketMQ's name servers, with commas or semicolons. Without --broker, consign publishes over the classic
+    /// protocol, and needs no proxy.
     #[arg(long, value_name = "HOST:PORT")]
     name_server: Option<String>,
+    /// The access key for RocketMQ without a proxy. The variable `ROCKETMQ_SECRET_KEY` must hold its secret.
+    #[arg(long, value_name = "KEY", requires = "name_server", conflicts_with = "push_to")]
+    access_key: Option<String>,
     /// Kafka's SASL mechanism [default: scram-sha-512].
     #[arg(long, value_parser = ["scram-sha-512", "scram-sha-256", "plain"])]
     sasl_mechanism: Option<String>,
@@ -149,11 +156,23 @@ pub struct Arguments {
     json: bool,
 }
 
+impl Arguments {
+    fn names_rocketmq(&self) -> bool {
+        self.name_server.is_some() || self.broker.as_ref().is_some_and(|url| url.starts_with("rocketmq"))
+    }
+}
+
 fn pair(text: &str) -> Result<(String, String), &'static str> {
     text.split_once('=').map(|(key, value)| (key.into(), value.into())).ok_or("write NAME=VALUE")
 }
 
-pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
+pub async fn run(mut arguments: Arguments) -> anyhow::Result<Exit> {
+    if arguments.name_server.is_some() {
+        // The flag wins over a RabbitMQ that only the environment names.
+        arguments
+            .broker
+            .take_if(|url| url.starts_with("amqp") && std::env::var("AMQP_URL").is_ok_and(|it| it == *url));
+    }
     init(&arguments).await.or_else(usage::report)
 }
 
@@ -184,9 +203,12 @@ async fn init(arguments: &Arguments) -> anyhow::Result<Exit> {
     let name = if name.is_empty() { "app" } else { &name };
     // Write `[[outbox]]` and the destination. The block lets the database be closed after an error too.
     let sections = async {
-        schema::offer(&mut draft, arguments, database.as_ref()).await?;
+        let undecided = schema::offer(&mut draft, arguments, database.as_ref()).await?;
         draft.errors =
             table::section(&mut draft, arguments, &store.database, database.as_ref(), name).await?;
+        if let Some(undecided) = undecided {
+            undecided.offer_for_existing_table(&mut draft, arguments).await?;
+        }
         match &arguments.push_to {
             Some(url) => push::section(&mut draft, arguments, url).await.map(|()| Destination::Handler),
             None => broker::section(&mut draft, arguments, database.as_ref(), name).await,
@@ -206,6 +228,7 @@ async fn init(arguments: &Arguments) -> anyhow::Result<Exit> {
             "events are published in no order. If consumers need one, read docs/guides/ordering.md.".into(),
         );
     }
+    draft.notes.extend(rocketmq::tag_note(&draft, &config));
     let mut preview = Preview::default();
     match messages::read(&config, &config.outboxes[0], None).await {
         Ok(latest) => preview.add(&config, &config.outboxes[0], latest),

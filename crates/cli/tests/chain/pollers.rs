@@ -1,6 +1,7 @@
 //! Replacing an application's poller, judged by what its consumer receives. The applications are in `pollers.toml`.
 
 mod consumers;
+mod name_server;
 
 use serde_json::Value;
 
@@ -181,6 +182,48 @@ async fn init_accepts_only_a_destination_that_exists_and_that_the_rows_do_not_co
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs RabbitMQ"]
+async fn the_rows_of_another_job_need_no_destination_and_are_not_previewed() {
+    let deployment = on_rabbitmq().await;
+    let name = &deployment.name;
+    deployment
+        .run(&format!(
+            "ALTER TABLE outbox ADD exchange TEXT DEFAULT 'INTERNAL'; UPDATE outbox SET exchange = '{name}' WHERE type = 'Paid'"
+        ))
+        .await;
+    let init =
+        |flags: &str| init(&deployment, &deployment.broker.url(), &format!("--routing-key Paid {flags}"));
+
+    init("--exchange {name}").assert_rejected(2, &["INTERNAL"]);
+    init("--exchange-column exchange --pending type=Paid").assert_success();
+    init("--exchange {name} --pending type=it's").assert_rejected(2, &["without control characters"]);
+    init("--exchange {name} --pending type=Paid").assert_success();
+
+    let preview = run_json(&["preview"], &deployment.config, 0);
+    let types: Vec<_> =
+        preview["messages"].as_array().unwrap().iter().map(|it| it["type"].as_str()).collect();
+    assert_eq!(types, [Some("Paid")]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs RabbitMQ"]
+async fn doctor_reports_a_route_to_a_missing_queue_until_its_key_is_corrected() {
+    let deployment = on_rabbitmq().await;
+    let config = &deployment.config;
+    let queue = deployment.queue_name("points");
+    init(&deployment, &deployment.broker.url(), "--queue {name}-points").assert_success();
+    run_command(&["migrate"], config).assert_success();
+    deployment.copy_parsed_config("consign.toml", |config| {
+        config["destination"]["main"].as_table_mut().unwrap().remove("queue");
+        config["route"][0]["key"] = format!("{queue}-typo").into();
+    });
+
+    run_command(&["doctor"], config).assert_stdout(1, &["route-target-missing", "-typo"]);
+    deployment.replace_in_config("-typo", "");
+    run_command(&["doctor"], config).assert_success();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs RabbitMQ"]
 async fn a_table_that_gets_consigns_columns_needs_its_destination_too() {
     let deployment = on_rabbitmq().await;
     deployment.run("ALTER TABLE outbox ADD status TEXT DEFAULT 'NEW'; UPDATE outbox SET status = 'SENT' WHERE id = 'a'").await;
@@ -253,7 +296,7 @@ async fn an_existing_rocketmq_topic_is_used_as_it_is() {
     let is_routed = async || matches!(admin.route(&topic).await, Ok(Some(_)));
     deployment.eventually(WAIT_LIMIT, "the name server knows the topic", is_routed).await;
 
-    init().assert_stdout(0, &["tag = Paid"]);
+    init().assert_stdout(0, &["tag = Paid", "--column tag=NAME"]);
 
     run_command(&["migrate"], &deployment.config).assert_success();
     let _relay = Child::start("relay", &deployment.config, &[]);

@@ -3,11 +3,11 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
+use consign_config::Config;
 use consign_config::internal::{
     self, MANY_OUTBOXES, OutboxFinding, for_each_outbox, has_shards, open_store_for_outboxes,
 };
 use consign_config::parts::Store;
-use consign_config::Config;
 use consign_core::finding::{Finding, Severity};
 use consign_store::diagnostic::counted;
 

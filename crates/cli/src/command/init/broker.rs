@@ -1,18 +1,20 @@
 //! Writes the destination and the route, so that every event arrives somewhere, and checks the destination.
 
 use std::net::IpAddr;
-use std::time::Duration;
 
-use anyhow::{Context, ensure};
-use consign_config::{ConnectionUrl, DestinationConfig, RocketMqConfig, topology};
+#[cfg(feature = "kafka")]
+use anyhow::Context;
+use anyhow::{bail, ensure};
+use consign_config::internal::{check_publish_paths, is_unreachable};
+use consign_config::{ConnectionUrl, DestinationConfig, topology};
 use consign_core::finding::{Finding, Severity};
 use consign_store::Database;
-use tokio::net::TcpStream;
-use tokio::time::timeout;
 
 use super::Arguments;
 use super::draft::{Draft, Usage, usage};
 use super::poller::{self, Broker};
+use super::rocketmq::{self, WITHOUT_PROXY};
+use super::source::PROPERTIES;
 use crate::command::doctor;
 
 pub const DUPLICATES: [&str; 2] = ["harmful", "harmless"];
@@ -36,8 +38,11 @@ pub async fn section(
     database: Option<&Database>,
     name: &str,
 ) -> anyhow::Result<Destination> {
+    if arguments.broker.is_none() && arguments.name_server.is_some() {
+        return write_and_check(draft, arguments, database, name, WITHOUT_PROXY).await;
+    }
     let question = format!("Where do events go ({KINDS})?");
-    let flag = "--broker URL, or --push-to URL to do without a broker";
+    let flag = "--broker URL, or --push-to URL to do without a broker. For RocketMQ, --name-server HOST:PORT is enough";
     let mut given = draft.ask(arguments.broker.as_deref(), &question, flag, None)?;
     loop {
         let before = draft.clone();
@@ -114,16 +119,12 @@ async fn write_new(
             }
         }
         ("rocketmq" | "rocketmqs", _) => {
-            let name = ask_name(draft, "topic and its first consumer group")?;
+            let name = ask_name(
+                draft,
+                if given == WITHOUT_PROXY { "topic" } else { "topic and its first consumer group" },
+            )?;
             server(draft, arguments, "rocketmq", given)?;
-            if draft.is_ordered {
-                draft.set("message_type", "fifo");
-            }
-            let kind = if draft.is_ordered { ", type = \"fifo\"" } else { "" };
-            draft.add(&format!(
-                "topic = [{{ name = {0}{kind} }}]\ngroup = [{{ name = {0}, topic = {0} }}]",
-                quoted(&name)
-            ));
+            rocketmq::write_topic(draft, given, &quoted(&name));
             topic = Some(name);
         }
         ("kafka" | "kafkas", _) if draft.debezium.is_some() && arguments.name.is_none() => {
@@ -172,6 +173,11 @@ fn reject_unused_flags(draft: &Draft, arguments: &Arguments, scheme: &str) -> an
     let has_topics = Broker::of(scheme).is_some_and(|broker| broker.noun() == "topic");
     let poller = &arguments.poller;
     let route = poller.route.first().map(|(_, name)| name.clone());
+    let property = arguments
+        .column
+        .iter()
+        .map(|(standard, _)| standard.clone())
+        .find(|standard| PROPERTIES.iter().any(|(it, _)| it == standard));
     for (flag, value, applies, purpose) in [
         ("--topic", &poller.topic, has_topics, "Kafka, RocketMQ and SNS"),
         ("--queue", &poller.queue, !has_topics && !is_http, "RabbitMQ, SQS and the embedded queue"),
@@ -181,6 +187,8 @@ fn reject_unused_flags(draft: &Draft, arguments: &Arguments, scheme: &str) -> an
         ("--route", &route, Broker::of(scheme).is_some(), "a broker on a server"),
         ("--name", &arguments.name, !is_http, "a broker"),
         ("--name-server", &arguments.name_server, scheme.starts_with("rocketmq"), "RocketMQ"),
+        ("--access-key", &arguments.access_key, arguments.broker.is_none(), "--name-server without --broker"),
+        ("--column for the tag or the keys", &property, scheme.starts_with("rocketmq"), "RocketMQ"),
         ("--sasl-mechanism", &arguments.sasl_mechanism, is_kafka, "Kafka"),
         ("--key-converter", &arguments.key_converter, imitates_debezium, debezium),
         ("--value-converter", &arguments.value_converter, imitates_debezium, debezium),
@@ -195,10 +203,11 @@ fn reject_unused_flags(draft: &Draft, arguments: &Arguments, scheme: &str) -> an
 
 /// Writes the keys with which a destination connects.
 pub fn server(draft: &mut Draft, arguments: &Arguments, kind: &str, url: &str) -> anyhow::Result<()> {
-    let is_encrypted_rocketmq = draft.resolved(url).starts_with("rocketmqs");
-    let url = draft.url(url, "BROKER")?;
     draft.set("type", kind);
-    draft.set("url", url);
+    if url != WITHOUT_PROXY {
+        let url = draft.url(url, "BROKER")?;
+        draft.set("url", url);
+    }
     for (key, value) in
         [("sasl_mechanism", &arguments.sasl_mechanism), ("tls_ca_file", &arguments.tls_ca_file)]
     {
@@ -207,13 +216,7 @@ pub fn server(draft: &mut Draft, arguments: &Arguments, kind: &str, url: &str) -
         }
     }
     if kind == "rocketmq" {
-        let question = "What is the address of a name server? consign needs one to check and create topics.";
-        let address =
-            draft.ask(arguments.name_server.as_deref(), question, "--name-server HOST:PORT", None)?;
-        draft.set("name_servers", vec![address]);
-        if is_encrypted_rocketmq {
-            draft.set("remoting_tls", "verified");
-        }
+        rocketmq::write_name_servers(draft, arguments, url)?;
     }
     Ok(())
 }
@@ -325,14 +328,11 @@ fn http(draft: &mut Draft, arguments: &Arguments, given: &str, url: &str) -> any
 async fn check(draft: &mut Draft) -> anyhow::Result<()> {
     let config = draft.config()?;
     let (name, destination) = config.destinations.first_key_value().expect("the section was just written");
-    let mut errors = match destination {
-        DestinationConfig::RabbitMq(_) => topology::check(&config).await?,
-        _ if matches!(destination.kind(), "kafka" | "sqs" | "sns") => topology::check(&config).await?,
-        DestinationConfig::RocketMq(cluster) => {
-            check_proxy(cluster).await?;
-            topology::errors_if_applied(&config)
-                .await
-                .context("correct --name-server, or the credentials in --broker")?
+    let mut errors = match destination.kind() {
+        "rabbitmq" | "kafka" | "sqs" | "sns" => check_publish_paths(&config).await?,
+        "rocketmq" => {
+            require_connection(draft).await?;
+            check_publish_paths(&config).await?
         }
         _ => {
             // The user may not have written the receiving service yet.
@@ -346,13 +346,17 @@ async fn check(draft: &mut Draft) -> anyhow::Result<()> {
     let is_missing = |finding: &Finding| finding.code.ends_with("-missing");
     let is_new = match destination {
         DestinationConfig::Embedded(file) => !file.path.exists(),
-        DestinationConfig::RocketMq(_) => topology::check(&config).await?.iter().any(is_missing),
         _ => errors.iter().any(is_missing),
     };
     if is_new {
         draft.notes.push(
             "the destination is new, and nothing reads it yet. Events wait there for a consumer.".into(),
         );
+    }
+    if matches!(destination, DestinationConfig::RocketMq(_)) {
+        // The name server has answered, so the config is right. `doctor` judges the settings of the brokers.
+        draft.errors.extend(errors.into_iter().filter(is_unreachable));
+        return Ok(());
     }
     // Missing objects are expected: `consign topology apply` creates them.
     errors.retain(|finding| finding.severity == Severity::Error && !is_missing(finding));
@@ -365,12 +369,16 @@ async fn check(draft: &mut Draft) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Connects to RocketMQ's proxy. The topology's check reaches only the name server and the brokers.
-pub async fn check_proxy(cluster: &RocketMqConfig) -> anyhow::Result<()> {
-    const CONNECT_TIMEOUT: Duration = Duration::from_secs(15);
-    let proxy = timeout(CONNECT_TIMEOUT, TcpStream::connect(cluster.proxies[0].to_string()));
-    async { anyhow::Ok(proxy.await??) }
-        .await
-        .map(drop)
-        .context("cannot connect to the proxy: correct --broker")
+/// Fails unless the draft's destination answers in the protocol that publishes.
+pub async fn require_connection(draft: &Draft) -> anyhow::Result<()> {
+    rocketmq::require_proxy(draft.config()?).await?;
+    let config = draft.config()?;
+    for (name, destination) in &config.destinations {
+        if let Some(reason) = topology::unreachable(&config, name).await {
+            let is_rocketmq = matches!(destination, DestinationConfig::RocketMq(_));
+            let flag = if is_rocketmq { "--name-server and the credentials" } else { "--broker" };
+            bail!("cannot use the broker, so nothing was written: {reason}\nCheck {flag}.");
+        }
+    }
+    Ok(())
 }

@@ -72,6 +72,11 @@ impl Draft {
         self.set(key, toml::Table::from_iter([("sql".into(), expression.into())]));
     }
 
+    /// Returns whether [`Self::set`] has written the key.
+    pub fn has(&self, key: &str) -> bool {
+        self.text.contains(&format!("\n{key} = "))
+    }
+
     /// Removes a key that [`Self::set`] has written.
     pub fn remove(&mut self, key: &str) {
         let start = format!("{key} = ");

@@ -1,25 +1,31 @@
 //! Describes an application's own outbox table, which consign publishes without changing it.
 //!
-//! `content` finds the columns of a message, and `marker` those that show whether it was sent, with the meanings of
-//! their values from `values`. `name` takes column names apart, `cursor` recognises tables that cannot be published,
-//! `rows` asks about data that contradicts the settings, `summary` shows the result, and `order` says which order
-//! the config keeps.
+//! `proposal` infers the settings from `facts`, without I/O: `content` finds the columns of a message, and `marker`
+//! those that show whether it was sent, with the meanings of their values from `values`. `name` takes column names
+//! apart. This file reads the samples, asks the questions and writes the result.
+//!
+//! `cursor` recognises tables that cannot be published, `rows` asks about data that contradicts the settings, `summary`
+//! shows the result, and `order` says which order the config keeps.
 //!
 //! A *standard column* is a meaning that consign knows, such as `payload`. `--column payload=body` maps one to a
 //! column of the table.
 
 mod content;
 mod cursor;
+mod facts;
 mod marker;
 mod name;
 mod order;
+mod proposal;
 mod rows;
 mod summary;
 mod values;
 
 use anyhow::ensure;
 use consign_core::ports::StoreError;
-use consign_store::SourceTable;
+use consign_operations::output::printable;
+use consign_store::ValueCounts;
+use consign_store::internal::filtered_value_counts;
 use consign_store::introspection::{Column, ColumnKind};
 use consign_store::mapping::OutboxMapping;
 use toml::Value;
@@ -28,8 +34,11 @@ use super::Arguments;
 use super::draft::{Draft, Usage, usage};
 use super::table::Existing;
 use content::Content;
+pub use content::PROPERTIES;
+use facts::{ALL_ROWS, Facts, MANY_ROWS, Need, Sample, Stop};
 use marker::Marker;
 pub use order::order_notes;
+use proposal::Proposal;
 pub use summary::Summary;
 
 /// Debezium's names for the standard columns.
@@ -41,39 +50,6 @@ const DEBEZIUM: [(&str, &str); 5] = [
     ("payload", "payload"),
 ];
 
-/// What `--column` says about a standard column.
-enum Given<'t> {
-    /// No flag mentions the standard column, so it is inferred.
-    Nothing,
-    /// The flag names no column, so none gets this meaning.
-    Unused,
-    Columns(Vec<&'t Column>),
-}
-
-/// Returns what the last `--column STANDARD=…` says about `standard`.
-fn given<'t>(arguments: &Arguments, table: &'t Existing<'_>, standard: &str) -> anyhow::Result<Given<'t>> {
-    let Some((_, names)) = arguments.column.iter().rfind(|(name, _)| name == standard) else {
-        return Ok(Given::Nothing);
-    };
-    if names.is_empty() {
-        return Ok(Given::Unused);
-    }
-    let columns =
-        names.split_terminator(',').map(|name| table.column(name)).collect::<anyhow::Result<Vec<_>>>()?;
-    ensure!(
-        columns.len() == 1 || ["event_id", "payload"].contains(&standard),
-        Usage(format!("--column {standard} takes one column"))
-    );
-    Ok(Given::Columns(columns))
-}
-
-/// Returns a few distinct values of a column, cut to 300 characters.
-async fn sample(table: &Existing<'_>, column: &Column) -> anyhow::Result<Vec<String>> {
-    const ROWS: u64 = 200;
-    let counts = table.database.value_counts(&table.name, &[column], &[], ROWS).await?;
-    Ok(counts.into_iter().filter_map(|(mut values, _)| values.pop()?).collect())
-}
-
 /// Writes `[[outbox]]` with its source table. `tables` are the names of all tables in the database.
 pub async fn section(
     draft: &mut Draft,
@@ -81,21 +57,27 @@ pub async fn section(
     table: &Existing<'_>,
     tables: &[String],
 ) -> anyhow::Result<()> {
-    let known = || SourceTable::COLUMNS.into_iter().chain(["status", "sent_at"]);
-    if let Some((other, _)) = arguments.column.iter().find(|(name, _)| known().all(|it| it != name)) {
-        let known = known().collect::<Vec<_>>().join(", ");
-        return Err(usage(format!("--column {other} is not a standard column: use one of {known}")));
+    let keys = table.database.unique_keys(&table.name).await?;
+    let mut facts = Facts::new(table.name.clone(), table.is_file, table.columns.clone(), keys);
+    let Proposal { marker, content, is_debezium, possible_markers } = loop {
+        let need = match proposal::infer(&facts, arguments) {
+            Ok(proposal) => break proposal,
+            Err(Stop::Invalid(problem)) => return Err(usage(problem)),
+            Err(Stop::Needs(need)) => need,
+        };
+        add_fact(&mut facts, need, draft, table).await?;
+    };
+    if content.column("route_key").is_some() {
+        draft.notes.push(
+            "each row names its own topic or routing key, which replaces the route's. Make sure that it exists.".into(),
+        );
     }
-    let marker = Marker::find(draft, arguments, table).await?;
-    let content = Content::find(draft, arguments, table, &marker).await?;
-    // Debezium's table has no marker and gets the shorter section `[outbox.append_only]`.
-    let is_debezium = marker.pending.is_empty() && !table.is_file && content.is_debeziums(arguments);
     // Without a marker the relay deletes published rows, so first rule out that the table needs them.
-    if !marker.keeps_rows() && !arguments.delete_sent {
+    if let Some(names) = possible_markers {
         if !is_debezium {
             cursor::reject(table, tables).await?;
         }
-        marker::confirm_absence(draft, table, &content).await?;
+        confirm_deletion(draft, table, &names)?;
     }
 
     draft.add("\n# Events that fail are retried from this table. `consign migrate` creates it.\n[[outbox]]");
@@ -125,13 +107,66 @@ pub async fn section(
     Ok(())
 }
 
+/// Gets a fact from the database or from the user.
+async fn add_fact(facts: &mut Facts, need: Need, draft: &Draft, table: &Existing<'_>) -> anyhow::Result<()> {
+    match need {
+        Need::Sample(sample) => {
+            let counts = read_sample(table, &sample).await.map_err(|error| explain(table, error))?;
+            facts.samples.push((*sample, counts));
+        }
+        Need::AllowedValues(column) => {
+            let values = table.database.allowed_values(&table.name, &column).await?;
+            facts.allowed.insert(column.name, values);
+        }
+        Need::Answer { question, flags, rejection } => {
+            if let Some(rejection) = rejection {
+                eprintln!("{}", printable(&rejection));
+            }
+            let answer = draft.ask(None, &question, &flags, None)?;
+            facts.answers.insert(question, answer);
+        }
+    }
+    Ok(())
+}
+
+async fn read_sample(table: &Existing<'_>, sample: &Sample) -> Result<ValueCounts, StoreError> {
+    let columns: Vec<&Column> = sample.columns.iter().collect();
+    let presence: Vec<&Column> = sample.presence.iter().collect();
+    let count = |depth| {
+        filtered_value_counts(table.database, &table.name, &columns, &presence, depth, &sample.filters)
+    };
+    match count(sample.depth).await {
+        // `doctor` reports any value that the smaller sample lacks.
+        Err(StoreError::Contended(_)) if sample.depth == ALL_ROWS => count(MANY_ROWS).await,
+        counts => counts,
+    }
+}
+
+/// Fails if `names` lists a column that may be a sent marker, unless the user says that none is.
+fn confirm_deletion(draft: &Draft, table: &Existing<'_>, names: &[&str]) -> anyhow::Result<()> {
+    let question = format!(
+        "One of {names:?} may show that a row of {} was sent. If none does, may the relay delete sent rows (yes)?",
+        table.name
+    );
+    let flags = "--column status=NAME or --column sent_at=NAME for the column that does, or --delete-sent";
+    ensure!(
+        names.is_empty() || draft.ask(None, &question, flags, None)? == "yes",
+        Usage(format!("nothing was written: pass {flags}"))
+    );
+    Ok(())
+}
+
 /// Reads the table with the settings in the draft: its rows by state, and the first message.
 async fn run_survey(draft: &Draft, table: &Existing<'_>) -> anyhow::Result<consign_store::SourceSurvey> {
     let source = draft.config()?.outboxes.remove(0).append_only.expect("the section was just written");
-    table.database.survey_source(&source).await.map_err(|error| match error {
+    table.database.survey_source(&source).await.map_err(|error| explain(table, error))
+}
+
+fn explain(table: &Existing<'_>, error: StoreError) -> anyhow::Error {
+    match error {
         StoreError::Schema(text) => usage(format!("{text}. Correct the table, or the mapping with --column")),
         other => anyhow::Error::new(other).context(format!("cannot read {}", table.name)),
-    })
+    }
 }
 
 /// Returns the name of the outbox table from which failed events are retried. Two source tables must not share one,

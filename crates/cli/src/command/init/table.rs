@@ -34,12 +34,7 @@ impl Existing<'_> {
 
     /// Returns the column that the user has named.
     pub fn column(&self, name: &str) -> anyhow::Result<&Column> {
-        let all = || self.columns.iter().map(|(column, _)| column);
-        let found =
-            all().find(|it| it.name == name).or_else(|| all().find(|it| it.name.eq_ignore_ascii_case(name)));
-        found.ok_or_else(|| {
-            usage(format!("{} has no column {name:?}: use one of {:?}", self.name, self.column_names()))
-        })
+        find_column(&self.name, &self.columns, name).map_err(usage)
     }
 
     /// Writes `id_prefix`, which numeric ids need.
@@ -62,6 +57,21 @@ impl Existing<'_> {
         }
         Ok(prefix)
     }
+}
+
+/// Finds a column by its exact name, or else in any case.
+pub fn find_column<'c>(
+    table: &Identifier,
+    columns: &'c [(Column, bool)],
+    name: &str,
+) -> Result<&'c Column, String> {
+    let all = || columns.iter().map(|(column, _)| column);
+    let found =
+        all().find(|it| it.name == name).or_else(|| all().find(|it| it.name.eq_ignore_ascii_case(name)));
+    found.ok_or_else(|| {
+        let names: Vec<&str> = all().map(|column| column.name.as_str()).collect();
+        format!("{table} has no column {name:?}: use one of {names:?}")
+    })
 }
 
 /// Writes `[[outbox]]` for one of three cases: a table that does not exist yet, a table that has or gets consign's

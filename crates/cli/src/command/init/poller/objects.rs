@@ -2,7 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use anyhow::{Context, bail, ensure};
+use anyhow::{Context, ensure};
+use consign_config::internal::check_publish_paths;
 use consign_config::{DestinationConfig, RocketMqConfig, parts, topology};
 use consign_core::finding::{Finding, Severity};
 use toml::Table;
@@ -36,15 +37,7 @@ impl Server {
         let keys = draft.text.split_off(end).trim_end().to_owned();
         let mut probe = draft.clone();
         probe.add(&format!("[destination.main]\n{keys}"));
-        let config = probe.config()?;
-        for (name, destination) in &config.destinations {
-            if let DestinationConfig::RocketMq(cluster) = destination {
-                broker::check_proxy(cluster).await?;
-            }
-            if let Some(reason) = topology::unreachable(&config, name).await {
-                bail!("cannot use the broker, so nothing was written: {reason}\nCheck --broker.");
-            }
-        }
+        broker::require_connection(&probe).await?;
         Ok(Self { broker, keys, probe })
     }
 
@@ -89,10 +82,12 @@ impl Server {
 
     async fn require(&self, noun: &str, names: &BTreeSet<String>) -> anyhow::Result<()> {
         let Some(name) = self.missing(noun, names).await?.pop_first() else { return Ok(()) };
-        Err(usage(format!(
-            "the {noun} {name:?} does not exist, so nothing was written: correct its name or --broker, or start the \
-             consumer that creates it"
-        )))
+        let fix = if self.broker == Broker::RocketMq {
+            "correct its name or --name-server, or create it with mqadmin updateTopic"
+        } else {
+            "correct its name or --broker, or start the consumer that creates it"
+        };
+        Err(usage(format!("the {noun} {name:?} does not exist, so nothing was written: {fix}")))
     }
 
     /// Writes a destination for each exchange, and the routes.
@@ -134,7 +129,7 @@ impl Server {
                     .into(),
             );
         }
-        let findings = topology::check(&draft.config()?).await?;
+        let findings = check_publish_paths(&draft.config()?).await?;
         draft.errors.extend(findings.into_iter().filter(|finding| finding.severity == Severity::Error));
         Ok(())
     }
@@ -224,9 +219,10 @@ impl Server {
         let is_fifo = entries.iter().any(|entry| entry.get("type") == Some(&"fifo".into()));
         draft.set(self.broker.noun(), entries);
         if is_fifo {
-            draft.add(
-                "message_type = \"fifo\"\n\n# A FIFO topic needs ordered mode.\n[relay]\nmode = \"ordered\"",
-            );
+            draft.set("message_type", "fifo");
+            if !draft.is_ordered {
+                draft.add("\n# A FIFO topic needs ordered mode.\n[relay]\nmode = \"ordered\"");
+            }
         }
         Ok(())
     }

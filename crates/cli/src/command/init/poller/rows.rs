@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use consign_core::event::Event;
 use consign_core::route::{DestinationName, RouteTable, Rule, Template};
+use consign_store::internal::{RowFilter, filtered_value_counts, row_filters};
 use consign_store::introspection::{Column, ColumnKind};
 use consign_store::mapping::Identifier;
 use consign_store::{Database, SourceTable};
@@ -19,6 +20,8 @@ pub struct Rows<'a> {
     database: Option<&'a Database>,
     pub table: Identifier,
     pub columns: Vec<Column>,
+    /// The conditions that leave out the rows of another job.
+    filters: Vec<RowFilter>,
     pub exists: bool,
     /// Whether the table has sent rows, or would lose its rows once they are sent.
     pub is_in_use: bool,
@@ -49,6 +52,7 @@ impl<'a> Rows<'a> {
             table,
             exists: !columns.is_empty(),
             columns: columns.into_iter().map(|(column, _)| column).collect(),
+            filters: source.map(row_filters).unwrap_or_default(),
             is_in_use: false,
             key_column: None,
             events: latest.into_iter().flat_map(|row| row.event).collect(),
@@ -76,7 +80,8 @@ impl<'a> Rows<'a> {
         let Some((database, column)) = self.database.zip(self.column(name)) else {
             return Ok(BTreeSet::new());
         };
-        let counts = database.value_counts(&self.table, &[column], &[], SAMPLED_ROWS).await?;
+        let counts =
+            filtered_value_counts(database, &self.table, &[column], &[], SAMPLED_ROWS, &self.filters).await?;
         Ok(counts.into_iter().filter_map(|(mut values, _)| values.pop()?).collect())
     }
 

@@ -7,16 +7,17 @@
 use std::collections::BTreeMap;
 
 use consign_core::json::Json;
-use consign_store::internal::exact_sequence;
+use consign_store::internal::{RowFilter, exact_sequence};
 use consign_store::introspection::{Column, ColumnKind};
 use consign_store::{SourceTable, headers};
 
+use super::facts::{Facts, Stop};
 use super::marker::Marker;
 use super::name::{Name, holds_time, is_among, is_attempts, is_last_error, is_usable};
-use super::{DEBEZIUM, Given, given, one_or_list, sample};
+use super::proposal::{Given, given};
+use super::{DEBEZIUM, one_or_list};
 use crate::command::init::Arguments;
-use crate::command::init::draft::{Draft, usage};
-use crate::command::init::table::Existing;
+use crate::command::init::draft::Draft;
 
 /// The usual names of columns, in lower case and without separators, with the best first.
 const ID_NAMES: &str = "eventid messageid eventuuid uuid outboxid id";
@@ -46,6 +47,10 @@ const TIMES: [(&str, &str); 2] = [
          sendafter publishafter processafter deliverafter",
     ),
 ];
+/// The standard columns by which `--pending` may also select the rows of a shared table.
+const SELECTING: [&str; 3] = ["event_type", "aggregate_type", "route_key"];
+/// The parts of a RocketMQ message that a column can supply, with RocketMQ's own names for them.
+pub const PROPERTIES: [(&str, &str); 2] = [("tag", "tag tags"), ("keys", "keys")];
 /// The columns that become headers of the same name.
 const HEADER_NAMES: &str = "traceparent tracestate traceid correlationid causationid tenantid aggregateid";
 /// The fields of a JSON payload that may hold the event type.
@@ -71,21 +76,26 @@ pub struct Content<'t> {
 impl<'t> Content<'t> {
     /// Assigns columns in this order: the id, the other standard columns, the payload and the headers. The payload
     /// comes late, because it may be made of the columns that are left.
-    pub async fn find(
-        draft: &mut Draft,
-        arguments: &Arguments,
-        table: &'t Existing<'_>,
-        marker: &Marker<'t>,
-    ) -> anyhow::Result<Self> {
+    pub fn find(arguments: &Arguments, table: &'t Facts, marker: &Marker<'t>) -> Result<Self, Stop> {
         let columns = table.columns.iter().map(|(column, _)| column);
-        let named: Vec<&str> = arguments.column.iter().flat_map(|(_, names)| names.split(',')).collect();
+        // A column can be the tag or the keys in addition to another meaning.
+        let exclusive =
+            arguments.column.iter().filter(|(standard, _)| PROPERTIES.iter().all(|(it, _)| it != standard));
+        let named: Vec<&str> = exclusive.flat_map(|(_, names)| names.split(',')).collect();
+        let selects = |column: &Column| {
+            let name = Name::new(&column.name).joined();
+            marker.is_filter(column)
+                && NAMES
+                    .iter()
+                    .any(|(standard, names)| SELECTING.contains(standard) && is_among(&name, names))
+        };
         let is_free = |column: &&Column| {
             is_usable(column)
-                && !marker.used().contains(&column.name.as_str())
+                && (!marker.used().contains(&column.name.as_str()) || selects(column))
                 && !named.iter().any(|name| name.eq_ignore_ascii_case(&column.name))
         };
         let mut content = Self {
-            id: find_id(arguments, table).await?,
+            id: find_id(arguments, table)?,
             payload: Vec::new(),
             is_payload_object: false,
             others: BTreeMap::new(),
@@ -106,21 +116,17 @@ impl<'t> Content<'t> {
                 Given::Nothing if ["attempts", "last_error"].contains(&standard) && !marker.keeps_rows() => {
                     None
                 }
-                Given::Nothing => content.infer(arguments, table, standard).await?,
+                Given::Nothing => content.infer(arguments, table, standard, &marker.filters)?,
             };
             content.free.retain(|free| Some(*free) != column);
             content.others.extend(column.map(|column| (standard, column)));
         }
-        content.find_payload(draft, arguments, table)?;
+        content.free.retain(|column| !marker.is_filter(column));
+        content.find_properties(arguments, table)?;
+        content.find_payload(arguments, table)?;
         let is_header = |column: &mut &Column| is_among(&Name::new(&column.name).joined(), HEADER_NAMES);
         content.header_columns = content.free.extract_if(.., is_header).collect();
-        content.event_type = content.find_type(arguments, table).await?;
-        if content.others.contains_key("route_key") {
-            draft.notes.push(
-                "each row names its own topic or routing key, which replaces the route's. Make sure that it exists."
-                    .into(),
-            );
-        }
+        content.event_type = content.find_type(arguments, table, &marker.filters)?;
         Ok(content)
     }
 
@@ -131,12 +137,13 @@ impl<'t> Content<'t> {
     }
 
     /// Returns the column that most likely has the meaning `standard`, or `None` if no column fits.
-    async fn infer(
+    fn infer(
         &self,
         arguments: &Arguments,
-        table: &'t Existing<'_>,
+        table: &'t Facts,
         standard: &str,
-    ) -> anyhow::Result<Option<&'t Column>> {
+        filters: &[RowFilter],
+    ) -> Result<Option<&'t Column>, Stop> {
         let mut free = self.free.iter().copied();
         let is_text = |column: &&Column| column.kind == ColumnKind::Text;
         if let Some((_, subjects)) = TIMES.iter().find(|(name, _)| *name == standard) {
@@ -175,7 +182,7 @@ impl<'t> Content<'t> {
                     |text: &String| text.contains(|next: char| next.is_alphanumeric()) || text.is_empty();
                 match column.filter(is_text) {
                     Some(column)
-                        if sample(table, column).await?.iter().chain(&column.default).all(is_name) =>
+                        if table.values(column, filters)?.iter().chain(&column.default).all(is_name) =>
                     {
                         Some(column)
                     }
@@ -191,7 +198,7 @@ impl<'t> Content<'t> {
                     .free_named(names)
                     .filter(|column| matches!(column.kind, ColumnKind::Json | ColumnKind::Text))
                 {
-                    Some(column) if sample(table, column).await?.iter().all(is_object) => Some(column),
+                    Some(column) if table.values(column, filters)?.iter().all(is_object) => Some(column),
                     _ => None,
                 }
             }
@@ -199,14 +206,28 @@ impl<'t> Content<'t> {
         })
     }
 
+    /// Finds the columns of [`PROPERTIES`]. A consumer that subscribes to a tag skips every message with another one.
+    fn find_properties(&mut self, arguments: &Arguments, table: &'t Facts) -> Result<(), Stop> {
+        for (standard, names) in PROPERTIES {
+            let is_named_so = |column: &&Column| {
+                column.kind == ColumnKind::Text && is_among(&column.name.to_ascii_lowercase(), names)
+            };
+            let column = match given(arguments, table, standard)? {
+                Given::Columns(columns) => Some(columns[0]),
+                Given::Nothing if arguments.names_rocketmq() => {
+                    table.columns.iter().map(|(column, _)| column).find(is_named_so)
+                }
+                Given::Nothing | Given::Unused => None,
+            };
+            self.free.retain(|free| Some(*free) != column);
+            self.others.extend(column.map(|column| (standard, column)));
+        }
+        Ok(())
+    }
+
     /// Sets `payload`. A wrong payload would mark events as sent that consumers cannot use, so the user is asked if
     /// several columns could hold it.
-    fn find_payload(
-        &mut self,
-        draft: &Draft,
-        arguments: &Arguments,
-        table: &'t Existing<'_>,
-    ) -> anyhow::Result<()> {
+    fn find_payload(&mut self, arguments: &Arguments, table: &'t Facts) -> Result<(), Stop> {
         const LONG_TEXT: u64 = 1000;
         let can_hold =
             |column: &Column| matches!(column.kind, ColumnKind::Json | ColumnKind::Text | ColumnKind::Bytes);
@@ -251,7 +272,7 @@ impl<'t> Content<'t> {
                 let question = format!("Which column of {} is the payload: one of {names:?}?", table.name);
                 let flag =
                     "--column payload=NAME, or several names with commas to publish them as a JSON object";
-                vec![draft.insist(&question, flag, |name| table.column(name))?]
+                vec![table.answer(&question, flag, |name| table.column(name))?]
             }
         };
         self.free.retain(|column| !self.payload.contains(column));
@@ -260,11 +281,12 @@ impl<'t> Content<'t> {
 
     /// Returns the setting that gives the event type, or `None` if a column does. Without a flag, that is a field
     /// that all sampled payloads have, or else the table's name.
-    async fn find_type(
+    fn find_type(
         &self,
         arguments: &Arguments,
-        table: &Existing<'_>,
-    ) -> anyhow::Result<Option<(&'static str, String)>> {
+        table: &Facts,
+        filters: &[RowFilter],
+    ) -> Result<Option<(&'static str, String)>, Stop> {
         let field = arguments.event_type_field.clone().map(|path| ("event_type_field", path));
         if let Some(given) = field.or(arguments.event_type.clone().map(|name| ("event_type", name))) {
             return Ok(Some(given));
@@ -273,7 +295,7 @@ impl<'t> Content<'t> {
             return Ok(None);
         }
         if let Some(payload) = self.column("payload") {
-            let payloads = sample(table, payload).await?;
+            let payloads = table.values(payload, filters)?;
             let payloads: Vec<Json> =
                 payloads.iter().filter_map(|text| Json::parse(text.as_bytes()).ok()).collect();
             let is_in_all = |field: &&str| {
@@ -343,6 +365,11 @@ impl<'t> Content<'t> {
         {
             draft.set(&format!("columns.{standard}"), column.name.as_str());
         }
+        for (standard, _) in PROPERTIES {
+            if let Some(column) = self.others.get(standard) {
+                draft.set(&format!("property_columns.{standard}"), column.name.as_str());
+            }
+        }
         if let Some((key, value)) = &self.event_type {
             draft.set(key, value.as_str());
         }
@@ -356,7 +383,7 @@ impl<'t> Content<'t> {
 }
 
 /// Returns the columns of the event id. Consumers would skip events that share an id, so it must be unique.
-async fn find_id<'t>(arguments: &Arguments, table: &'t Existing<'_>) -> anyhow::Result<Vec<&'t Column>> {
+fn find_id<'t>(arguments: &Arguments, table: &'t Facts) -> Result<Vec<&'t Column>, Stop> {
     if let Given::Columns(columns) = given(arguments, table, "event_id")? {
         return Ok(columns);
     }
@@ -371,15 +398,14 @@ async fn find_id<'t>(arguments: &Arguments, table: &'t Existing<'_>) -> anyhow::
     if let Some(column) = best_named(&unique).or(unique.first().copied()) {
         return Ok(vec![column]);
     }
-    let keys = table.database.unique_keys(&table.name).await?;
-    let key = keys.iter().find_map(|key| {
+    let key = table.keys.iter().find_map(|key| {
         key.iter()
             .map(|name| table.column(name).ok().filter(|it| is_required(it)))
             .collect::<Option<Vec<_>>>()
     });
     let name = &table.name;
     let key = key.ok_or_else(|| {
-        usage(format!(
+        Stop::Invalid(format!(
             "{name} has no primary key, so its rows cannot be told apart: add one, or pass --add-columns"
         ))
     })?;

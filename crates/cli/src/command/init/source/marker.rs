@@ -12,27 +12,27 @@
 //!
 //! A list of words is one string: `name.has("status state")` is true if the name has either word.
 
-use anyhow::{bail, ensure};
-use consign_core::ports::StoreError;
-use consign_store::ValueCounts;
-use consign_store::internal::{is_boolean, is_version, truth};
+use std::collections::BTreeMap;
+
+use consign_store::ColumnValue;
+use consign_store::internal::{RowFilter, is_boolean, is_version, truth};
 use consign_store::introspection::{Column, ColumnKind};
+use consign_store::mapping::Identifier;
 use toml::Value;
 
 use super::content::Content;
+use super::facts::{ALL_ROWS, Facts, MANY_ROWS, Sample, Stop};
 use super::name::{Name, holds_time, is_attempts, is_last_error, is_usable};
+use super::one_or_list;
+use super::proposal::{Given, given};
 use super::values::{Meanings, NEGATED_STEMS, SENT_STEMS};
-use super::{Given, given, one_or_list, sample};
 use crate::command::init::Arguments;
-use crate::command::init::draft::{Draft, Usage};
-use crate::command::init::table::Existing;
+use crate::command::init::draft::Draft;
 
 /// The words that the name of a status column may consist of. A column with any other word, such as `order_status`,
 /// may be business data.
 const STATUS_WORDS: &str = "status state name code id outbox event message msg publish publication processing process \
                             delivery send dispatch relay";
-/// The rows whose values are counted if the database cannot count all in time.
-const SAMPLED_ROWS: u64 = 100_000;
 
 /// The settings `pending`, `sent`, `failed` and `ignored` of `[outbox.source]`. All are empty if the table has no
 /// marker.
@@ -46,8 +46,8 @@ pub struct Marker<'t> {
     failed: Vec<(&'t Column, Value)>,
     /// The values of rows that are not pending on purpose, and that `status` and `doctor` do not report.
     ignored: Vec<(&'t Column, Vec<Value>)>,
-    /// The columns of `pending` that only hold rows back, such as `blocked`.
-    pub filters: Vec<&'t Column>,
+    /// The columns of `pending` that only select rows, such as `blocked`, with their values.
+    pub filters: Vec<RowFilter>,
 }
 
 /// Returns whether the column looks like the status of the event's delivery, such as `status` or `publish_state`.
@@ -77,10 +77,14 @@ fn is_unset_time(column: &Column, is_sqlite: bool) -> bool {
     holds_time(column, is_sqlite) && column.nullable && column.default.is_none()
 }
 
+fn is_last_change(column: &Column) -> bool {
+    Name::new(&column.name).time_subject("updated update modified lastupdated lastmodified").is_some()
+}
+
 impl<'t> Marker<'t> {
     /// Infers the marker, and adds the values of `--sent` and `--pending`.
-    pub async fn find(draft: &Draft, arguments: &Arguments, table: &'t Existing<'_>) -> anyhow::Result<Self> {
-        let mut marker = Self::infer(draft, arguments, table).await?;
+    pub fn find(arguments: &Arguments, table: &'t Facts) -> Result<Self, Stop> {
+        let mut marker = Self::infer(arguments, table)?;
         for (name, value) in &arguments.sent {
             let column = table.column(name)?;
             marker.sent.retain(|(other, _)| *other != column);
@@ -89,9 +93,6 @@ impl<'t> Marker<'t> {
         for (name, values) in &arguments.pending {
             let column = table.column(name)?;
             let values = values.split(',').map(|value| typed(column, value));
-            if !marker.used().contains(&column.name.as_str()) {
-                marker.filters.push(column);
-            }
             match marker.pending.iter_mut().find(|(other, _)| *other == column) {
                 Some((_, known)) => known.extend(values),
                 None => marker.pending.push((column, values.collect())),
@@ -102,7 +103,7 @@ impl<'t> Marker<'t> {
 
     /// Infers the marker from the table's columns and rows. `--column` and `--status` override the inference, and the
     /// user is asked about anything that stays ambiguous.
-    async fn infer(draft: &Draft, arguments: &Arguments, table: &'t Existing<'_>) -> anyhow::Result<Self> {
+    fn infer(arguments: &Arguments, table: &'t Facts) -> Result<Self, Stop> {
         // Collect the candidates, without the columns to which `--column` has already given a meaning.
         let is_named_by_user = |column: &Column| {
             let mut names = arguments.column.iter().flat_map(|(_, names)| names.split(','));
@@ -118,8 +119,8 @@ impl<'t> Marker<'t> {
             matching(&|it| is_unset_time(it, table.is_file) && Name::new(&it.name).has_stem(SENT_STEMS));
 
         // A flag is the state only if the table has no status column.
-        let state = choose(draft, arguments, table, "status", &[statuses, flags.clone()])?;
-        let time = choose(draft, arguments, table, "sent_at", &[sent_times])?;
+        let state = choose(arguments, table, "status", &[statuses, flags.clone()])?;
+        let time = choose(arguments, table, "sent_at", &[sent_times])?;
         // If a single boolean such as `is_sent` exists beside the status, the relay sets it to true as well.
         let sent_flag = match &flags[..] {
             &[flag] if state.is_some_and(|state| state != flag) && is_boolean(flag) => Some(flag),
@@ -127,15 +128,23 @@ impl<'t> Marker<'t> {
         };
         let sent_flag = sent_flag.filter(|flag| Name::new(&flag.name).has_stem(SENT_STEMS));
 
+        // The relay writes these two times only beside another marker.
+        let is_marked = state.or(time).is_some() && !arguments.delete_sent;
+        let only = |columns: Vec<&'t Column>| (is_marked && columns.len() == 1).then(|| columns[0]);
+        let dead = only(matching(&|it| is_unset_time(it, table.is_file) && Name::new(&it.name).has("dead")));
+        let updated = only(matching(&|it| holds_time(it, table.is_file) && is_last_change(it)));
+        let own = if is_marked { vec![state, sent_flag, time, dead, updated] } else { vec![state.or(time)] };
+        let mut marker = Self { filters: find_filters(arguments, table, &own)?, ..Self::default() };
+
         // Decide which rows are pending: by the state, or else by a sent time that is NULL.
-        let mut marker = Self::default();
         if let Some(state) = state {
-            marker.add_state(draft, arguments, table, state, sent_flag, time).await?;
+            marker.add_state(arguments, table, state, sent_flag, time)?;
         } else {
-            ensure!(
-                arguments.status.is_empty(),
-                Usage("--status needs a status column: pass --column status=NAME".into())
-            );
+            if !arguments.status.is_empty() {
+                return Err(Stop::Invalid(
+                    "--status needs a status column: pass --column status=NAME".into(),
+                ));
+            }
             marker.pending.extend(time.map(|time| (time, vec!["NULL".into()])));
         }
         if arguments.delete_sent {
@@ -153,23 +162,16 @@ impl<'t> Marker<'t> {
         // Add the other columns that the relay writes.
         marker.sent.extend(sent_flag.map(|flag| (flag, true.into())));
         if let Some(time) = time {
-            marker.sent.push((time, now(table, time).await?));
+            marker.sent.push((time, now(table, time)?));
         }
         // A time such as `dead_at` marks a dead letter, so a row that has one is no longer pending.
-        if let [dead] =
-            matching(&|it| is_unset_time(it, table.is_file) && Name::new(&it.name).has("dead"))[..]
-        {
+        if let Some(dead) = dead {
             marker.pending.push((dead, vec!["NULL".into()]));
-            marker.failed.push((dead, now(table, dead).await?));
+            marker.failed.push((dead, now(table, dead)?));
         }
         // Clean-up jobs often go by the time of the last change.
-        let is_last_change = |column: &Column| {
-            let subject =
-                Name::new(&column.name).time_subject("updated update modified lastupdated lastmodified");
-            holds_time(column, table.is_file) && subject.is_some()
-        };
-        if let [updated] = matching(&is_last_change)[..] {
-            let now = now(table, updated).await?;
+        if let Some(updated) = updated {
+            let now = now(table, updated)?;
             marker.sent.push((updated, now.clone()));
             if !marker.failed.is_empty() {
                 marker.failed.push((updated, now));
@@ -180,21 +182,21 @@ impl<'t> Marker<'t> {
 
     /// Adds the values of `state` that mean pending, sent, failed and ignored. Asks the user if some rows are pending
     /// by `state`, although their `sent_flag` or `time` is set.
-    async fn add_state(
+    fn add_state(
         &mut self,
-        draft: &Draft,
         arguments: &Arguments,
-        table: &Existing<'_>,
+        table: &Facts,
         state: &'t Column,
         sent_flag: Option<&Column>,
         time: Option<&Column>,
-    ) -> anyhow::Result<()> {
-        let read: Vec<&Column> = std::iter::once(state).chain(sent_flag).collect();
+    ) -> Result<(), Stop> {
+        let mut sample = Sample { presence: time.cloned(), ..Sample::of(state, &self.filters, ALL_ROWS) };
+        sample.columns.extend(sent_flag.cloned());
         // Each entry is a combination of values with its number of rows. `values[0]` is the state, and the rest are
         // those of `sent_flag` and `time`, if the table has them.
-        let counts = count_values(table, &read, time.as_slice()).await?;
+        let counts = table.counts(sample)?;
         let stored: Vec<Option<String>> = counts.iter().map(|(values, _)| values[0].clone()).collect();
-        let meanings = Meanings::find(draft, arguments, table, state, &stored).await?;
+        let meanings = Meanings::find(arguments, table, state, &stored)?;
         let is_contradiction = |values: &[Option<String>]| {
             let is_set = |value: &Option<String>| value.as_ref().is_some_and(|it| truth(it) != Some(false));
             meanings.is_pending(values[0].as_deref()) && values[1..].iter().any(is_set)
@@ -212,10 +214,9 @@ impl<'t> Marker<'t> {
             let options = format!(
                 "--column status={state} if they are, or else --column status= to leave {state} unused"
             );
-            ensure!(
-                draft.ask(None, &question, &options, None)? == "yes",
-                Usage(format!("nothing was written: pass {options}"))
-            );
+            if !table.answer(&question, &options, |answer| Ok(answer == "yes"))? {
+                return Err(format!("nothing was written: pass {options}").into());
+            }
         }
         self.pending.push((state, meanings.pending()));
         self.sent.extend(meanings.sent().map(|value| (state, value)));
@@ -227,6 +228,10 @@ impl<'t> Marker<'t> {
     /// Returns whether the relay marks sent rows instead of deleting them.
     pub const fn keeps_rows(&self) -> bool {
         !self.sent.is_empty()
+    }
+
+    pub fn is_filter(&self, column: &Column) -> bool {
+        self.filters.iter().any(|(name, _)| name.as_str() == column.name)
     }
 
     /// Returns the names of the columns that decide whether a row is pending, or that the relay writes.
@@ -266,6 +271,32 @@ impl<'t> Marker<'t> {
     }
 }
 
+/// Returns the conditions of `--pending`, except those on the marker's `own` columns and on those of `--sent`.
+fn find_filters(
+    arguments: &Arguments,
+    table: &Facts,
+    own: &[Option<&Column>],
+) -> Result<Vec<RowFilter>, String> {
+    let mut filters = BTreeMap::<Identifier, Vec<ColumnValue>>::new();
+    for (name, values) in &arguments.pending {
+        let column = table.column(name)?;
+        if own.contains(&Some(column))
+            || arguments.sent.iter().any(|(name, _)| table.column(name) == Ok(column))
+        {
+            continue;
+        }
+        let values = values.split(',').map(|value| match typed(column, value) {
+            Value::Boolean(truth) => ColumnValue::Boolean(truth),
+            Value::Integer(number) => ColumnValue::Integer(number),
+            _ if value == "NULL" => ColumnValue::Null,
+            _ => ColumnValue::Text(value.into()),
+        });
+        let name = Identifier::column(&column.name).map_err(|problem| format!("--pending: {problem}"))?;
+        filters.entry(name).or_default().extend(values);
+    }
+    Ok(filters.into_iter().collect())
+}
+
 /// Converts a value from the command line to the TOML type that matches the column.
 fn typed(column: &Column, value: &str) -> Value {
     match (value.parse::<bool>(), value.parse::<i64>()) {
@@ -289,12 +320,11 @@ fn merge_values<'t>(
 /// Chooses the column for the meaning `standard`, which is `status` or `sent_at`. `--column` decides if it is given.
 /// Otherwise the first list in `candidates` that is not empty does, and the user is asked if it has several columns.
 fn choose<'t>(
-    draft: &Draft,
     arguments: &Arguments,
-    table: &'t Existing<'_>,
+    table: &'t Facts,
     standard: &str,
     candidates: &[Vec<&'t Column>],
-) -> anyhow::Result<Option<&'t Column>> {
+) -> Result<Option<&'t Column>, Stop> {
     match (given(arguments, table, standard)?, candidates.iter().find(|kind| !kind.is_empty())) {
         (Given::Columns(columns), _) => Ok(Some(columns[0])),
         (Given::Unused, _) | (Given::Nothing, None) => Ok(None),
@@ -303,28 +333,13 @@ fn choose<'t>(
             let names: Vec<&str> = several.iter().map(|column| column.name.as_str()).collect();
             let question =
                 format!("Which column of {} shows that an event was sent: one of {names:?}?", table.name);
-            draft.insist(&question, &format!("--column {standard}=NAME"), |name| table.column(name)).map(Some)
+            table.answer(&question, &format!("--column {standard}=NAME"), |name| table.column(name)).map(Some)
         }
     }
 }
 
-/// Counts the rows by their values in `columns`, and by whether the columns in `presence` are NULL. Counts a sample
-/// if reading the whole table times out.
-async fn count_values(
-    table: &Existing<'_>,
-    columns: &[&Column],
-    presence: &[&Column],
-) -> anyhow::Result<ValueCounts> {
-    let count = |depth| table.database.value_counts(&table.name, columns, presence, depth);
-    match count(i64::MAX.unsigned_abs()).await {
-        // `doctor` reports any value that the sample lacks.
-        Err(StoreError::Contended(_)) => Ok(count(SAMPLED_ROWS).await?),
-        counts => Ok(counts?),
-    }
-}
-
 /// Returns the keyword for the current time in the form in which the table stores times.
-async fn now(table: &Existing<'_>, column: &Column) -> anyhow::Result<Value> {
+fn now(table: &Facts, column: &Column) -> Result<Value, Stop> {
     /// Until the year 5138, a smaller Unix time is in seconds.
     const MILLIS_MIN: u64 = 100_000_000_000;
     if column.kind != ColumnKind::Integer && !table.is_file {
@@ -334,7 +349,7 @@ async fn now(table: &Existing<'_>, column: &Column) -> anyhow::Result<Value> {
     let alike = columns.filter(|it| it.kind == column.kind && holds_time(it, table.is_file) && is_usable(it));
     // Take the unit from a stored time: of this column, or else of another time column of the same type.
     for column in std::iter::once(column).chain(alike) {
-        if let Some(value) = sample(table, column).await?.into_iter().find(|value| value != "0") {
+        if let Some(value) = table.values(column, &[])?.into_iter().find(|value| value != "0") {
             let unit = |time: u64| if time < MILLIS_MIN { "NOW_UNIX_SECONDS" } else { "NOW_UNIX_MILLIS" };
             return Ok(value.parse::<u64>().map_or("NOW", unit).into());
         }
@@ -354,7 +369,7 @@ fn is_defined_like_marker(column: &Column, is_sqlite: bool) -> bool {
 
 /// Returns whether a column's values could divide the rows into sent and pending ones, whatever its name: it is a flag,
 /// is set in only some rows, or has a few states.
-async fn has_marker_values(table: &Existing<'_>, column: &Column) -> anyhow::Result<bool> {
+fn has_marker_values(table: &Facts, column: &Column) -> Result<bool, Stop> {
     const STATES_MAX: usize = 5;
     const ZERO_TIMES: [&str; 3] = ["0000-00-00", "0001-01-01", "1970-01-01"];
     let is_document = matches!(column.kind, ColumnKind::Json | ColumnKind::Bytes);
@@ -362,7 +377,7 @@ async fn has_marker_values(table: &Existing<'_>, column: &Column) -> anyhow::Res
     {
         return Ok(false);
     }
-    let counts = first_values(table, column).await?;
+    let counts = table.counts(Sample::of(column, &[], MANY_ROWS))?;
     let values: Vec<&str> = counts.iter().filter_map(|(values, _)| values[0].as_deref()).collect();
     let is_partly_set = !values.is_empty() && values.len() < counts.len();
     if holds_time(column, table.is_file) {
@@ -373,44 +388,25 @@ async fn has_marker_values(table: &Existing<'_>, column: &Column) -> anyhow::Res
         && (values.iter().any(|value| *value != "0") || column.default.as_deref().and_then(truth).is_some());
     let is_repeated = counts.iter().any(|(_, rows)| *rows > 1);
     let has_states = (2..=STATES_MAX).contains(&values.len()) && (is_repeated || column.default.is_some());
-    Ok(is_partly_set
-        || is_flag
-        || has_states
-        || !table.database.allowed_values(&table.name, column).await?.is_empty())
+    Ok(is_partly_set || is_flag || has_states || !table.allowed_values(column)?.is_empty())
 }
 
-async fn first_values(table: &Existing<'_>, column: &Column) -> Result<ValueCounts, StoreError> {
-    table.database.value_counts(&table.name, &[column], &[], SAMPLED_ROWS).await
-}
-
-/// Fails if a table without a known marker has a column that may be one, unless the user says otherwise. The relay
-/// would delete the rows of such a table.
-pub async fn confirm_absence(
-    draft: &Draft,
-    table: &Existing<'_>,
+/// Returns the columns that may be the marker of a table without a known one. The relay would delete that table's rows.
+pub fn possible_markers<'t>(
+    table: &'t Facts,
     content: &Content<'_>,
-) -> anyhow::Result<()> {
+    marker: &Marker<'_>,
+) -> Result<Vec<&'t str>, Stop> {
     let mut names = Vec::new();
     for (column, _) in &table.columns {
         let may_be_marker = if content.column("created_at") == Some(column) {
             // Every row has a creation time, so a `publication_date` that is NULL is something else.
-            first_values(table, column).await?.iter().any(|(values, _)| values[0].is_none())
+            table.counts(Sample::of(column, &[], MANY_ROWS))?.iter().any(|(values, _)| values[0].is_none())
         } else {
-            !content.has_role(column)
-                && (is_defined_like_marker(column, table.is_file) || has_marker_values(table, column).await?)
+            (!content.has_role(column) || marker.is_filter(column))
+                && (is_defined_like_marker(column, table.is_file) || has_marker_values(table, column)?)
         };
         names.extend(may_be_marker.then_some(column.name.as_str()));
     }
-    if names.is_empty() {
-        return Ok(());
-    }
-    let question = format!(
-        "One of {names:?} may show that a row of {} was sent. If none does, may the relay delete sent rows (yes)?",
-        table.name
-    );
-    let flags = "--column status=NAME or --column sent_at=NAME for the column that does, or --delete-sent";
-    if draft.ask(None, &question, flags, None)? != "yes" {
-        bail!(Usage(format!("nothing was written: pass {flags}")));
-    }
-    Ok(())
+    Ok(names)
 }

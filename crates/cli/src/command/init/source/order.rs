@@ -1,6 +1,7 @@
 //! Says which order a config keeps for a source table.
 
-use consign_config::Config;
+use consign_broker::rocketmq::MessageType;
+use consign_config::{Config, DestinationConfig};
 use consign_core::relay::Order;
 use consign_store::SourceTable;
 
@@ -28,7 +29,25 @@ pub fn order_notes(config: &Config, table: &SourceTable) -> Vec<String> {
     };
     let keeps_order = !config.destinations.is_empty()
         && config.destinations.values().all(|destination| ORDER_KEEPING_TYPES.contains(&destination.kind()));
-    let mut notes = vec![if config.relay.settings.order != Order::Competing {
+    let rocketmq = config.destinations.values().find_map(|destination| match destination {
+        DestinationConfig::RocketMq(cluster) if cluster.message_type == MessageType::Normal => Some(cluster),
+        _ => None,
+    });
+    let mut notes = vec![if rocketmq.is_some_and(|cluster| !cluster.proxies.is_empty()) {
+        format!(
+            "the proxy spreads events over the queues of an ordinary topic, so they arrive in no order. If consumers \
+             rely on the order, pass --name-server without --broker, and {remedy}."
+        )
+    } else if rocketmq.is_some() && table.column("aggregate_id").is_none() {
+        "events are spread over the topic's queues, so they arrive in no order. If your poller selects the queue by a \
+         key, pass --column aggregate_id=NAME, and add [relay] with mode = \"ordered\"."
+            .into()
+    } else if rocketmq.is_some() {
+        format!(
+            "{kept} The hash of {key} selects the queue, as in the Java client. Later events overtake an event that \
+             fails, is scheduled for later, or is on a broker that is down; to prevent that, {remedy}."
+        )
+    } else if config.relay.settings.order != Order::Competing {
         format!(
             "{kept} An event that fails or is scheduled for later holds back the later events of its key."
         )

@@ -19,7 +19,7 @@ pub async fn confirm(
     table: &Existing<'_>,
     marker: &Marker<'_>,
 ) -> anyhow::Result<()> {
-    let mut accepted: Vec<String> = marker.filters.iter().map(|column| column.name.clone()).collect();
+    let mut accepted: Vec<String> = marker.filters.iter().map(|(name, _)| name.as_str().into()).collect();
     for name in &arguments.accept {
         accepted.push(table.column(name)?.name.clone());
     }

@@ -3,15 +3,13 @@
 //! The meanings come from these sources, and an earlier one wins: `--status`, the two values of a flag, well-known
 //! words such as `pending`, and the user's answers. Values are compared as text, with `"NULL"` for NULL.
 
-use anyhow::ensure;
 use consign_store::internal::{PENDING_VALUES, SENT_VALUES, TRUTHS, is_boolean};
 use consign_store::introspection::{Column, ColumnKind};
 use toml::Value;
 
+use super::facts::{Facts, Stop};
 use super::name::{Name, is_among};
 use crate::command::init::Arguments;
-use crate::command::init::draft::{Draft, Usage, usage};
-use crate::command::init::table::Existing;
 
 /// The words in the names of columns that are set in a sent row, as in `is_published`.
 pub const SENT_STEMS: &str =
@@ -36,14 +34,14 @@ enum Meaning {
 }
 
 impl Meaning {
-    fn parse(word: &str) -> anyhow::Result<Self> {
+    fn parse(word: &str) -> Result<Self, String> {
         Ok(match word.to_ascii_uppercase().as_str() {
             "NEW" => Self::Pending,
             "SENDING" => Self::InProgress,
             "SENT" => Self::Sent,
             "DEAD" => Self::Failed,
             "DISCARDED" | "IGNORE" => Self::Ignored,
-            _ => return Err(usage(format!("{word:?} is not one of {MEANINGS}"))),
+            _ => return Err(format!("{word:?} is not one of {MEANINGS}")),
         })
     }
 }
@@ -61,13 +59,12 @@ pub struct Meanings {
 impl Meanings {
     /// Gives a meaning to every value that a row has, and to the column's default. `stored` are the values that rows
     /// have, with `None` for NULL.
-    pub async fn find(
-        draft: &Draft,
+    pub fn find(
         arguments: &Arguments,
-        table: &Existing<'_>,
+        table: &Facts,
         column: &Column,
         stored: &[Option<String>],
-    ) -> anyhow::Result<Self> {
+    ) -> Result<Self, Stop> {
         // In SQLite, a column that is declared as a boolean may hold text.
         let truths = if table.is_file { "0 1" } else { "0 1 false true" };
         let mut meanings = Self {
@@ -80,7 +77,7 @@ impl Meanings {
             stored.iter().map(|value| meanings.normalize(value.as_deref())).collect();
         stored.sort();
         stored.dedup();
-        let allowed = table.database.allowed_values(&table.name, column).await?;
+        let allowed = table.allowed_values(column)?;
         let default = column.default.as_deref().map(|value| meanings.normalize(Some(value)));
         let mut values = stored.clone();
         for value in
@@ -94,11 +91,10 @@ impl Meanings {
         let subject = format!("{}.{}", table.name, column.name);
         let check_allowed = |meanings: &Self, value: &str| {
             let is_allowed = value == NULL || allowed.iter().any(|it| meanings.normalize(Some(it)) == value);
-            ensure!(
-                allowed.is_empty() || is_allowed,
-                Usage(format!("{subject} does not allow {value:?}: use one of {allowed:?}"))
-            );
-            Ok(())
+            if allowed.is_empty() || is_allowed {
+                return Ok(());
+            }
+            Err(format!("{subject} does not allow {value:?}: use one of {allowed:?}"))
         };
         for (meaning, value) in &arguments.status {
             let value = meanings.normalize(Some(value));
@@ -119,8 +115,8 @@ impl Meanings {
             let flag = format!(
                 "--status MEANING=VALUE for each of {unexplained:?}; only rows with a NEW value are published"
             );
-            draft
-                .insist(&question, &flag, |meaning| meanings.add(value.clone(), Meaning::parse(meaning)?))?;
+            table
+                .answer(&question, &flag, |meaning| meanings.add(value.clone(), Meaning::parse(meaning)?))?;
         }
         // The config needs a value for pending rows, and one for sent rows unless they are deleted.
         for (meaning, word, state) in
@@ -129,7 +125,7 @@ impl Meanings {
             let is_needed = meaning == Meaning::Pending || !arguments.delete_sent;
             if is_needed && meanings.with(meaning).next().is_none() {
                 let question = format!("Which value of {subject} marks a {state} event?");
-                draft.insist(&question, &format!("--status {word}=VALUE"), |value| {
+                table.answer(&question, &format!("--status {word}=VALUE"), |value| {
                     let value = meanings.normalize(Some(value));
                     check_allowed(&meanings, &value)?;
                     meanings.add(value, meaning)
@@ -164,14 +160,11 @@ impl Meanings {
         self.known.iter().filter(move |(_, own)| *own == meaning).map(|(value, _)| value.as_str())
     }
 
-    fn add(&mut self, value: String, meaning: Meaning) -> anyhow::Result<()> {
-        let other = self.meaning_of(&value);
-        ensure!(
-            other.is_none_or(|other| other == meaning),
-            Usage(format!("{value:?} cannot have two meanings"))
-        );
-        if other.is_none() {
-            self.known.push((value, meaning));
+    fn add(&mut self, value: String, meaning: Meaning) -> Result<(), String> {
+        match self.meaning_of(&value) {
+            None => self.known.push((value, meaning)),
+            Some(other) if other == meaning => {}
+            Some(_) => return Err(format!("{value:?} cannot have two meanings")),
         }
         Ok(())
     }
