@@ -337,7 +337,7 @@ fn doctor(deployment: &Deployment) -> String {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RocketMQ"]
 async fn transaction_findings_disappear_after_their_fix() {
-    const PAGE: &str = include_str!("../../../../../docs/guides/rocketmq.md");
+    const PAGE: &str = include_str!("../../../../../docs/guides/rocketmq-transactions.md");
     let (_, rest) =
         PAGE.split_once("-- The consumers have applied the message.\n").expect("the page says what to do");
     let (decide, _) = rest.split_once("```").expect("the statement ends");

@@ -39,7 +39,7 @@ pub fn judge(transaction: &TransactionConfig, standing: Result<Standing, StoreEr
                  delivered them"
             ),
             "check whether the consumers applied these messages and resolve each one as described in \
-             docs/guides/rocketmq.md",
+             docs/guides/rocketmq-transactions.md",
         )
     } else if oldest >= LATE {
         Finding::warning(
