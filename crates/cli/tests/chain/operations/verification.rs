@@ -198,6 +198,8 @@ async fn a_restored_consumer_database_is_reported_until_the_loss_is_accepted(dep
 }
 
 async fn duplicates_dead_letters_and_a_changed_key_are_not_losses(deployment: Deployment) {
+    const FAILED: &str =
+        "SELECT COUNT(*) + (SELECT COUNT(*) FROM consign_dead_delivery) FROM consign_parked_delivery";
     deployment.append_config(EVERY_SECOND);
     deployment.insert_history(3).await;
     deployment.run("DELETE FROM consumed_operation").await;
@@ -209,8 +211,12 @@ async fn duplicates_dead_letters_and_a_changed_key_are_not_losses(deployment: De
     deployment.insert_payment("duplicate", 10, 7, 10).await;
     deployment.insert_payment("conflict", 10, 7, 99).await;
     deployment.insert_event("invalid", "OrderPaid", "{}").await;
+    deployment.until(WAIT_LIMIT, FAILED, 1).await;
+    // The invalid message becomes a dead letter after this success.
+    pay(&deployment, [12]).await;
+    deployment.until(2 * WAIT_LIMIT, "SELECT COUNT(*) FROM consign_dead_delivery", 1).await;
     deployment.insert_payment("parked", 11, 55, 10).await;
-    deployment.until(WAIT_LIMIT, "SELECT COUNT(*) FROM consign_parked_delivery", 1).await;
+    deployment.until(WAIT_LIMIT, FAILED, 2).await;
     pay(&deployment, []).await;
     until_verified(&deployment).await;
 
