@@ -16,6 +16,15 @@ pub const QUICKLY: Duration = Duration::from_millis(10);
 /// The time after which a hanging test fails.
 const TEST_DEADLINE: Duration = Duration::from_mins(5);
 
+/// Sleeps for `CONSIGN_TEST_STALL_MS`, if that is set. Every wait begins with this, so that a test which waits for a
+/// transient state fails reliably instead of rarely.
+async fn stall() {
+    if let Ok(millis) = std::env::var("CONSIGN_TEST_STALL_MS") {
+        let millis = millis.parse().expect("CONSIGN_TEST_STALL_MS is not a number");
+        tokio::time::sleep(Duration::from_millis(millis)).await;
+    }
+}
+
 /// Calls `find` until it returns a value, or returns `None` after `deadline`. The pause between calls starts at 20 ms or
 /// less and grows to `pause_max`, so that an expensive check does not take the CPU from the work it waits for.
 pub async fn poll<T>(
@@ -23,6 +32,7 @@ pub async fn poll<T>(
     pause_max: Duration,
     mut find: impl AsyncFnMut() -> Option<T>,
 ) -> Option<T> {
+    stall().await;
     let began = Instant::now();
     let polling = async {
         loop {
@@ -55,6 +65,7 @@ where
 {
     let caller = Location::caller();
     async move {
+        stall().await;
         let end = Instant::now() + deadline;
         while !condition().await {
             assert!(Instant::now() < end, "not within {deadline:?}: the condition at {caller}");
