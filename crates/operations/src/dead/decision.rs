@@ -6,7 +6,8 @@ use consign_config::internal::push_cutoff;
 use consign_config::parts::Store;
 use consign_config::{Config, OutboxConfig};
 use consign_core::event::EventId;
-use consign_store::record::Audit;
+use consign_core::inbox::cutoff::REASON;
+use consign_store::record::{Audit, DeadEvent};
 
 use super::letter::{self, Letter, LetterId};
 use crate::{effects, reach};
@@ -189,7 +190,7 @@ impl Decider<'_> {
                 let route = reach::destination(self.config, &event.event_type, event.destination.as_deref());
                 if route.is_ok_and(|name| name.as_str() == destination.as_str())
                     && cutoff.holds(event).await?
-                    && table.dead_event(&event.id).await?.is_some_and(|found| found.status == "DEAD")
+                    && table.dead_event(&event.id).await?.is_some_and(|found| may_be_released(&found))
                 {
                     cutoff.release(event).await?;
                 }
@@ -211,6 +212,12 @@ impl Decider<'_> {
             Err(error) => error,
         }
     }
+}
+
+/// The operator was warned of the cut-off only if that is why the event is dead. Any other event must meet the cut-off first.
+/// A table may store only the start of the reason, or none.
+fn may_be_released(event: &DeadEvent) -> bool {
+    event.status == "DEAD" && event.last_error.as_deref().is_none_or(|error| REASON.starts_with(error))
 }
 
 /// Splits ids into batches of one table each. A delivery is requeued alone, together with its message.

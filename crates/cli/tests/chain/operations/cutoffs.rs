@@ -135,6 +135,11 @@ async fn an_old_direct_push_waits_for_an_operator(deployment: Deployment) {
     purge(&deployment, "billing:pushed").await;
     // A requeue that is refused, because the event is not dead, releases nothing.
     run_command(&["dead", "requeue", "outbox:old", "--force"], config).assert_stderr(1, &["is NEW"]);
+    // Nor does the requeue of an event that is dead for another reason.
+    deployment
+        .run("UPDATE outbox_event SET status = 'DEAD', last_error = '422' WHERE event_id = 'old'")
+        .await;
+    run_command(&["dead", "requeue", "outbox:old", "--force"], config).assert_success();
 
     let _program = Child::start("run", config, &[]);
 
