@@ -95,9 +95,13 @@ impl Admin {
             .with("key", message_id)
             .with("maxNum", "32")
             .with("beginTimestamp", "0")
-            .with("endTimestamp", i64::MAX.to_string())
-            .with("_UNIQUE_KEY_QUERY", true);
-        let answered = self.call_over(connection, CALL, request).await;
+            .with("endTimestamp", i64::MAX.to_string());
+        let mut answered =
+            self.call_over(connection, CALL, request.clone().with("_UNIQUE_KEY_QUERY", true)).await;
+        // RocketMQ 4.9 leaves that field out of the signature, and finds the id without it.
+        if matches!(&answered, Err(AdminError::Refused { remark, .. }) if remark.contains("AclException")) {
+            answered = self.call_over(connection, CALL, request).await;
+        }
         let Some(answer) = missing_as_none(answered, response::QUERY_NOT_FOUND)? else {
             return Ok(Vec::new());
         };
