@@ -7,6 +7,7 @@
 //! - `dispatcher`: the task that owns all state. It keeps one request in flight for each queue, which keeps the order.
 //! - `cluster`: routes, connections and readiness.
 //! - `layout`: the queue of a key.
+//! - `holds`: the keys that wait for a retry.
 //! - `request`: sends a batch, and isolates a message that fails it.
 //! - `outcome`: the meaning of each response.
 
@@ -32,6 +33,7 @@ use crate::custom::{Connector, CustomDestination, Opening};
 
 mod cluster;
 mod dispatcher;
+mod holds;
 mod layout;
 mod outcome;
 mod request;
@@ -97,6 +99,7 @@ impl ClassicDestination {
             message: EncodedMessage::new(&message).map_err(|reason| Outcome::Rejected { reason })?,
             key: hash_key(&publish.event).map(queue_index),
             is_alone: mode == PublishMode::Quarantine || matches!(message.kind, Kind::Delay { .. }),
+            id: message.message_id,
             topic: message.topic,
             deadline: self.origin + publish.deadline.since_origin(),
             index,

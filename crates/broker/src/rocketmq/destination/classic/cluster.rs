@@ -78,8 +78,8 @@ impl Cluster {
         cluster
     }
 
-    /// Waits until the readiness may have changed. If a lookup has ended, returns its topic, and an outcome for the
-    /// topic's events if it still has no route. Cancelling this loses nothing.
+    /// Waits until the readiness may have changed, for at most a second. If a lookup has ended, returns its topic, and an
+    /// outcome for the topic's events if it still has no route. Cancelling this loses nothing.
     pub async fn next_change(&mut self) -> Option<(String, Result<(), Outcome>)> {
         tokio::select! {
             Some(Ok((topic, lookup))) = self.lookups.join_next() => {

@@ -13,8 +13,9 @@ use tokio::task::JoinSet;
 
 use super::ClassicConnector;
 use super::cluster::Cluster;
+use super::holds::Holds;
 use super::outcome::postponed;
-use super::request::{FailedKeys, Queued, Request};
+use super::request::{Queued, Request};
 use crate::rocketmq::StoredStatus;
 
 const BATCH_MESSAGES_MAX: usize = 256;
@@ -31,6 +32,7 @@ pub(super) struct Dispatcher {
     waiting: HashMap<Queue, VecDeque<Queued>>,
     /// The queues that can start a request.
     idle: Vec<Queue>,
+    holds: Holds,
     requests: JoinSet<(Queue, Vec<(Queued, Outcome)>)>,
 }
 
@@ -46,6 +48,7 @@ impl Dispatcher {
             unrouted: HashMap::new(),
             waiting: HashMap::new(),
             idle: Vec::new(),
+            holds: Holds::default(),
             requests: JoinSet::new(),
         }
     }
@@ -56,23 +59,19 @@ impl Dispatcher {
 
     pub async fn run(mut self, mut arrivals: mpsc::UnboundedReceiver<Vec<Queued>>) {
         loop {
-            let mut finished = None;
             tokio::select! {
                 Some(events) = arrivals.recv() => self.assign(events),
-                Some(Ok(request)) = self.requests.join_next() => finished = Some(request),
+                Some(Ok((queue, outcomes))) = self.requests.join_next() => self.finish(queue, outcomes),
                 lookup = self.cluster.next_change() => {
                     if let Some((topic, routed)) = lookup {
                         self.resume(&topic, routed);
                     }
                     self.readiness.send_replace(self.cluster.readiness());
+                    self.holds.remove_expired();
                 }
             }
-            // These events were published before the request's outcomes were known, so its failure must reach them.
             while let Ok(events) = arrivals.try_recv() {
                 self.assign(events);
-            }
-            if let Some((queue, outcomes)) = finished {
-                self.finish(queue, outcomes);
             }
             while let Some(queue) = self.idle.pop() {
                 self.start_request(queue);
@@ -82,6 +81,9 @@ impl Dispatcher {
 
     fn assign(&mut self, events: Vec<Queued>) {
         for event in events {
+            if !self.holds.admit(&event) {
+                continue;
+            }
             if !self.cluster.has_route(&event.topic) {
                 self.cluster.look_up(&event.topic);
                 self.unrouted.entry(event.topic.clone()).or_default().push(event);
@@ -93,10 +95,8 @@ impl Dispatcher {
                 entry.or_default().push_back(event);
             } else {
                 self.cluster.expire(&event.topic);
-                event.report(postponed(&format!(
-                    "topic {} has no writable queue: run consign doctor",
-                    event.topic
-                )));
+                let reason = format!("topic {} has no writable queue: run consign doctor", event.topic);
+                self.holds.report(event, postponed(&reason));
             }
         }
     }
@@ -105,7 +105,11 @@ impl Dispatcher {
         let events = self.unrouted.remove(topic).unwrap_or_default();
         match routed {
             Ok(()) => self.assign(events),
-            Err(outcome) => events.iter().for_each(|event| event.report(outcome.clone())),
+            Err(outcome) => {
+                for event in events {
+                    self.holds.report(event, outcome.clone());
+                }
+            }
         }
     }
 
@@ -123,22 +127,16 @@ impl Dispatcher {
         });
     }
 
-    /// Reports a request's outcomes, and returns the waiting events that would overtake a failed one.
+    /// Reports a request's outcomes, and refuses the waiting events that would overtake a failed one.
     fn finish(&mut self, queue: Queue, outcomes: Vec<(Queued, Outcome)>) {
         if outcomes.iter().any(|(_, outcome)| !matches!(outcome, Outcome::Confirmed(_))) {
             self.cluster.expire(&queue.topic);
         }
-        let mut failed = FailedKeys::default();
         for (event, outcome) in outcomes {
-            failed.record(&event, &outcome);
-            event.report(outcome);
+            self.holds.report(event, outcome);
         }
         if let Some(waiting) = self.waiting.get_mut(&queue) {
-            waiting.retain(|event| {
-                let Some(refusal) = failed.refusal(event) else { return true };
-                event.report(refusal);
-                false
-            });
+            waiting.retain(|event| self.holds.admit(event));
         }
         self.idle.push(queue);
     }

@@ -16,6 +16,7 @@ pub(super) type Outcomes = mpsc::UnboundedSender<(usize, Outcome)>;
 
 /// An event that has no outcome yet.
 pub(super) struct Queued {
+    pub id: String,
     pub message: EncodedMessage,
     pub topic: String,
     /// The hash of its key.
@@ -34,27 +35,30 @@ impl Queued {
     }
 }
 
-/// The keys with an event that the relay will publish again, each with the outcome for its later events. Sending those
-/// would reorder the key.
+/// Returns the outcome for the later events of a key, if they must wait for the retry of an event with this outcome.
+pub(super) fn refusal_behind(outcome: &Outcome) -> Option<Outcome> {
+    match outcome {
+        Outcome::Refused { .. } => Some(outcome.clone()),
+        Outcome::Unknown(_) => Some(postponed("an earlier event of its key was not confirmed")),
+        // An event that fails by itself holds back its key only in ordered mode, where the relay does that.
+        Outcome::Confirmed(_)
+        | Outcome::Rejected { .. }
+        | Outcome::Unroutable { .. }
+        | Outcome::Declined { .. }
+        | Outcome::Doubtful { .. } => None,
+    }
+}
+
+/// The keys that have failed within one batch.
 #[derive(Default)]
-pub(super) struct FailedKeys(HashMap<u32, Outcome>);
+struct FailedKeys(HashMap<u32, Outcome>);
 
 impl FailedKeys {
-    pub fn record(&mut self, event: &Queued, outcome: &Outcome) {
-        let refusal = match outcome {
-            Outcome::Refused { .. } => outcome.clone(),
-            Outcome::Unknown(_) => postponed("an earlier event of its key was not confirmed"),
-            // An event that fails by itself holds back its key only in ordered mode, where the relay does that.
-            Outcome::Confirmed(_)
-            | Outcome::Rejected { .. }
-            | Outcome::Unroutable { .. }
-            | Outcome::Declined { .. }
-            | Outcome::Doubtful { .. } => return,
-        };
-        self.0.extend(event.key.map(|key| (key, refusal)));
+    fn record(&mut self, event: &Queued, outcome: &Outcome) {
+        self.0.extend(event.key.zip(refusal_behind(outcome)));
     }
 
-    pub fn refusal(&self, event: &Queued) -> Option<Outcome> {
+    fn refusal(&self, event: &Queued) -> Option<Outcome> {
         self.0.get(&event.key?).cloned()
     }
 }

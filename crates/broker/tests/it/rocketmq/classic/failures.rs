@@ -60,6 +60,7 @@ async fn a_waiting_event_does_not_overtake_a_refused_or_unknown_one() {
         let (_name_server, mut broker, publisher) = one_broker(|_| {}).await;
         let later = async {
             let in_flight = broker.expect("first").await;
+            // The later events reach the dispatcher first, because `join!` starts with them and the runtime has one thread.
             let script = async {
                 in_flight.answer(code);
                 broker.expect("other").await.answer(0);
