@@ -74,11 +74,12 @@ pub fn run_command(arguments: &[&str], config: &Path) -> CommandOutput {
 
 /// Like [`run_command`], with exactly these arguments.
 ///
-/// `topology` and `doctor` give RocketMQ five seconds per request, and a busy machine can stall for longer. They are
-/// safe to repeat, so they run again if a request timed out.
+/// `topology`, `doctor` and `init --force` give RocketMQ five seconds per request, and a busy machine can stall for
+/// longer. They are safe to repeat, so they run again if a request timed out.
 pub fn run_without_config(arguments: &[&str]) -> CommandOutput {
     const REPEATS_MAX: usize = 3;
-    let is_repeatable = matches!(arguments.first(), Some(&("topology" | "doctor")));
+    let is_repeatable = matches!(arguments, ["topology" | "doctor", ..])
+        || arguments.starts_with(&["init"]) && arguments.contains(&"--force");
     let mut output = run_once(arguments, &[]);
     for _ in 0..REPEATS_MAX {
         if is_repeatable && output.mentions("did not answer the request") {

@@ -2,7 +2,7 @@
 
 use consign_rocketmq::TopicKind;
 
-use crate::harness::command::{CommandOutput, doctor_finding, run_command, run_with_variables, set_up};
+use crate::harness::command::{CommandOutput, doctor_finding, run_command, set_up};
 use crate::harness::{Broker, Child, Database, Deployment, WAIT_LIMIT, assert_contains, environment};
 
 const TABLE: &str = "CREATE TABLE local_message (id BIGINT AUTO_INCREMENT PRIMARY KEY, tag VARCHAR(32), `keys` VARCHAR(32),
@@ -10,10 +10,11 @@ const TABLE: &str = "CREATE TABLE local_message (id BIGINT AUTO_INCREMENT PRIMAR
     INSERT INTO local_message VALUES (1, 'Paid', 'order-1', 'a', '[1]', 'SENT'), (2, 'Paid', 'order-2', 'a', '[2]', 'NEW')";
 
 fn init(deployment: &Deployment, flags: &str) -> CommandOutput {
-    let command =
-        format!("init --name-server {} {flags} --yes", environment("CONSIGN_TEST_ROCKETMQ_NAMESRV"));
-    let arguments: Vec<&str> = command.split(' ').collect();
-    run_with_variables(&arguments, &deployment.config, &[("DATABASE_URL", &deployment.store_url())])
+    let name_server = environment("CONSIGN_TEST_ROCKETMQ_NAMESRV");
+    let store = deployment.store_url();
+    let mut arguments = vec!["init", "--database", &store, "--name-server", &name_server, "--yes", "--force"];
+    arguments.extend(flags.split(' '));
+    run_command(&arguments, &deployment.config)
 }
 
 async fn until_routed(deployment: &Deployment) {
@@ -32,7 +33,8 @@ async fn a_local_message_table_is_published_without_a_proxy() {
     deployment.run(TABLE).await;
     init(&deployment, &flags).assert_rejected(2, &["does not exist"]);
     let admin = deployment.rocketmq_admin();
-    admin.create_topic(&topic, TopicKind::Normal, 3).await.unwrap();
+    let is_created = async || admin.create_topic(&topic, TopicKind::Normal, 3).await.is_ok();
+    deployment.eventually(WAIT_LIMIT, "the broker creates the topic", is_created).await;
     until_routed(&deployment).await;
 
     init(&deployment, &flags).assert_stdout(0, &["The hash of aggregate_id selects the queue"]);
@@ -43,8 +45,10 @@ async fn a_local_message_table_is_published_without_a_proxy() {
 
     deployment.until(WAIT_LIMIT, "SELECT COUNT(*) FROM local_message WHERE status = 'SENT'", 2).await;
     // Java's hash of "a" is 97, which selects the second of three queues.
-    let master = admin.masters().await.unwrap().remove(0).address;
-    let has_arrived = async || admin.end_offset(&master, &topic, 1).await.is_ok_and(|end| end > 0);
+    let has_arrived = async || {
+        let Ok(masters) = admin.masters().await else { return false };
+        admin.end_offset(&masters[0].address, &topic, 1).await.is_ok_and(|end| end > 0)
+    };
     deployment.eventually(WAIT_LIMIT, "the key's queue has the message", has_arrived).await;
     assert!(!deployment.read_config().contains("rocketmq://"));
 }

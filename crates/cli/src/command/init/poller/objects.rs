@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use anyhow::{Context, ensure};
-use consign_config::internal::check_publish_paths;
+use anyhow::{Context, bail, ensure};
+use consign_config::internal::{check_publish_paths, is_unreachable};
 use consign_config::{DestinationConfig, RocketMqConfig, parts, topology};
 use consign_core::finding::{Finding, Severity};
 use toml::Table;
@@ -70,6 +70,10 @@ impl Server {
             ))
         })?;
         let findings = topology::check(&config).await?;
+        // A lookup that has failed does not show that the object exists.
+        if let Some(Finding { subject, text, fix, .. }) = findings.iter().find(|it| is_unreachable(it)) {
+            bail!("cannot look up the {noun}s, so nothing was written: {subject}: {text}; {fix}");
+        }
         let is_reported = |name: &&String| {
             findings.iter().any(|it| it.code == code && it.subject.starts_with(&format!("{noun} {name:?}")))
         };
@@ -77,7 +81,19 @@ impl Server {
     }
 
     pub async fn missing(&self, noun: &str, names: &BTreeSet<String>) -> anyhow::Result<BTreeSet<String>> {
-        self.with_finding(noun, names, &format!("{noun}-missing")).await
+        let Some((_, DestinationConfig::RocketMq(cluster))) = self.probe.config()?.destinations.pop_first()
+        else {
+            return self.with_finding(noun, names, &format!("{noun}-missing")).await;
+        };
+        // A topic may be on only some brokers, and the name server knows them all.
+        let admin = parts::rocketmq::admin(&cluster)?.context("--name-server is missing")?;
+        let mut missing = BTreeSet::new();
+        for name in names {
+            if admin.route(name).await?.is_none() {
+                missing.insert(name.clone());
+            }
+        }
+        Ok(missing)
     }
 
     async fn require(&self, noun: &str, names: &BTreeSet<String>) -> anyhow::Result<()> {
@@ -179,7 +195,7 @@ impl Server {
             };
             ensure!(
                 missing != derived || !rows.is_in_use && rows.key_column.is_some(),
-                Usage(format!("{text}, so nothing was written: check --broker; {fix}"))
+                Usage(format!("{text}, so nothing was written: check the broker's address; {fix}"))
             );
             draft.notes.push(format!("{text}, so such events will wait: create them; or {fix}."));
         }
