@@ -172,7 +172,8 @@ impl Topology {
         }
         for broker in admin.masters().await? {
             let settings = admin.settings(&broker.address).await?;
-            errors.extend(topics::delays(&self.topics, &broker.name, &settings));
+            let runtime = admin.runtime(&broker.address).await?;
+            errors.extend(topics::delays(&self.topics, &broker.name, &settings, runtime));
             errors.extend(self.transactions.and_then(|_| check_back::rejection(&broker.name, &settings)));
         }
         Ok(errors)
@@ -222,7 +223,7 @@ impl Topology {
         }
         let existing = self.compare_with(admin, broker, findings).await?;
         findings.extend(proxies::check(admin, broker, &settings, &existing).await?);
-        findings.extend(topics::delays(&self.topics, &broker.name, &settings));
+        findings.extend(topics::delays(&self.topics, &broker.name, &settings, runtime));
         Ok(existing.into_keys().collect())
     }
 

@@ -13,9 +13,9 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use super::send::{self, EncodedMessage, Queue, SendResponse};
-use crate::admin::Admin;
 use crate::admin::command::Command;
 use crate::admin::connection::{Stream, read_command};
+use crate::admin::{Admin, AdminError};
 
 const HEART_BEAT: i32 = 34;
 const NO_PERMISSION: i32 = 16;
@@ -161,9 +161,9 @@ impl Driver {
 
     /// RocketMQ 4 would confirm a delayed message and deliver it at once.
     async fn check_timer(&self) -> Result<(), String> {
-        match self.admin.settings(&self.address).await {
-            Ok(settings) if settings.flag("timerWheelEnable") == Some(true) => Ok(()),
-            Ok(_) => Err(format!(
+        match self.has_timer().await {
+            Ok(true) => Ok(()),
+            Ok(false) => Err(format!(
                 "{} cannot delay messages: use RocketMQ 5 with timerWheelEnable=true, or delay events with available_at",
                 self.address
             )),
@@ -171,6 +171,12 @@ impl Driver {
             Err(error) if error.is_refusal(NO_PERMISSION) => Ok(()),
             Err(error) => Err(error.to_string()),
         }
+    }
+
+    /// The setting alone proves nothing, because RocketMQ 4 also reports the unknown keys of its configuration file.
+    async fn has_timer(&self) -> Result<bool, AdminError> {
+        Ok(self.admin.settings(&self.address).await?.flag("timerWheelEnable") == Some(true)
+            && self.admin.runtime(&self.address).await?.version.is_none_or(|version| version.major >= 5))
     }
 
     async fn read(

@@ -70,7 +70,7 @@ impl ClassicTopology<'_> {
         let settings = self.admin.settings(&broker.address).await?;
         let runtime = self.admin.runtime(&broker.address).await?;
         findings.extend(durability::judge_for_classic(&broker.name, &settings, runtime));
-        findings.extend(topics::delays(&self.topology.topics, &broker.name, &settings));
+        findings.extend(topics::delays(&self.topology.topics, &broker.name, &settings, runtime));
         share.compare_with(self.admin, broker, findings).await?;
         for group in &share.groups {
             if let Some(members) = self.admin.consumers(&broker.address, &group.name).await? {

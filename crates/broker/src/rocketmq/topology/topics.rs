@@ -2,7 +2,7 @@
 
 use consign_core::finding::Finding;
 use consign_rocketmq::TopicKind;
-use consign_rocketmq::admin::{Admin, AdminError, Broker, BrokerSettings, TopicConfig};
+use consign_rocketmq::admin::{Admin, AdminError, Broker, BrokerRuntime, BrokerSettings, TopicConfig};
 
 use super::{Topic, Topology};
 
@@ -70,16 +70,23 @@ fn update(topic: &Topic, broker: &Broker, found: &TopicConfig) -> String {
 }
 
 /// Returns an error if there is a delay topic and the broker's timer wheel is disabled or missing.
-pub(super) fn delays(topics: &[Topic], broker: &str, settings: &BrokerSettings) -> Option<Finding> {
+pub(super) fn delays(
+    topics: &[Topic],
+    broker: &str,
+    settings: &BrokerSettings,
+    runtime: BrokerRuntime,
+) -> Option<Finding> {
     let delayed = topics.iter().find(|topic| topic.kind == TopicKind::Delay)?;
-    (settings.flag("timerWheelEnable") != Some(true)).then(|| {
+    // RocketMQ 4 reports the setting if its configuration file has it, but ignores it.
+    let is_too_old = runtime.version.is_some_and(|version| version.major < 5);
+    (is_too_old || settings.flag("timerWheelEnable") != Some(true)).then(|| {
         Finding::error(
             "delays-refused",
             format!("topic {:?} on broker {broker:?}", delayed.name),
             "timerWheelEnable is off, or the broker is older than RocketMQ 5: it cannot delay messages, and events \
              wait in the outbox",
-            "set timerWheelEnable=true at the broker, or delay events with available_at and send them to a \
-             topic of type normal",
+            "set timerWheelEnable=true at a broker of RocketMQ 5, or delay events with available_at and send \
+             them to a topic of type normal",
         )
     })
 }
@@ -187,13 +194,17 @@ mod tests {
 
         #[test]
         fn a_broker_without_its_timer_is_an_error_for_delay_topics_alone() {
-            let judge = |kind, lines: &str| delays(&[topic(kind)], "a", &BrokerSettings::from_lines(lines));
+            let judge = |kind, lines: &str| {
+                delays(&[topic(kind)], "a", &BrokerSettings::from_lines(lines), BrokerRuntime::default())
+            };
 
             let refused = judge(TopicKind::Delay, "timerWheelEnable=false").map(|finding| finding.code);
             assert_eq!(refused, Some("delays-refused"));
             assert_eq!(judge(TopicKind::Normal, "timerWheelEnable=false"), None);
             apply_fixes("timerWheelEnable=false", |settings| {
-                delays(&[topic(TopicKind::Delay)], "a", settings).into_iter().collect()
+                delays(&[topic(TopicKind::Delay)], "a", settings, BrokerRuntime::default())
+                    .into_iter()
+                    .collect()
             });
         }
     }
