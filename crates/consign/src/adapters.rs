@@ -73,6 +73,14 @@ pub enum AnyDestination {
 }
 
 impl AnyDestination {
+    pub(crate) const fn is_http(&self) -> bool {
+        match self {
+            #[cfg(feature = "http")]
+            Self::Http(_) => true,
+            _ => false,
+        }
+    }
+
     /// Returns why a configured queue may be missing events that the destination confirms.
     pub(crate) fn binding_failure(&self) -> Option<String> {
         match self {

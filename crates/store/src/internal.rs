@@ -29,6 +29,7 @@ pub use crate::outbox::idle::{WatchedTable, quiet_since, record_activity, watch_
 pub use crate::outbox::ordered::scheduled::{ScheduledBlocker, find_scheduled_blockers};
 pub use crate::outbox::resend::{read_as_published, read_sequences};
 pub use crate::outbox::sent_index::{SentIndex, SentRow};
+pub use crate::outbox::source::copy_facts::set_makes_calls;
 pub use crate::outbox::source::filter::{RowFilter, row_filters};
 pub use crate::outbox::source::latest::{LatestEvents, LatestRow, latest_events};
 pub use crate::outbox::source::listing::source_statements;

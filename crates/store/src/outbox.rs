@@ -109,6 +109,8 @@ struct Shared {
     payload_bytes_max: AtomicU64,
     /// Set by [`Outbox::label_publications`].
     labels_publications: AtomicBool,
+    /// Whether the relay is known to have no HTTP destination, so that it needs no access to the tables of HTTP calls.
+    makes_no_calls: AtomicBool,
     /// Set if this outbox has no table of its own, and only shows the rows of this source table to operators.
     view_of: Option<Intake>,
 }
@@ -173,6 +175,7 @@ impl<D: Backend> Outbox<D> {
             careful: AtomicBool::new(false),
             payload_bytes_max: AtomicU64::new(u64::MAX),
             labels_publications: AtomicBool::new(false),
+            makes_no_calls: AtomicBool::new(false),
         };
         Self { backend: database, shared: Arc::new(shared), kept: None }
     }

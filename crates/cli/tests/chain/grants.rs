@@ -58,6 +58,12 @@ async fn check_roles(database: Database, sent: &str) {
     deployment.until(WAIT_LIMIT, "SELECT COUNT(*) FROM award", 1).await;
     deployment.until(WAIT_LIMIT, "SELECT COUNT(*) FROM outbox WHERE id = 1 AND sent_at IS NULL", 0).await;
     deployment.until(WAIT_LIMIT, "SELECT COUNT(*) FROM retry WHERE event_type = 'Unrouted'", 1).await;
+    if sent != "'delete'" {
+        // The retry follows a corrected row.
+        let payload = r#"{"orderId": 2, "userId": 7, "amount": 5}"#;
+        deployment.run(&format!("UPDATE outbox SET type = 'Paid', payload = '{payload}' WHERE id = 2")).await;
+        deployment.until(3 * WAIT_LIMIT, "SELECT COUNT(*) FROM award", 2).await;
+    }
 
     for process in &mut processes {
         process.drain(WAIT_LIMIT).await;

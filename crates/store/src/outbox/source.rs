@@ -17,7 +17,7 @@ mod blockers;
 mod claim;
 mod columns;
 mod copies;
-mod copy_facts;
+pub(crate) mod copy_facts;
 mod expression;
 pub(crate) mod filter;
 mod fragments;

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use consign_core::ports::Destination;
 use consign_core::problem::{Problem, ProblemKind};
 use consign_core::route::{DestinationName, RouteTable};
+use consign_store::internal::set_makes_calls;
 use consign_store::{Backend, Database};
 use futures_util::FutureExt;
 use futures_util::future::join_all;
@@ -95,6 +96,7 @@ impl<B: Backend> RelaySpec<B> {
         if self.destinations.values().any(|destination| destination.deduplicates()) {
             self.outbox.table().label_publications();
         }
+        set_makes_calls(self.outbox.table(), self.destinations.values().any(|it| it.is_http()));
         self.start_purge(service, shutdown.clone());
         #[cfg(feature = "postgres")]
         self.start_listening(service, shutdown.clone());

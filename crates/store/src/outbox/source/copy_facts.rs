@@ -2,6 +2,7 @@
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use consign_core::event::EventId;
@@ -16,9 +17,14 @@ use super::state::Intake;
 use crate::driver::failure::is_missing;
 use crate::driver::session::{Row, query};
 use crate::outbox::settling::count;
-use crate::sql;
 use crate::statement::flag::Flag;
 use crate::statement::rendered::Sql;
+use crate::{Backend, Outbox, sql};
+
+/// Records whether the outbox's relay has an HTTP destination.
+pub fn set_makes_calls<D: Backend>(outbox: &Outbox<D>, makes_calls: bool) {
+    outbox.shared.makes_no_calls.store(!makes_calls, Ordering::Relaxed);
+}
 
 impl Intake {
     /// Returns the facts about those of the claims that are copies. There are none about a copy whose id several rows
@@ -106,6 +112,10 @@ impl Intake {
         match self.outbox.store().list(select, |row| row.get("event_id")).await {
             // Only a config with an HTTP destination has the table.
             Err(error) if is_missing(&error) => Ok(HashSet::new()),
+            // MySQL reports a missing table as a missing privilege, unless the account may read the whole database.
+            Err(StoreError::Schema(_)) if self.outbox.shared.makes_no_calls.load(Ordering::Relaxed) => {
+                Ok(HashSet::new())
+            }
             ids => Ok(ids?.into_iter().collect()),
         }
     }
