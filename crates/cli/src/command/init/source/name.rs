@@ -91,7 +91,11 @@ pub fn holds_time(column: &Column, is_sqlite: bool) -> bool {
     let has_time_word = name.has(TIME_WORDS) || name.has("epoch");
     match column.kind {
         ColumnKind::DateTime => true,
-        ColumnKind::Integer => has_time_word && !is_boolean(column),
+        ColumnKind::Integer => {
+            let is_too_small =
+                ["tinyint", "smallint", "mediumint"].iter().any(|it| column.declared.starts_with(it));
+            has_time_word && !is_boolean(column) && !is_too_small
+        }
         ColumnKind::Text | ColumnKind::Decimal | ColumnKind::Float => has_time_word && is_sqlite,
         ColumnKind::Bytes | ColumnKind::Json | ColumnKind::Other => false,
     }

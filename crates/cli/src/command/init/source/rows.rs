@@ -87,7 +87,7 @@ fn correction(table: &Existing<'_>, Contradiction { column, kind, .. }: &Contrad
         }
         Kind::ImpossibleSentTime { value } => format!("--pending {} if these rows are pending", pair(value)),
         Kind::HeldRows { usual } => {
-            format!("--pending {} to publish only the other rows", pair(&usual.join(",")))
+            format!("--pending {} only if your poller never publishes those rows", pair(&usual.join(",")))
         }
         Kind::UnwrittenMarker { value } => {
             format!("the value that your poller writes, such as --sent {}", pair(value))

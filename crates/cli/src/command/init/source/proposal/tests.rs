@@ -22,7 +22,7 @@ fn parse_column(definition: &str) -> (Column, bool) {
     let has = |word| words[1..].contains(&word);
     let kind = match words[1] {
         "text" | "varchar" => ColumnKind::Text,
-        "int" | "bigint" | "serial" => ColumnKind::Integer,
+        "smallint" | "int" | "bigint" | "serial" => ColumnKind::Integer,
         "json" => ColumnKind::Json,
         "timestamp" => ColumnKind::DateTime,
         _ => ColumnKind::Other,
