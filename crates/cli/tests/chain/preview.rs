@@ -108,6 +108,11 @@ async fn check_suggested_settings(database: Database, payload_type: &str, time: 
     }
     // The settings also fit a message from which they were not inferred.
     compare(2, "Sent", 0);
+    // MySQL's type JSON rounds a decimal when the row is inserted.
+    if payload_type != "JSON" {
+        deployment.run(r#"UPDATE outbox SET payload = '{"sum": 1.123456789012345670}'"#).await;
+        assert!(run_command(&["preview", "--json"], &deployment.config).mentions("1.123456789012345670"));
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

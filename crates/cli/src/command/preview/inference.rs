@@ -25,6 +25,16 @@ pub struct Term {
     pub sql: String,
     pub values: Vec<Json>,
     pub is_payload: bool,
+    /// The payload's text, if `sql` parses it and the database then rewrites its numbers.
+    pub exact_text: Option<String>,
+}
+
+/// The SQL for a part of a body.
+enum Piece {
+    /// An SQL value or a JSON value.
+    Value(String),
+    /// Text in JSON's syntax, which contains the payload as it is stored.
+    Exact(String),
 }
 
 #[derive(Debug, Default)]
@@ -34,6 +44,8 @@ pub struct Inferred {
     pub constants: Vec<String>,
     /// Pointers to the fields of the body that the expression leaves out.
     pub missing: Vec<String>,
+    /// Whether the database would rewrite the decimals of the payload.
+    pub rewrites_numbers: bool,
     has_payload: bool,
 }
 
@@ -76,7 +88,9 @@ impl Inference {
         };
         for term in terms.clone() {
             if let Some(values) = term.values.iter().map(parse).collect() {
-                terms.push(Term { sql: spelling.json(&term.sql), values, ..term });
+                // MySQL's JSON type stores a decimal as a double.
+                let exact_text = (term.is_payload && spelling == Spelling::MySql).then(|| term.sql.clone());
+                terms.push(Term { sql: spelling.json(&term.sql), values, exact_text, ..term });
             }
         }
         for payload in terms.clone().iter().filter(|term| term.is_payload) {
@@ -89,12 +103,13 @@ impl Inference {
                     sql: spelling.field(&payload.sql, name, matches!(value, Json::Text(_))),
                     values: values_at(&payload.values, &format!("/{name}")),
                     is_payload: false,
+                    exact_text: None,
                 });
             }
         }
         for term in terms.clone() {
             if let Some(values) = term.values.iter().map(|it| it.number_text().map(Json::Text)).collect() {
-                terms.push(Term { sql: spelling.text(&term.sql), values, ..term });
+                terms.push(Term { sql: spelling.text(&term.sql), values, exact_text: None, ..term });
             }
         }
         Self { spelling, terms }
@@ -114,7 +129,11 @@ impl Inference {
 
     pub fn infer_body(&self, bodies: &[Json]) -> Option<Inferred> {
         let mut inferred = Inferred::default();
-        inferred.sql = self.write("", bodies, &mut inferred)?;
+        let (Piece::Value(sql) | Piece::Exact(sql)) = self.write("", bodies, &mut inferred)?;
+        inferred.sql = sql;
+        // The payload's own field is the body.
+        inferred.rewrites_numbers |=
+            !inferred.has_payload && self.terms.iter().any(|term| term.exact_text.is_some());
         let is_stored = self.terms.iter().any(|term| term.sql == inferred.sql);
         (inferred.has_payload || is_stored).then_some(inferred)
     }
@@ -130,11 +149,13 @@ impl Inference {
             .or_else(|| matching().next().filter(|_| is_distinctive(values)))
     }
 
-    fn write(&self, pointer: &str, values: &[Json], inferred: &mut Inferred) -> Option<String> {
+    fn write(&self, pointer: &str, values: &[Json], inferred: &mut Inferred) -> Option<Piece> {
         let name = pointer.rsplit('/').next().unwrap_or_default();
         if let Some(term) = self.find_term(name, values, |term| term.values == values) {
             inferred.has_payload |= term.is_payload;
-            return Some(term.sql.clone());
+            return Some(
+                term.exact_text.clone().map_or_else(|| Piece::Value(term.sql.clone()), Piece::Exact),
+            );
         }
         match &values[0] {
             Json::Object(_) => self.write_object(pointer, values, inferred),
@@ -142,14 +163,27 @@ impl Inference {
                 let steps = (0..items.len()).map(|index| format!("/{index}"));
                 let items = steps
                     .map(|step| self.write(&format!("{pointer}{step}"), &values_at(values, &step), inferred));
-                Some(self.spelling.array(&items.collect::<Option<Vec<_>>>()?))
+                let items: Vec<Piece> = items.collect::<Option<_>>()?;
+                let items: Vec<String> = items.into_iter().map(|item| self.parse(item, inferred)).collect();
+                Some(Piece::Value(self.spelling.array(&items)))
             }
-            _ => self.write_with_constant(name, values, inferred),
+            _ => self.write_with_constant(name, values, inferred).map(Piece::Value),
+        }
+    }
+
+    /// Converts a piece to an argument of the database's JSON functions.
+    fn parse(&self, piece: Piece, inferred: &mut Inferred) -> String {
+        match piece {
+            Piece::Value(sql) => sql,
+            Piece::Exact(text) => {
+                inferred.rewrites_numbers = true;
+                self.spelling.json(&text)
+            }
         }
     }
 
     /// Builds an object, or adds fields to the payload if the object has all of the payload's.
-    fn write_object(&self, pointer: &str, values: &[Json], inferred: &mut Inferred) -> Option<String> {
+    fn write_object(&self, pointer: &str, values: &[Json], inferred: &mut Inferred) -> Option<Piece> {
         let is_part = |(part, whole): (&Json, &Json)| {
             let is_nested = fields(whole).iter().any(|(_, value)| value == part);
             !is_nested
@@ -163,21 +197,37 @@ impl Inference {
             names.remove(name);
         }
         let mut items = Vec::new();
+        // The object's text from its opening brace to the end of the field that has the payload.
+        let mut exact_start = None;
         for name in names {
             let step = format!("/{}", name.replace('~', "~0").replace('/', "~1"));
             let pointer = format!("{pointer}{step}");
             let had_payload = inferred.has_payload;
-            if let Some(sql) = self.write(&pointer, &values_at(values, &step), inferred) {
-                items.extend([literal(name)?, sql]);
-            } else {
-                inferred.has_payload = had_payload;
-                inferred.missing.push(pointer);
+            match self.write(&pointer, &values_at(values, &step), inferred) {
+                Some(Piece::Exact(text)) if base.is_none() && exact_start.is_none() => {
+                    exact_start =
+                        Some(format!("{}, {text}", literal(&format!("{{{}: ", serde_json::json!(name)))?));
+                }
+                Some(piece) => items.extend([literal(name)?, self.parse(piece, inferred)]),
+                None => {
+                    inferred.has_payload = had_payload;
+                    inferred.missing.push(pointer);
+                }
             }
         }
         let object = self.spelling.object(&items);
-        let Some(base) = base else { return Some(object) };
+        if let Some(start) = exact_start {
+            let rest = if items.is_empty() { "'}'".into() } else { format!("', ', SUBSTRING({object}, 2)") };
+            return Some(Piece::Exact(self.spelling.concat(&start, &rest)));
+        }
+        let Some(base) = base else { return Some(Piece::Value(object)) };
+        inferred.rewrites_numbers |= base.exact_text.is_some();
         inferred.has_payload = true;
-        Some(if items.is_empty() { base.sql.clone() } else { self.spelling.merge(&base.sql, &object) })
+        Some(Piece::Value(if items.is_empty() {
+            base.sql.clone()
+        } else {
+            self.spelling.merge(&base.sql, &object)
+        }))
     }
 
     /// Writes a constant, or a term behind a constant prefix, such as a package before a type.
@@ -235,6 +285,7 @@ mod tests {
             sql: name.into(),
             values: values(json),
             is_payload: name == "body",
+            exact_text: None,
         };
         Inference::new(Spelling::Sqlite, row.map(term).into())
     }

@@ -184,7 +184,13 @@ impl Search<'_> {
             let is_named = |name: &Identifier| name.as_str().eq_ignore_ascii_case(&column.name);
             if Identifier::column(&column.name).is_ok() && !written.iter().copied().any(is_named) {
                 let is_payload = is_named(&source.payload) || source.payload_columns.iter().any(is_named);
-                let term = |sql| Term { name: column.name.clone(), sql, values: Vec::new(), is_payload };
+                let term = |sql| Term {
+                    name: column.name.clone(),
+                    sql,
+                    values: Vec::new(),
+                    is_payload,
+                    exact_text: None,
+                };
                 terms.extend(self.spelling.forms(&column, is_payload).into_iter().map(term));
             }
         }
@@ -252,6 +258,9 @@ impl Search<'_> {
         }
         if !inferred.missing.is_empty() {
             fix.push(format!("it lacks {}, for which no column was found", inferred.missing.join(", ")));
+        }
+        if inferred.rewrites_numbers {
+            fix.push("MySQL's JSON functions round long decimals and send 100.10 as 100.1, so use CONCAT if that matters".into());
         }
         Suggestion {
             setting: format!("{} = {value}", part.config_key()),
