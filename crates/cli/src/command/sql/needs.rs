@@ -73,9 +73,8 @@ impl<'c> Needs<'c> {
     fn add_service(&mut self, config: &'c Config, role: Role) {
         self.add(&["consign_process"], ALL);
         self.add(&["consign_history"], &[Select, Insert, Update]);
-        if role == Role::Operator {
-            self.add(&["consign_reconcile", "consign_discrepancy"], ALL);
-        }
+        let reconciles = role == Role::Operator || config.reconcile.every.is_some();
+        self.add(&["consign_reconcile", "consign_discrepancy"], if reconciles { ALL } else { &[Select] });
         if config.api.is_some() {
             self.add(&["consign_idempotency"], &[Select, Update, Delete]);
         }
@@ -88,7 +87,7 @@ impl<'c> Needs<'c> {
     }
 
     fn add_inbox(&mut self, config: &'c Config, role: Role) {
-        self.add_shared(role);
+        self.add_shared(config, role);
         // Any process may verify the consumers' records, and purge markers.
         let privileges = if role == Role::Relay { &[Select] } else { ALL };
         self.add(&[&config.inbox.table], privileges);
@@ -96,7 +95,10 @@ impl<'c> Needs<'c> {
         if background_marker_retention(config).is_some() {
             self.add(&[&config.inbox.table, "consign_progress"], ALL);
         }
-        if role == Role::Operator || verification_interval(config).is_some() {
+        if role == Role::Operator
+            || config.reconcile.every.is_some()
+            || verification_interval(config).is_some()
+        {
             let names = config.consumers.iter().map(|it| it.consumer.name());
             let names = names.chain(config.direct_consumers().map(|(name, _)| name));
             let records = names.filter_map(|name| applied(config, name)).filter(|it| it.database.is_none());
@@ -114,9 +116,12 @@ impl<'c> Needs<'c> {
     }
 
     /// Adds the tables that every database with an outbox or an inbox has.
-    fn add_shared(&mut self, role: Role) {
+    fn add_shared(&mut self, config: &Config, role: Role) {
         self.add(&["consign_trouble"], ALL);
         self.add(&["consign_pause"], &[Select]);
+        if config.dashboard.is_some() || config.reconcile.every.is_some() {
+            self.add(&["consign_audit"], &[Select]);
+        }
         if role == Role::Operator {
             self.add(&["consign_pause"], ALL);
             self.add(&["consign_audit"], &[Select, Insert]);
@@ -124,7 +129,7 @@ impl<'c> Needs<'c> {
     }
 
     fn add_outbox(&mut self, config: &Config, outbox: &'c OutboxConfig, role: Role) {
-        self.add_shared(role);
+        self.add_shared(config, role);
         let mut tables: Vec<(&str, &[Privilege])> = vec![
             (&outbox.table, &[Select, Update, Delete]),
             ("consign_attempt", &[Select, Insert, Delete]),
