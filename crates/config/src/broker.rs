@@ -57,15 +57,15 @@ pub mod sqs {
 use inspection::{AdapterCounter, NOT_SEARCHABLE};
 pub use inspection::{Counter, QueueDepth, QueueInfo};
 
-/// Declares the destination types, and generates `DestinationConfig`, `RawBroker`, `TYPES` and `WINDOWS` from them.
+/// Declares the destination types, and generates `DestinationConfig`, `RawBroker` and `TYPES` from them.
 /// Each entry has the value of `type`, the variant with its config, the module, and what its consumers read.
 ///
-/// `window` raises the default of `relay.window`. A type with `if "feature"` has its keys in every build, but can be
-/// used only in a build with that cargo feature.
+/// `batches_if` tests whether a destination with these keys publishes in large batches. A type with `if "feature"` has
+/// its keys in every build, but can be used only in a build with that cargo feature.
 macro_rules! brokers {
     ($(
         $name:literal => $variant:ident($config:ty) in $module:ident reads $reads:ident
-        $(window $window:literal)? $(if $feature:literal)?,
+        $(batches_if($batches:expr))? $(if $feature:literal)?,
     )*) => {
         /// A validated `[destination.NAME]`. It dereferences to [`BrokerConfig`].
         #[derive(Clone, Debug)]
@@ -102,9 +102,6 @@ macro_rules! brokers {
         /// Each `type`, with what its consumers read.
         pub const TYPES: &[(&str, Reads)] = &[$(($name, Reads::$reads),)*];
 
-        /// The types that need more publishes in flight than the relay's default, and how many.
-        pub const WINDOWS: &[(&str, u64)] = &[$($(($name, $window),)?)*];
-
         /// The keys specific to one destination type.
         #[derive(serde::Serialize)]
         #[serde(untagged)]
@@ -132,6 +129,16 @@ macro_rules! brokers {
                 }
             }
 
+            pub fn publishes_large_batches(&self) -> bool {
+                match self {
+                    $($(Self::$variant(keys) => {
+                        let test: fn(&$module::keys::Keys) -> bool = $batches;
+                        test(keys)
+                    })?)*
+                    _ => false,
+                }
+            }
+
             /// Validates the section at `key`.
             pub fn read(self, checker: &mut Checker<'_>, key: &str, relay: &RelaySettings) -> Option<DestinationConfig> {
                 match self {$(
@@ -156,8 +163,8 @@ macro_rules! brokers {
 
 brokers! {
     "rabbitmq" => RabbitMq(Box<rabbitmq::RabbitMqConfig>) in rabbitmq reads Queues,
-    "rocketmq" => RocketMq(Box<rocketmq::RocketMqConfig>) in rocketmq reads Groups,
-    "kafka" => Kafka(Box<kafka::KafkaConfig>) in kafka reads Groups window 4000 if "kafka",
+    "rocketmq" => RocketMq(Box<rocketmq::RocketMqConfig>) in rocketmq reads Groups batches_if(|keys| keys.url.is_none()),
+    "kafka" => Kafka(Box<kafka::KafkaConfig>) in kafka reads Groups batches_if(|_| true) if "kafka",
     "sqs" => Sqs(Box<sqs::AwsConfig>) in sqs reads Queues if "aws",
     "sns" => Sns(Box<sqs::AwsConfig>) in sns reads Queues if "aws",
     "embedded" => Embedded(embedded::EmbeddedConfig) in embedded reads Queues,

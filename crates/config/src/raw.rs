@@ -297,7 +297,8 @@ sections! {
         pub batch_rows: u64 = RelaySettings::default().batch_rows.into(),
         /// Maximum payload bytes per claim. A claim can always take one row.
         pub batch_bytes: u64 = whole(RelaySettings::default().batch_bytes),
-        /// Maximum in-flight publishes per destination. The default is 4000 if a destination is Kafka.
+        /// Maximum in-flight publishes per destination. The default is 4000 if a destination is Kafka, or RocketMQ
+        /// without a proxy.
         pub window: u64 = whole(RelaySettings::default().window),
         /// Maximum in-flight payload bytes per destination.
         pub window_bytes: u64 = whole(RelaySettings::default().window_bytes),

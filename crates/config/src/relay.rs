@@ -7,7 +7,7 @@ use consign_core::lease::PublishLimits;
 use consign_core::relay::{DeadHead, Order, RelaySettings};
 use consign_core::retry::RetryPolicy;
 
-use super::broker::WINDOWS;
+use super::broker::RawBroker;
 use super::checker::Checker;
 use super::raw::{Raw, RawRelay, milliseconds};
 use super::{OutboxConfig, StoreConfig};
@@ -103,11 +103,10 @@ pub fn read_relay(checker: &mut Checker<'_>, raw: RawRelay, retry: RetryPolicy) 
 
 /// Raises the default of `relay.window` if a destination needs more publishes in flight to fill its batches.
 pub fn fit_window(checker: &Checker<'_>, raw: &mut Raw) {
-    let is_used =
-        |kind| raw.destination.values().any(|destination| destination.kind.as_deref() == Some(kind));
-    let window = WINDOWS.iter().filter(|(kind, _)| is_used(*kind)).map(|(_, window)| *window).max();
-    if let Some(window) = window.filter(|_| !checker.has("relay.window")) {
-        raw.relay.window = window;
+    const BATCHING_WINDOW: u64 = 4000;
+    let mut brokers = raw.destination.values().filter_map(|destination| destination.broker.as_ref());
+    if brokers.any(RawBroker::publishes_large_batches) && !checker.has("relay.window") {
+        raw.relay.window = BATCHING_WINDOW;
     }
 }
 

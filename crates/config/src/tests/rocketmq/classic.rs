@@ -45,3 +45,10 @@ fn a_feature_of_the_other_protocol_is_an_error() {
         assert!(errors.contains(error), "{error}: {errors}");
     }
 }
+
+#[test]
+fn the_default_window_is_larger_without_a_proxy() {
+    let window = |keys: &str| read(&classic(keys)).unwrap().relay.settings.window;
+
+    assert_eq!(["", "url = 'rocketmq://proxy.example'"].map(window), [4000, 256]);
+}
