@@ -15,15 +15,10 @@ fn written(source: &str) -> Vec<&str> {
 }
 
 fn listed(suite: &str) -> Vec<&str> {
-    let (_, rest) = suite.split_once("expand_suite! {").expect("the suite calls expand_suite!");
-    let (list, _) = rest.split_once("};").unwrap_or((rest, ""));
-    let mut names: Vec<&str> = list
-        .lines()
-        .filter_map(|line| line.trim().strip_suffix(','))
-        .filter(|name| {
-            name.contains('_') && name.chars().all(|next| next.is_ascii_lowercase() || next == '_')
-        })
-        .collect();
+    let macros = suite.split("\nmacro_rules! ").skip(1).map(|rest| rest.split_once("\n}").unwrap().0);
+    let lists = macros.flat_map(|body| body.split(": [").skip(1)).map(|rest| rest.split_once(']').unwrap().0);
+    let mut names: Vec<&str> =
+        lists.flat_map(|list| list.split(',')).map(str::trim).filter(|name| !name.is_empty()).collect();
     names.sort_unstable();
     names
 }
