@@ -273,7 +273,7 @@ impl<D: Backend> Outbox<D> {
     /// Returns whether `select` finds a row. The next poll sees any row that this one misses.
     async fn poll(&self, select: &Sql) -> Result<bool, StoreError> {
         let select = query(select).set("limit", 1_u32);
-        let poll = self.store().transact(Purpose::Poll, move |session| {
+        let poll = self.store().transact(Purpose::Autocommit, move |session| {
             async move { Ok(select.fetch_optional(session).await?.is_some()) }.boxed()
         });
         self.reset_if_stale(poll.await)

@@ -21,9 +21,9 @@ pub(crate) use crate::driver::{Backend, Database};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Purpose {
     Claim,
-    /// One frequent query without parameters, which runs outside a transaction if it can. Where the dialect
-    /// `autocommits`, any statements may run, and each commits by itself.
-    Poll,
+    /// Work that needs no transaction, such as a poll. Where the dialect `autocommits`, any statements may run, and
+    /// each commits by itself. Elsewhere, use it only for a query, which runs outside a transaction if it can.
+    Autocommit,
     /// Settles and sweeps.
     Settle,
     /// Inbox transactions and operator actions.

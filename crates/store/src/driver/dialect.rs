@@ -54,6 +54,8 @@ pub(crate) struct Definition {
     /// Whether a transaction locks the whole database. If so, idle relays and consumers first poll without a
     /// lock, so that they do not block other writers.
     pub(crate) locks_all: bool,
+    /// SQL can compute the checksum of a row. Otherwise the relay computes it from the values that it reads.
+    pub(crate) computes_checksums: bool,
     /// Classifies an error response; `None` if it comes from another driver.
     pub(super) classify: fn(&dyn DatabaseError) -> Option<StoreError>,
     /// Returns whether an error shows that a savepoint no longer exists.

@@ -37,6 +37,7 @@ static DEFINITION: Definition = Definition {
     errors_abort: false,
     // InnoDB locks rows, not the whole database.
     locks_all: false,
+    computes_checksums: true,
     classify: |answer| answer.try_downcast_ref().map(failure::classify),
     is_savepoint_gone: failure::is_savepoint_gone,
 

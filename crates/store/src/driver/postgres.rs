@@ -41,6 +41,7 @@ static DEFINITION: Definition = Definition {
     arrays: true,
     errors_abort: true,
     locks_all: false,
+    computes_checksums: true,
     classify: failure::classify,
     is_savepoint_gone: failure::is_savepoint_gone,
 

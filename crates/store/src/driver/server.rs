@@ -307,7 +307,7 @@ impl<S: Server> Pools<S> {
     pub(super) async fn transact(&self, purpose: Purpose, work: Work) -> Result<(), StoreError> {
         let mut connection = self.begin_and_run(Some(purpose), work).await?;
         // A poll that ran outside a transaction has nothing to commit.
-        if purpose == Purpose::Poll && self.server().begin(Some(purpose)).is_none() {
+        if purpose == Purpose::Autocommit && self.server().begin(Some(purpose)).is_none() {
             connection.give_back();
             return Ok(());
         }
@@ -339,7 +339,7 @@ impl<S: Server> Pools<S> {
         work: Work,
     ) -> Result<PooledConnection<S>, StoreError> {
         let acquired = match purpose {
-            Some(Purpose::Poll) => self.polls.acquire().await.map(PooledConnection::Fast),
+            Some(Purpose::Autocommit) => self.polls.acquire().await.map(PooledConnection::Fast),
             Some(Purpose::Claim) => self.claims.acquire().await.map(PooledConnection::Fast),
             Some(Purpose::Settle) => self.settles.acquire().await.map(PooledConnection::Fast),
             Some(Purpose::General) | None => match &self.bounded {

@@ -44,6 +44,7 @@ static DEFINITION: Definition = Definition {
     arrays: false,
     errors_abort: false,
     locks_all: true,
+    computes_checksums: false,
     classify: |answer| answer.try_downcast_ref().map(failure::classify),
     // SQLite has no error code for a missing savepoint.
     is_savepoint_gone: |answer| answer.message().starts_with("no such savepoint"),

@@ -205,7 +205,8 @@ async fn find_work(database: &Database, tables: &[&[String]]) -> Option<(Vec<u64
     let select = Sql::written(database.dialect(), branches.collect::<Vec<_>>().join("\nUNION ALL\n"));
     // A single table needs no transaction, and so only one statement.
     let answer = if tables.len() == 1 {
-        timeout(PATIENCE, database.transact(Purpose::Poll, |session| run_query(session, select, ""))).await
+        timeout(PATIENCE, database.transact(Purpose::Autocommit, |session| run_query(session, select, "")))
+            .await
     } else {
         let setting = database.dialect().template(BRIEF_LOCK_WAIT);
         timeout(PATIENCE, database.read(move |session| run_query(session, select, setting))).await

@@ -201,6 +201,8 @@ impl Leadership {
         W: for<'s, 'c> FnOnce(&'s mut Session<'c>) -> Pending<'s, T> + Send + 'static,
     {
         let store = self.outbox.store();
-        store.transact(if store.dialect().autocommits { Purpose::Poll } else { Purpose::General }, unit).await
+        store
+            .transact(if store.dialect().autocommits { Purpose::Autocommit } else { Purpose::General }, unit)
+            .await
     }
 }

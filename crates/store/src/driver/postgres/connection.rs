@@ -262,9 +262,9 @@ impl Server for Sessions {
     fn begin(&self, purpose: Option<Purpose>) -> Option<&str> {
         match purpose {
             // A pooler needs the transaction, and so do a configured schema and time zone.
-            Some(Purpose::Poll) if self.settings.is_empty() && !self.options.pooled => None,
+            Some(Purpose::Autocommit) if self.settings.is_empty() && !self.options.pooled => None,
             Some(Purpose::Claim | Purpose::Settle) => Some(&self.begin_relay),
-            Some(Purpose::Poll | Purpose::General) | None => Some(&self.begin),
+            Some(Purpose::Autocommit | Purpose::General) | None => Some(&self.begin),
         }
     }
 

@@ -255,7 +255,7 @@ impl Driver for Database {
     }
 
     fn transact(&self, purpose: Purpose, work: Work) -> BoxFuture<'_, Result<(), StoreError>> {
-        if purpose == Purpose::Poll {
+        if purpose == Purpose::Autocommit {
             return self.poll(work).boxed();
         }
         async move {

@@ -69,7 +69,7 @@ pub(super) async fn take<D: Backend>(
     let prepared = &fetch.table.prepared;
     let may_skip_locks = prepared.claims_whole && prepared.repeated_ids.is_none() && !checks_other_relays;
     if may_skip_locks && leadership.now() >= schedule.locks_until {
-        let purpose = if store.dialect().autocommits { Purpose::Poll } else { Purpose::Claim };
+        let purpose = if store.dialect().autocommits { Purpose::Autocommit } else { Purpose::Claim };
         let attempt = |skipped| {
             let fetch = Arc::clone(&fetch);
             store.transact(purpose, move |session| {

@@ -78,7 +78,7 @@ impl<D: Backend> OrderedOutbox<D> {
         };
         let select = select.set("limit", PAGE_ROWS);
         // PostgreSQL needs the plan settings of a sweep's transaction. SQLite must not lock its file.
-        let purpose = if self.outbox.dialect().locks_all { Purpose::Poll } else { Purpose::Settle };
+        let purpose = if self.outbox.dialect().locks_all { Purpose::Autocommit } else { Purpose::Settle };
         let store = self.outbox.store();
         let rows =
             store.transact(purpose, |session| async { Ok(select.fetch_all(session).await?) }.boxed()).await?;

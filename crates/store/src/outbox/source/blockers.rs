@@ -46,7 +46,7 @@ impl Leased {
         let outbox = &self.source.outbox;
         let retries = outbox.prepared().await?;
         let select = on_retry_table(&self.layout, &retries, sql::COPY_BLOCKERS, &[(Flag::BLOCK, or_dead)]);
-        let probing = outbox.store().transact(Purpose::Poll, |session| {
+        let probing = outbox.store().transact(Purpose::Autocommit, |session| {
             async { Ok(select.fetch_optional(session).await?.as_ref().map(decode_state).transpose()?) }
                 .boxed()
         });

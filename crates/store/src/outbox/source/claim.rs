@@ -141,7 +141,7 @@ impl Leased {
         let dialect = self.layout.dialect;
         let needs_own_plan = dialect.arrays && listed >= LONG_LIST;
         if (dialect.autocommits || dialect.locks_all) && !needs_own_plan {
-            Purpose::Poll
+            Purpose::Autocommit
         } else {
             Purpose::Claim
         }
@@ -151,7 +151,7 @@ impl Leased {
         let store = self.source.outbox.store();
         if read.is_idle {
             let poll = self.layout.query(sql::SOURCE_POLL, &[]);
-            let polling = store.transact(Purpose::Poll, move |session| {
+            let polling = store.transact(Purpose::Autocommit, move |session| {
                 async move {
                     let began = Instant::now();
                     Ok(poll.fetch_optional(session).await?.is_none().then(|| began.elapsed()))

@@ -367,7 +367,7 @@ fn table_flags(
             dialect.sorts_payloads && (has_sequence || key.is_composite() || !table.is_append_only()),
         ),
         (Flag::RECEIPTS, dialect.receipts && !table.keeps_rows()),
-        (Flag::SQL_CHECKSUM, !dialect.locks_all),
+        (Flag::SQL_CHECKSUM, dialect.computes_checksums),
     ];
     let set = flags.into_iter().filter_map(|(flag, is_set)| is_set.then_some(flag));
     set.chain(key.ids.kind().flag()).collect()

@@ -420,6 +420,6 @@ impl Intake {
 
     /// Selects autocommit if the database has it.
     pub(super) fn write_purpose(&self) -> Purpose {
-        if self.outbox.dialect().autocommits { Purpose::Poll } else { Purpose::Settle }
+        if self.outbox.dialect().autocommits { Purpose::Autocommit } else { Purpose::Settle }
     }
 }
