@@ -3,11 +3,13 @@
 //! `draft` collects the text and asks questions. `table` chooses the outbox. `source` describes an
 //! application's own table, and `columns` and `statuses` map one that consign may change. `schema` offers a
 //! separate schema, and `broker` writes the destination: a new one, or with `poller` the one that is in use. `push`
-//! writes a consumer instead. `rocketmq` has the keys of that broker, and `production` adds the settings of a new outbox.
+//! writes a consumer instead. `rocketmq` has the keys of that broker, and `production` adds the settings of a new outbox,
+//! whose relay mode `mode` chooses.
 
 mod broker;
 mod columns;
 mod draft;
+mod mode;
 mod poller;
 mod production;
 mod push;
@@ -32,6 +34,7 @@ use crate::command::preview::messages::{self, Preview};
 use crate::command::{doctor, usage};
 use broker::Destination;
 use draft::{Draft, Usage};
+use mode::Mode;
 
 #[derive(Debug, clap::Args)]
 #[expect(clippy::struct_excessive_bools, reason = "command-line flags")]
@@ -76,7 +79,9 @@ pub struct Arguments {
     /// Plan a new table under that name, although the database has one that may be the outbox.
     #[arg(long)]
     new_table: bool,
-    /// For a new table: whether the events of each aggregate must arrive in order [default: ask, and no with --yes].
+    /// For a new table: yes selects ordered mode, in which a failed or delayed event holds back the later events of its
+    /// aggregate, and no keeps no order [default: ask; with --yes, exclusive mode from a database server to Kafka or
+    /// RabbitMQ, which keeps the order and holds nothing back, and otherwise no].
     #[arg(long, value_parser = ["yes", "no"])]
     ordered: Option<String>,
     /// PostgreSQL: a separate schema for consign's tables, or "none" [default: consign if a migration tool
@@ -222,11 +227,8 @@ async fn init(arguments: &Arguments) -> anyhow::Result<Exit> {
     let config = draft.config()?;
     if let Some(table) = &config.outboxes[0].append_only {
         draft.notes.extend(source::order_notes(&config, table));
-    } else if matches!(destination, Destination::Existing) && config.relay.settings.order == Order::Competing
-    {
-        draft.notes.push(
-            "events are published in no order. If consumers need one, read docs/guides/ordering.md.".into(),
-        );
+    } else if matches!(destination, Destination::Existing) {
+        draft.notes.extend(order_note(draft.mode, &config).map(String::from));
     }
     draft.notes.extend(rocketmq::tag_note(&draft, &config));
     let mut preview = Preview::default();
@@ -239,6 +241,17 @@ async fn init(arguments: &Arguments) -> anyhow::Result<Exit> {
     }
     write(file, &draft.text, arguments.force).with_context(|| format!("cannot write {}", file.display()))?;
     report(arguments, &draft, &config, &preview, destination)
+}
+
+/// Returns what can reorder the events of consign's own table on their way through an existing destination.
+fn order_note(mode: Mode, config: &Config) -> Option<&'static str> {
+    if mode == Mode::Default && config.relay.settings.order == Order::Competing {
+        return Some(
+            "events are published in no order. If consumers need one, read docs/guides/ordering.md.",
+        );
+    }
+    let is_rabbitmq = config.destinations.values().any(|destination| destination.kind() == "rabbitmq");
+    is_rabbitmq.then_some("your queues keep the order of events only while each has one active consumer.")
 }
 
 struct Connected {

@@ -1,5 +1,7 @@
 //! `consign init` on empty databases, existing tables and bad input. The cases are in `init.toml`.
 
+mod order;
+
 use std::path::Path;
 use std::process::{Command, Stdio};
 
@@ -99,10 +101,10 @@ async fn the_first_event_of_a_new_outbox_reaches_a_queue_and_doctor_has_no_warni
     let is_reported = async || doctor_finding(&deployment.config, "queue-unread").is_some();
     deployment.eventually(WAIT_LIMIT, "doctor reports the queue that nothing reads", &is_reported).await;
     let rabbitmq = RabbitMqClient::open(deployment.broker).await;
-    let taken = rabbitmq.take(name).await;
+    let body = rabbitmq.consume_body(name).await;
     deployment.eventually(WAIT_LIMIT, "doctor accepts the empty queue", async || !is_reported().await).await;
     rabbitmq.delete(std::slice::from_ref(name), &[]).await;
-    assert_eq!(taken.unwrap().body, br#"{"z":1,"a":2}"#);
+    assert_eq!(body, br#"{"z":1,"a":2}"#);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -123,4 +125,23 @@ async fn on_a_terminal_init_asks_again_for_a_server_that_fails_and_proposes_orde
     let config = std::fs::read_to_string(folder.path().join("consign.toml")).unwrap();
     assert_contains(&config, &["sqlite:shop.db", "mode = \"ordered\"", "type = \"embedded\""]);
     assert!(!config.contains("mysql") && !config.contains("amqp"), "{config}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL, RabbitMQ and the script program"]
+async fn enter_writes_the_config_of_the_yes_flag_and_holding_back_selects_ordered_mode() {
+    let database = postgres::TestDatabase::new().await;
+    let init = |answers: &str, flags: &str| {
+        let folder = tempfile::tempdir().unwrap();
+        let program = env!("CARGO_BIN_EXE_consign");
+        let command =
+            format!("'{program}' init --database '$DATABASE' --broker '$BROKER' --schema none {flags}");
+        let script = format!("printf \"{answers}\" | /usr/bin/script -qec \"{command}\" /dev/null");
+        let (code, output) = shell(&script, folder.path(), &database.url());
+        assert_eq!(code, 0, "{output}");
+        std::fs::read_to_string(folder.path().join("consign.toml")).unwrap()
+    };
+
+    assert_eq!(init("\n\n", ""), init("", "--yes"));
+    assert_eq!(init("yes\n\n", ""), init("", "--yes --ordered yes"));
 }

@@ -12,6 +12,7 @@ use consign_store::Database;
 
 use super::Arguments;
 use super::draft::{Draft, Usage, usage};
+use super::mode::{self, Mode, ORDER_KEEPING_TYPES};
 use super::poller::{self, Broker};
 use super::rocketmq::{self, WITHOUT_PROXY};
 use super::source::PROPERTIES;
@@ -65,7 +66,9 @@ async fn write_and_check(
 ) -> anyhow::Result<Destination> {
     let scheme = draft.resolved(given).split(':').next().unwrap_or_default().to_owned();
     reject_unused_flags(draft, arguments, &scheme)?;
-    if let Some(broker) = Broker::of(&scheme)
+    let broker = Broker::of(&scheme);
+    mode::section(draft, arguments, broker.is_some_and(|it| ORDER_KEEPING_TYPES.contains(&it.kind())))?;
+    if let Some(broker) = broker
         && poller::section(draft, arguments, database, broker, given).await?
     {
         return Ok(Destination::Existing);
@@ -89,7 +92,7 @@ async fn write_new(
     let url = draft.resolved(given).to_owned();
     let ask_name = |draft: &Draft, what: &str| {
         let question = format!("What is the name of the {what}?");
-        let is_fifo = draft.is_ordered && (url.starts_with("sqs") || url.starts_with("sns"));
+        let is_fifo = draft.is_ordered() && (url.starts_with("sqs") || url.starts_with("sns"));
         let default = format!("{database}-events{}", if is_fifo { ".fifo" } else { "" });
         draft.ask(
             arguments.name.as_deref().or(arguments.poller.queue.as_deref()),
@@ -114,8 +117,12 @@ async fn write_new(
                  # RabbitMQ moves a message here if it is rejected, or after 20 redeliveries.\n\
                  dead_letter_queue = {dead}"
             ));
-            if draft.is_ordered {
-                draft.add("single_active_consumer = true    # two active consumers would reorder the events");
+            if matches!(draft.mode, Mode::Exclusive | Mode::Ordered) {
+                draft.add(
+                    "# Two active consumers would reorder the events. The cost: further consumer processes only stand by,\n\
+                     # and add no throughput. RabbitMQ cannot change this setting once the queue exists.\n\
+                     single_active_consumer = true",
+                );
             }
         }
         ("rocketmq" | "rocketmqs", _) => {

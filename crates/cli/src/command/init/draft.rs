@@ -11,6 +11,7 @@ use consign_operations::output::printable;
 use consign_store::SourceSurvey;
 use consign_store::introspection::Column;
 
+use super::mode::Mode;
 pub use crate::command::usage::{Usage, usage};
 
 /// Maximum length of an answer, in bytes.
@@ -30,8 +31,7 @@ pub struct Draft {
     pub debezium: Option<Vec<Column>>,
     /// Set for a source table.
     pub survey: Option<SourceSurvey>,
-    /// Whether the user wants a new outbox to keep the order of each aggregate.
-    pub is_ordered: bool,
+    pub mode: Mode,
     /// The process's variables, and those of `unset`.
     environment: Environment,
     file: PathBuf,
@@ -52,11 +52,15 @@ impl Draft {
             unset: BTreeMap::new(),
             debezium: None,
             survey: None,
-            is_ordered: false,
+            mode: Mode::Default,
             environment,
             file: file.into(),
             yes,
         }
+    }
+
+    pub fn is_ordered(&self) -> bool {
+        self.mode == Mode::Ordered
     }
 
     /// Appends fixed text. Text from users or servers must go through [`Self::set`] or [`Self::comment`].

@@ -83,7 +83,7 @@ impl Broker {
         })
     }
 
-    const fn kind(self) -> &'static str {
+    pub const fn kind(self) -> &'static str {
         match self {
             Self::RabbitMq => "rabbitmq",
             Self::Kafka => "kafka",

@@ -34,7 +34,7 @@ pub async fn section(draft: &mut Draft, arguments: &Arguments, url: &str) -> any
     draft.set("name", arguments.name.as_deref().unwrap_or("app"));
     draft.set("push_to", url);
     draft.add("success_status = 204    # the packages answer 204; a 200 may come from a proxy or a stub");
-    if draft.is_ordered {
+    if draft.is_ordered() {
         draft.set("ordered", true);
     }
     let config = draft.config()?;

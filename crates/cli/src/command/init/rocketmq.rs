@@ -32,15 +32,15 @@ pub fn write_topic(draft: &mut Draft, url: &str, name: &str) {
         // The relay chooses each key's queue, so an ordinary topic keeps the order.
         draft.add(&format!("topic = [{{ name = {name} }}]"));
         draft.comment("This destination only publishes. A [[consumer]] needs the url of a proxy: see docs/guides/rocketmq.md.");
-        if draft.is_ordered {
+        if draft.is_ordered() {
             draft.notes.push("to keep the order, listeners must consume in orderly mode.".into());
         }
         return;
     }
-    if draft.is_ordered {
+    if draft.is_ordered() {
         draft.set("message_type", "fifo");
     }
-    let kind = if draft.is_ordered { ", type = \"fifo\"" } else { "" };
+    let kind = if draft.is_ordered() { ", type = \"fifo\"" } else { "" };
     draft.add(&format!("topic = [{{ name = {name}{kind} }}]\ngroup = [{{ name = {name}, topic = {name} }}]"));
 }
 

@@ -10,6 +10,7 @@ use consign_store::introspection::Column;
 use consign_store::mapping::{Identifier, OutboxMapping};
 
 use super::draft::{Draft, Usage, usage};
+use super::mode::{self, Mode};
 use super::{Arguments, columns, production, source};
 
 /// The standard columns that only a table in consign's own layout has.
@@ -91,10 +92,16 @@ pub async fn section(
     let table = choose(draft, arguments, &names)?;
     let found =
         if let Some(database) = database { database.table_columns(table.clone()).await? } else { Vec::new() };
+    let is_file = matches!(place, consign_config::Database::Sqlite { .. });
     let Some(database) = database.filter(|_| !found.is_empty()) else {
         confirm_new_table(draft, arguments, &table, &names)?;
         write_new_table(draft, arguments, &table)?;
-        production::sections(draft, arguments)?;
+        production::sections(draft);
+        draft.mode = Mode::Undecided;
+        // SQLite has no exclusive mode, and pushes overtake each other. Otherwise the broker decides.
+        if is_file || arguments.push_to.is_some() {
+            mode::section(draft, arguments, false)?;
+        }
         return Ok(Vec::new());
     };
     ensure!(
@@ -108,7 +115,7 @@ pub async fn section(
     (format!("{place:?}"), &table).hash(&mut hasher);
     let table = Existing {
         database,
-        is_file: matches!(place, consign_config::Database::Sqlite { .. }),
+        is_file,
         name: table,
         columns: found,
         id_prefix: format!("{name}-{:04x}-", hasher.finish() & 0xffff),

@@ -96,6 +96,16 @@ impl RabbitMqClient {
         Some(taken)
     }
 
+    /// Waits for the next message, removes it and returns its body. Unlike [`Self::take`], this works on a quorum queue
+    /// with a single active consumer.
+    pub async fn consume_body(&self, queue: &str) -> Vec<u8> {
+        let mut consumer = self.0.open_consumer(queue, ConsumeOptions::new(NonZeroU16::MIN)).await.unwrap();
+        let next = tokio::time::timeout(WAIT_LIMIT, consumer.next()).await;
+        let delivery = next.expect("timed out waiting for a message").unwrap();
+        delivery.handle.ack().unwrap();
+        delivery.body.to_vec()
+    }
+
     /// Removes and returns all messages of a queue.
     pub async fn take_all(&self, queue: &str) -> Vec<ReceivedMessage> {
         let mut all = Vec::new();

@@ -236,7 +236,7 @@ impl Server {
         draft.set(self.broker.noun(), entries);
         if is_fifo {
             draft.set("message_type", "fifo");
-            if !draft.is_ordered {
+            if !draft.is_ordered() {
                 draft.add("\n# A FIFO topic needs ordered mode.\n[relay]\nmode = \"ordered\"");
             }
         }

@@ -5,8 +5,7 @@ use consign_config::{Config, DestinationConfig};
 use consign_core::relay::Order;
 use consign_store::SourceTable;
 
-/// The destination types that keep the order in which the default mode publishes.
-const ORDER_KEEPING_TYPES: [&str; 2] = ["kafka", "rabbitmq"];
+use crate::command::init::mode::ORDER_KEEPING_TYPES;
 
 /// Returns the notes about the order of `table`'s events.
 pub fn order_notes(config: &Config, table: &SourceTable) -> Vec<String> {

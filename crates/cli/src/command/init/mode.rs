@@ -1,0 +1,70 @@
+//! Chooses the relay mode of a new outbox, which decides the order of its events.
+
+use super::Arguments;
+use super::draft::Draft;
+
+const HOLD_BACK_QUESTION: &str = "The events of one aggregate, such as an order, arrive in the order of their INSERTs. \
+     Must a failed or delayed event also hold back the later ones? That is slower (yes or no)";
+const ORDER_QUESTION: &str = "Must the events of one aggregate, such as an order, arrive in the order of their INSERTs? \
+     A failed or delayed event then holds back the later ones (yes or no)";
+
+/// The destination types that keep the order in which a leader publishes.
+pub const ORDER_KEEPING_TYPES: [&str; 2] = ["kafka", "rabbitmq"];
+
+/// The relay mode of a draft.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Mode {
+    /// The config has no `mode`.
+    Default,
+    /// The table is new, and its mode depends on the destination, which is not known yet.
+    Undecided,
+    Exclusive,
+    Ordered,
+}
+
+/// Writes `[relay]` if the mode is undecided. `leader_keeps_order` says whether exclusive mode would keep the order
+/// with this database and destination.
+pub fn section(draft: &mut Draft, arguments: &Arguments, leader_keeps_order: bool) -> anyhow::Result<()> {
+    if draft.mode != Mode::Undecided {
+        return Ok(());
+    }
+    draft.mode = choose(draft, arguments, leader_keeps_order)?;
+    draft.add(match draft.mode {
+        Mode::Exclusive => {
+            "\n# One relay publishes the events of each aggregate_id in order, and further relays stand by. Later events\n\
+             # overtake one that fails or is delayed; mode = \"ordered\" holds them back (docs/guides/ordering.md).\n\
+             [relay]\nmode = \"exclusive\""
+        }
+        Mode::Ordered => {
+            "\n# Publishes the events of each aggregate_id one at a time. A failed event holds back the later ones.\n\
+             [relay]\nmode = \"ordered\""
+        }
+        Mode::Default | Mode::Undecided => {
+            "\n# Events are published in no order. docs/guides/ordering.md shows how to keep one."
+        }
+    });
+    Ok(())
+}
+
+fn choose(draft: &Draft, arguments: &Arguments, leader_keeps_order: bool) -> anyhow::Result<Mode> {
+    let (is_ordered, otherwise) = match &arguments.ordered {
+        Some(answer) => (answer == "yes", Mode::Default),
+        None if leader_keeps_order => (confirm(draft, HOLD_BACK_QUESTION, "no")?, Mode::Exclusive),
+        None => (confirm(draft, ORDER_QUESTION, "yes")?, Mode::Default),
+    };
+    Ok(if is_ordered { Mode::Ordered } else { otherwise })
+}
+
+fn confirm(draft: &Draft, question: &str, default: &str) -> anyhow::Result<bool> {
+    // A script gets ordered mode only with --ordered yes.
+    if !draft.can_ask() {
+        return Ok(false);
+    }
+    loop {
+        match draft.ask(None, question, "--ordered yes", Some(default))?.to_ascii_lowercase().as_str() {
+            "yes" | "y" => return Ok(true),
+            "no" | "n" => return Ok(false),
+            _ => eprintln!("Answer yes or no."),
+        }
+    }
+}

@@ -1,0 +1,90 @@
+//! With the config of `init --yes`, consumers apply the events of each aggregate in order.
+
+use crate::harness::command::{run_command, set_up};
+use crate::harness::events::numbers_table;
+use crate::harness::rabbitmq::RabbitMqClient;
+use crate::harness::{Broker, Child, Database, Deployment, WAIT_LIMIT};
+
+const EVENTS: u32 = 300;
+const AGGREGATES: u32 = 5;
+
+/// Small batches let the leader crash within the backlog. The test itself ends the leader's lease.
+const RELAY: [(&str, &str); 3] = [
+    ("CONSIGN__RELAY__PARTITION_LEASE_SECONDS", "600"),
+    ("CONSIGN__RELAY__BATCH_ROWS", "20"),
+    ("CONSIGN__RELAY__HELD_ROWS", "40"),
+];
+
+const CONSUMER: &str = r#"
+[[consumer]]
+name = "steps"
+source = "main"
+key = "step:{n}"
+compare = []
+bind.n = { pointer = "/n", type = "integer" }
+statement = [{ sql = "INSERT INTO applied (n) VALUES (:n)" }]
+"#;
+
+/// Runs `init --yes`, and adds a consumer. `source` is the rest of the consumer's config.
+async fn init(deployment: &Deployment, source: &str) {
+    let store = deployment.store_url();
+    let broker = deployment.broker.url();
+    let init = ["init", "--database", &store, "--broker", &broker, "--name", &deployment.name, "--yes"];
+    run_command(&init, &deployment.config).assert_success();
+    deployment.append_config(&format!("{CONSUMER}{source}\n"));
+    deployment.run("CREATE TABLE applied (id SERIAL, n BIGINT NOT NULL)").await;
+    set_up(&deployment.config);
+}
+
+/// Inserts all events with one statement, so that they have the same time. Their ids fall, and some payloads are large.
+async fn insert_backlog(deployment: &Deployment) {
+    let numbers = numbers_table(EVENTS);
+    let insert = format!(
+        "{numbers} INSERT INTO outbox_event (event_id, aggregate_id, event_type, payload)
+         SELECT CONCAT('e-', 9999 - n), CONCAT('order-', n % {AGGREGATES}), 'Step',
+             JSON_OBJECT('n', n, 'padding', REPEAT('x', CASE WHEN n % 13 = 0 THEN 5000 ELSE 0 END))
+         FROM numbers ORDER BY n"
+    );
+    deployment.run(&insert).await;
+}
+
+async fn assert_order_survives_a_crash(deployment: &Deployment) {
+    insert_backlog(deployment).await;
+    let _consumers = [(); 2].map(|()| Child::start("consume", &deployment.config, &[]));
+    let crashing =
+        [RELAY.as_slice(), &[("CONSIGN_FAILPOINTS", "settle.after_update_before_commit=abort@4")]].concat();
+    let mut leader = Child::start("relay", &deployment.config, &crashing);
+    assert_eq!(leader.wait(2 * WAIT_LIMIT).await.code(), None, "the leader must abort:\n{}", leader.log());
+    assert!(deployment.count_status("NEW").await > 0);
+
+    deployment.run("UPDATE consign_partition SET lease_until = {now}").await;
+    let _successor = Child::start("relay", &deployment.config, &RELAY);
+
+    deployment.until(3 * WAIT_LIMIT, "SELECT COUNT(*) FROM applied", EVENTS).await;
+    let applied_by = |column: &str| format!("SELECT n FROM applied ORDER BY n % {AGGREGATES}, {column}");
+    assert_eq!(deployment.lines(&applied_by("id")).await, deployment.lines(&applied_by("n")).await);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
+async fn a_backlog_from_mysql_to_rabbitmq_is_applied_in_order_although_the_leader_crashes() {
+    let deployment = Deployment::new(Database::MySql, Broker::RabbitMq4).await;
+    let name = &deployment.name;
+    init(&deployment, &format!("queue = {name:?}")).await;
+
+    assert_order_survives_a_crash(&deployment).await;
+
+    RabbitMqClient::open(deployment.broker).await.delete(std::slice::from_ref(name), &[]).await;
+}
+
+#[cfg(feature = "kafka")]
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL and Kafka"]
+async fn a_backlog_from_postgres_to_kafka_is_applied_in_order_although_the_leader_crashes() {
+    let deployment = Deployment::new(Database::Postgres, Broker::Kafka).await;
+    let name = &deployment.name;
+    let group = format!("group = {name:?}\n[[destination.main.group]]\nname = {name:?}\ntopic = {name:?}");
+    init(&deployment, &group).await;
+
+    assert_order_survives_a_crash(&deployment).await;
+}
