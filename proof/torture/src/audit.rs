@@ -1,7 +1,7 @@
 //! The final audit. Lost, doubled and changed events are counted from the tables and the broker alone. The relays'
 //! records of their attempts serve only to explain duplicates and overtaken events.
 
-pub mod source;
+pub mod leader;
 
 use std::num::NonZeroU16;
 use std::time::Duration;
@@ -54,8 +54,8 @@ pub struct Findings {
     pub phantoms: u64,
     /// Messages whose body differs from their outbox row. In tenants mode, also those that do not name their outbox.
     pub changed: u64,
-    /// In ordered mode, events that first arrived before their predecessor, or in another partition. For a source
-    /// table with a sequence, events that were overtaken in a way that its rules do not allow.
+    /// In ordered mode, events that first arrived before their predecessor, or in another partition. For a leader
+    /// that keeps the order, events that were overtaken in a way that its rules do not allow.
     pub out_of_order: u64,
     /// Markers without their effect.
     pub markers_alone: u64,
@@ -73,9 +73,9 @@ pub struct Findings {
     pub client_duplicates: u64,
     /// Attempts that did not end with a confirm.
     pub unclear_attempts: u64,
-    /// For a source table with a sequence, the publishes that were refused or had an unknown result.
+    /// For a leader that keeps the order, the publishes that were refused or had an unknown result.
     pub failed_publishes: u64,
-    /// For such a table, the events that were overtaken only by events that were in flight when they failed.
+    /// For such a leader, the events that were overtaken only by events that were in flight when they failed.
     pub overtaken_in_flight: u64,
 }
 
@@ -198,11 +198,10 @@ pub async fn query_findings(database: &Database, mode: Mode) -> Result<Findings>
     };
     let unexplained_duplicates = match mode {
         Mode::Competing | Mode::Ordered | Mode::Tenants => unexplained("0").await?,
-        Mode::Exclusive => unexplained("1").await?,
         // Only the second crash in a row makes a leader move all inherited rows to the retry table.
         Mode::AppendOnly => unexplained("2").await?,
-        // The tables do not have the evidence, so `source::audit` counts them.
-        Mode::SourceTable => 0,
+        // The tables do not have the evidence, so `leader::audit` counts them.
+        Mode::Exclusive | Mode::SourceTable => 0,
     };
     Ok(Findings {
         committed: number(COMMITTED).await?,

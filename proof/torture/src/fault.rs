@@ -235,6 +235,15 @@ impl Fault {
         }
     }
 
+    /// Returns whether a transaction may keep outbox rows locked for as long as the fault lasts. A failpoint freezes
+    /// the other relays.
+    pub fn may_lock_rows(self) -> bool {
+        match self {
+            Self::Network(fault) => fault.is_of_database(),
+            _ => matches!(self, Self::LockedRows | Self::Freeze(Role::Relay) | Self::Point(_)),
+        }
+    }
+
     /// Injects the fault and then removes it. Does not wait for the system to catch up.
     pub async fn inject(self, stage: &mut Stage) -> Result<()> {
         match self {

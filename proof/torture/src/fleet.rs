@@ -32,6 +32,7 @@ impl Role {
 #[serde(rename_all = "kebab-case")]
 pub enum Mode {
     Competing,
+    /// The mode, the table and the queue that `consign init` plans for a new outbox.
     Exclusive,
     Ordered,
     /// Exclusive mode, with producers that write Debezium's table.

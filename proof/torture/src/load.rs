@@ -6,6 +6,9 @@
 //!
 //! With a source table, the producers write Debezium's columns. Some of their transactions end late, and half of
 //! those use a two-phase commit (XA). In tenants mode, each transaction writes to the table of a random tenant.
+//!
+//! In exclusive mode, only `sequence` gives the order: the ids are scattered, and one statement has several events of an
+//! aggregate. Some payloads are large, and some transactions end late.
 
 use std::ops::Range;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -18,6 +21,7 @@ use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
+use crate::collector::TRACEPARENT;
 use crate::database::Database;
 use crate::fleet::Mode;
 use crate::tenants::{self, Tenant};
@@ -27,7 +31,12 @@ const AGGREGATES_PER_WRITER: u64 = 25;
 /// Maximum number of events per transaction.
 const EVENTS_MAX: u64 = 20;
 const ROLLED_BACK_ONE_IN: u64 = 40;
-/// With a source table, one transaction in so many ends only after [`LATE`], and one in so many rolls back.
+/// In exclusive mode, so many consecutive events belong to one aggregate.
+const RUN_LENGTH: u64 = 3;
+/// In exclusive mode, one payload in so many has [`PADDING_BYTES`], which a relay reads with a separate statement.
+const LARGE_ONE_IN: u64 = 50;
+const PADDING_BYTES: usize = 5000;
+/// With a leader, one transaction in so many ends only after [`LATE`]. With a source table, as many roll back.
 const LATE_ONE_IN: u64 = 10;
 const LATE: Duration = Duration::from_millis(300);
 const PAUSE: Duration = Duration::from_millis(50);
@@ -236,19 +245,23 @@ impl Shared {
         random: &mut Random,
     ) -> sqlx::Result<()> {
         let has_source_table = self.mode.has_source_table();
+        let is_exclusive = self.mode == Mode::Exclusive;
         // The multiplication spreads the keys as random UUIDs are spread.
         let uuid =
             |number: u64| format!("{:08x}-0000-4000-8000-{number:012}", number * 0x9e37_79b1 % (1 << 32));
-        let id = |number| if has_source_table { uuid(number) } else { format!("e-{number:09}") };
+        let id = |number| if self.mode.has_leader() { uuid(number) } else { format!("e-{number:09}") };
         let (table, rest) = if has_source_table {
-            ("outboxevent (id, aggregateid, type, payload, aggregatetype)".into(), "'Order'")
+            ("outboxevent (id, aggregateid, type, payload, aggregatetype)".into(), "'Order'".into())
+        } else if is_exclusive {
+            let headers = format!(r#"'{{"traceparent": "{TRACEPARENT}"}}'"#);
+            ("outbox_event (event_id, aggregate_id, event_type, payload, headers)".into(), headers)
         } else {
             let table = tenant.map_or_else(|| "outbox_event".into(), tenants::table);
             (
                 format!(
                     "{table} (event_id, aggregate_id, event_type, payload, status, available_at, created_at)"
                 ),
-                "'NEW', CURRENT_TIMESTAMP(6), CURRENT_TIMESTAMP(6)",
+                "'NEW', CURRENT_TIMESTAMP(6), CURRENT_TIMESTAMP(6)".into(),
             )
         };
         let rows = |row: &dyn Fn(u64) -> String| numbers.clone().map(row).collect::<Vec<_>>().join("), (");
@@ -256,8 +269,14 @@ impl Shared {
         let events = rows(&|number| {
             let user = user(number);
             let amount = amount(number);
-            let payload = format!(r#"{{"number": {number}, "userId": {user}, "amount": {amount}}}"#);
-            let aggregate = format!("{writer}-{}", number % AGGREGATES_PER_WRITER);
+            let padding = if is_exclusive && number % LARGE_ONE_IN == 0 {
+                format!(r#", "padding": "{}""#, "x".repeat(PADDING_BYTES))
+            } else {
+                String::new()
+            };
+            let payload = format!(r#"{{"number": {number}, "userId": {user}, "amount": {amount}{padding}}}"#);
+            let run = if is_exclusive { number / RUN_LENGTH } else { number };
+            let aggregate = format!("{writer}-{}", run % AGGREGATES_PER_WRITER);
             format!("'{}', '{aggregate}', 'OrderPaid', '{payload}', {rest}", id(number))
         });
         // The ledger has the id of the message, which begins with the outbox's `id_prefix`.
@@ -269,8 +288,8 @@ impl Shared {
              INSERT INTO ledger (number, event_id) VALUES ({ledger})"
         );
         // Every rollback is late, so that a leader has time to read its rows by mistake.
-        let late = has_source_table && (!commit || random.below(LATE_ONE_IN) == 0);
-        if late && random.below(2) == 0 {
+        let late = self.mode.has_leader() && (!commit || random.below(LATE_ONE_IN) == 0);
+        if late && has_source_table && random.below(2) == 0 {
             return self.database.transact_prepared(&sql, LATE, commit).await;
         }
         self.database.transact(&sql, if late { LATE } else { Duration::ZERO }, commit).await

@@ -8,8 +8,9 @@ use anyhow::{Context, Result, ensure};
 use serde::Serialize;
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::audit::source::Evidence;
+use crate::audit::leader::Evidence;
 use crate::audit::{self, Findings};
+use crate::collector::unix_time;
 use crate::database::Kind;
 use crate::fault::{Entry, Setup};
 use crate::fleet::Mode;
@@ -135,8 +136,12 @@ async fn inject_faults(stage: &mut Stage, plan: &Plan) -> Result<Injected> {
         stage.load.grant(share, spread(share));
         sleep(Duration::from_millis(stage.random.between(50, 300))).await;
         let began = Instant::now();
+        let began_at = unix_time();
         entry.fault.inject(stage).await.with_context(|| format!("{} (seed {})", entry.name, plan.seed))?;
         let lasted = began.elapsed().as_secs_f64();
+        if plan.mode == Mode::Exclusive && entry.fault.may_lock_rows() {
+            stage.locks.push(began_at..unix_time());
+        }
         *injected.entry(entry.name).or_default() += 1;
         eprint!("torture: {}/{total} {} lasted {lasted:.1} s", index + 1, entry.name);
         if (index + 1) % plan.together == 0 {
@@ -182,6 +187,7 @@ async fn conclude(stage: &mut Stage) -> Result<Findings> {
             publishes: collector.take_publishes(),
             crashes: std::mem::take(&mut stage.fleet.relay_crashes),
             replays: std::mem::take(&mut stage.replays),
+            locks: std::mem::take(&mut stage.locks),
         };
         ensure!(
             !evidence.publishes.is_empty(),
@@ -189,7 +195,8 @@ async fn conclude(stage: &mut Stage) -> Result<Findings> {
         );
         // A standard queue of SQS keeps no order.
         let keeps_order = stage.broker != Broker::Sqs;
-        audit::source::audit(&stage.database, &copies, &evidence, keeps_order, &mut findings).await?;
+        audit::leader::audit(&stage.database, stage.mode, &copies, &evidence, keeps_order, &mut findings)
+            .await?;
     }
     Ok(findings)
 }

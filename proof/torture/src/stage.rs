@@ -1,6 +1,7 @@
 //! The environment of one round: a new database, queues or a topic, proxies, configs, processes and producers.
 
 use std::net::SocketAddr;
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -131,10 +132,12 @@ pub struct Stage {
     pub broker_url: String,
     /// On SQS, the task that records the messages for the audit.
     pub tap: Option<Tap>,
-    /// For a source table with a sequence, the server that records the relays' publishes for the audit.
+    /// For a leader that keeps the order, the server that records the relays' publishes for the audit.
     pub collector: Option<Collector>,
     /// The event id of each replay so far.
     pub replays: Vec<String>,
+    /// In exclusive mode, the Unix times of the faults that may have kept rows locked.
+    pub locks: Vec<Range<Duration>>,
     pub network: Network,
     pub fleet: Fleet,
     pub load: Load,
@@ -178,14 +181,15 @@ impl Stage {
             let store = with_address(&store_url, store.address());
             let broker = match &cluster {
                 None if plan.broker == Broker::Sqs => sqs::sections(&name, mode, broker.address()),
-                None => rabbitmq(&name, &with_address(&broker_url, broker.address()), plan.place),
+                None => rabbitmq(&name, &with_address(&broker_url, broker.address()), plan),
                 Some(cluster) => kafka(&name, &cluster.addresses(), plan.place),
             };
             let path = folder.path().join(file);
             let text = config(&name, &store, &broker, plan);
             std::fs::write(&path, text).map(|()| path)
         };
-        let collector = if mode == Mode::SourceTable { Some(Collector::start().await?) } else { None };
+        let leader_keeps_order = matches!(mode, Mode::Exclusive | Mode::SourceTable);
+        let collector = if leader_keeps_order { Some(Collector::start().await?) } else { None };
         let paths = Paths {
             program: program.to_owned(),
             relay_config: config("relay.toml", &network.relays_store, &network.relays_broker)?,
@@ -217,6 +221,7 @@ impl Stage {
             tap,
             collector,
             replays: Vec::new(),
+            locks: Vec::new(),
             network,
             fleet,
             load,
@@ -328,6 +333,8 @@ fn config(name: &str, store: &str, broker: &str, plan: &Plan) -> String {
         mode => (format!("{mode:?}").to_lowercase(), "batch_rows = 200", ""),
     };
     let verification = crate::verification::SECTION;
+    // Exclusive mode must keep the order with the default delay, which `consign init` does not change.
+    let sweep_delay = if plan.mode == Mode::Exclusive { "" } else { "sweep_delay_seconds = 0" };
     let slowness = plan.broker.slowness();
     let lease = 2 * slowness;
     let partition_lease = 3 * slowness;
@@ -346,7 +353,7 @@ lease_seconds = {lease}
 publish_deadline_seconds = {slowness}
 margin_seconds = {slowness}
 sweep_seconds = 1
-sweep_delay_seconds = 0
+{sweep_delay}
 poll_max_milliseconds = 100
 drain_seconds = 5
 
@@ -374,9 +381,10 @@ sql = "INSERT INTO effect (number, user_id, amount) VALUES (:number, :user_id, :
 }
 
 /// Returns the destination, the route and the start of the consumer.
-fn rabbitmq(name: &str, url: &str, place: Setup) -> String {
+fn rabbitmq(name: &str, url: &str, plan: &Plan) -> String {
     // A classic queue is unavailable while its node is down.
-    let audit = if place == Setup::Cluster { "quorum" } else { "classic" };
+    let audit = if plan.place == Setup::Cluster { "quorum" } else { "classic" };
+    let single_active_consumer = plan.mode == Mode::Exclusive;
     format!(
         r##"type = "rabbitmq"
 url = "{url}"
@@ -387,6 +395,7 @@ exchange = {{ name = "{name}", type = "topic", durable = true }}
 name = "{name}-effects"
 type = "quorum"
 delivery_limit = -1
+single_active_consumer = {single_active_consumer}
 bindings = ["OrderPaid"]
 
 [[destination.main.queue]]

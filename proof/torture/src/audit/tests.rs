@@ -8,7 +8,8 @@ use crate::stage::{TABLES, source_tables};
 /// The parts of consign's tables that the audit reads.
 pub const PRODUCT: &str = "
 CREATE TABLE outbox_event (event_id VARCHAR(64) PRIMARY KEY, status VARCHAR(16) NOT NULL, payload JSON NOT NULL,
-    aggregate_id VARCHAR(64) NOT NULL DEFAULT 'a');
+    aggregate_id VARCHAR(64) NOT NULL DEFAULT 'a', sequence SERIAL,
+    created_at TIMESTAMP(6) NOT NULL DEFAULT CURRENT_TIMESTAMP(6), sent_at TIMESTAMP(6) NULL);
 CREATE TABLE consumed_operation (consumer_name VARCHAR(64), business_key VARCHAR(128), PRIMARY KEY (consumer_name, business_key));
 CREATE TABLE consign_attempt (
     event_id VARCHAR(64) NOT NULL, lease_token VARCHAR(64) NOT NULL,
@@ -85,12 +86,13 @@ async fn a_duplicate_after_an_unknown_outcome_or_nack_is_explained() {
 
 #[tokio::test]
 #[ignore = "needs MySQL and PostgreSQL"]
-async fn exclusive_mode_explains_one_unlogged_duplicate_with_the_repeat_header() {
+async fn append_only_mode_explains_two_unlogged_duplicates_with_the_repeat_header() {
     let copies = "INSERT INTO copy (event_id, body, marked) VALUES
-        ('e-1', '{\"n\": 1}', TRUE), ('e-1', '{\"n\": 1}', TRUE), ('e-2', '{\"n\": 2}', FALSE)";
+        ('e-1', '{\"n\": 1}', TRUE), ('e-1', '{\"n\": 1}', TRUE), ('e-1', '{\"n\": 1}', TRUE),
+        ('e-2', '{\"n\": 2}', FALSE)";
 
-    assert_eq!(findings_in(Mode::Exclusive, copies).await.unexplained_duplicates, 2);
-    assert_eq!(findings(copies).await.unexplained_duplicates, 3);
+    assert_eq!(findings_in(Mode::AppendOnly, copies).await.unexplained_duplicates, 2);
+    assert_eq!(findings(copies).await.unexplained_duplicates, 4);
 }
 
 #[tokio::test]

@@ -7,6 +7,7 @@ use consign_testkit::process::Signal;
 use tokio::time::{Instant, sleep};
 
 use crate::fleet::{Mode, Role};
+use crate::servers::Broker;
 use crate::stage::Stage;
 
 /// Time limit for a process to reach its failpoint or to shut down.
@@ -65,6 +66,9 @@ pub async fn crash(stage: &mut Stage, point: &'static str) -> Result<()> {
     }
     let slot = victim(stage, role).await;
     stage.fleet.replace(slot, Some(&format!("{point}=abort@{nth}")))?;
+    if role == Role::Consumer && stage.mode == Mode::Exclusive && stage.broker == Broker::Rabbitmq {
+        activate_consumer(stage, slot).await?;
+    }
     let reached = if unit == "sweep" {
         leave_rows_to_sweep(stage, slot).await?
     } else {
@@ -72,6 +76,18 @@ pub async fn crash(stage: &mut Stage, point: &'static str) -> Result<()> {
     };
     ensure!(reached, "the failpoint was not reached within {EFFECT_LIMIT:?}");
     Ok(())
+}
+
+/// Makes the process in `slot` the queue's single active consumer, by replacing the consumers that subscribed earlier.
+async fn activate_consumer(stage: &mut Stage, slot: usize) -> Result<()> {
+    const SUBSCRIBED_WITHIN: Duration = Duration::from_secs(1);
+    ensure!(
+        stage.fleet.came_up(slot, EFFECT_LIMIT).await?,
+        "the consumer did not start within {EFFECT_LIMIT:?}"
+    );
+    sleep(SUBSCRIBED_WITHIN).await;
+    let mut others = stage.fleet.slots(Role::Consumer).into_iter().filter(|&other| other != slot);
+    others.try_for_each(|other| stage.fleet.replace(other, None))
 }
 
 /// Crashes the other relays until the relay in `slot` sweeps their rows and hits its failpoint, and returns

@@ -1,10 +1,11 @@
-//! Audits the duplicates and the order of a source table with a sequence.
+//! Audits the duplicates and the order in exclusive mode, and of a source table with a sequence.
 //!
-//! The leader writes nothing for a row that waits in its place, so the attempt log explains only the events that went
-//! to the retry table. For the others, the audit uses the relays' publish spans, the header `consign-repeat`, the times
-//! at which each row was inserted and marked, and the crashes and replays that the torture itself caused.
+//! A leader publishes most rows without claiming them, so the attempt log explains only some duplicates, and no order. The
+//! audit also uses the relays' publish spans, the header `consign-repeat`, the times at which each row was inserted and
+//! marked, and the crashes, locks and replays that the torture itself caused.
 
 use std::collections::HashMap;
+use std::ops::Range;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
@@ -12,6 +13,7 @@ use anyhow::{Context, Result};
 use super::{Findings, Received, UNCLEAR_ATTEMPT};
 use crate::collector::{Outcome, Publish};
 use crate::database::Database;
+use crate::fleet::Mode;
 
 /// A publish starts at least this long before its row's lease ends. It is the smallest `margin_seconds` of any round.
 const LEASE_MARGIN: Duration = Duration::from_secs(1);
@@ -20,6 +22,12 @@ const MARK_WAIT_MAX: Duration = Duration::from_secs(10);
 /// A span ends just before the relay handles its outcome, and another publish may start in between. This is half of the
 /// shortest pause before a retry.
 const OUTCOME_LATENCY: Duration = Duration::from_millis(50);
+/// In exclusive mode, the leader waits this long for a locked row before it publishes later rows.
+const LOCK_WAIT: Duration = Duration::from_secs(5);
+/// The leader finds a skipped row again within this time after its lock has ended.
+const UNLOCK_LATENCY: Duration = Duration::from_secs(2);
+/// Selects the logged attempts after which a row of consign's own table is no longer due.
+const FAILED_ATTEMPT: &str = "outcome NOT IN ('confirmed', 'released', 'swept', 'fenced')";
 const PRINTED_MAX: u64 = 5;
 
 /// What happened during a round, beyond what the tables record.
@@ -30,9 +38,11 @@ pub struct Evidence {
     pub crashes: Vec<Duration>,
     /// The event id of each replay.
     pub replays: Vec<String>,
+    /// In exclusive mode, the Unix times of the faults that may have kept rows locked.
+    pub locks: Vec<Range<Duration>>,
 }
 
-/// A row of the source table. The times are Unix times.
+/// A row of the outbox or the source table. The times are Unix times.
 #[derive(Clone, Debug)]
 struct Row {
     event_id: String,
@@ -41,6 +51,8 @@ struct Row {
     marked: Duration,
     /// The attempts in `consign_attempt` that may have reached the broker without a confirm.
     logged_attempts: usize,
+    /// Whether the event went to the retry table, or in exclusive mode has failed by itself.
+    has_left_its_place: bool,
 }
 
 /// Everything that is known about one event.
@@ -60,19 +72,20 @@ struct History<'a> {
     replays: usize,
 }
 
-/// Adds the duplicates and the overtaken events of the source table to `findings`.
+/// Adds the duplicates and the overtaken events to `findings`.
 pub async fn audit(
     database: &Database,
+    mode: Mode,
     copies: &[Received],
     evidence: &Evidence,
     keeps_order: bool,
     findings: &mut Findings,
 ) -> Result<()> {
-    let rows = read_rows(database).await?;
+    let rows = read_rows(database, mode).await?;
     let histories = histories(&rows, copies, evidence);
-    count_duplicates(&histories, findings);
+    count_duplicates(&histories, mode, findings);
     if keeps_order {
-        count_overtaken(&histories, findings);
+        count_overtaken(&histories, &evidence.locks, findings);
     }
     let failed = evidence.publishes.iter().filter(|publish| publish.outcome == Outcome::Failed);
     findings.failed_publishes = failed.count() as u64;
@@ -80,18 +93,26 @@ pub async fn audit(
 }
 
 /// Returns the marked rows in the order of their sequence. Any other row counts as unfinished.
-async fn read_rows(database: &Database) -> Result<Vec<Row>> {
-    let [inserted, marked] = ["inserted_at", "sent_at"].map(|column| {
+async fn read_rows(database: &Database, mode: Mode) -> Result<Vec<Row>> {
+    let [table, id, aggregate, sequence, inserted, leaves_place] = if mode.has_source_table() {
+        ["outboxevent", "CONCAT(id)", "aggregateid", "seq", "inserted_at", UNCLEAR_ATTEMPT]
+    } else {
+        ["outbox_event", "event_id", "aggregate_id", "sequence", "created_at", FAILED_ATTEMPT]
+    };
+    let [inserted, marked] = [inserted, "sent_at"].map(|column| {
         database.kind().either(
             format!("FLOOR(UNIX_TIMESTAMP({column}) * 1000000)"),
             format!("FLOOR(EXTRACT(EPOCH FROM {column}) * 1000000)"),
         )
     });
     let query = format!(
-        "SELECT CONCAT_WS(' ', id, aggregateid, {inserted}, {marked}, COALESCE(attempts, 0)) FROM outboxevent
-        LEFT JOIN (SELECT event_id, COUNT(DISTINCT lease_token) AS attempts FROM consign_attempt
-                   WHERE {UNCLEAR_ATTEMPT} GROUP BY event_id) AS unclear ON event_id = CONCAT(id)
-        WHERE sent_at IS NOT NULL ORDER BY seq"
+        "SELECT CONCAT_WS(' ', {id}, {aggregate}, {inserted}, {marked}, COALESCE(unclear, 0), COALESCE(leaving, 0))
+        FROM {table} LEFT JOIN (
+            SELECT event_id AS logged_id, COUNT(DISTINCT CASE WHEN {UNCLEAR_ATTEMPT} THEN lease_token END) AS unclear,
+                COUNT(CASE WHEN {leaves_place} THEN 1 END) AS leaving
+            FROM consign_attempt GROUP BY event_id
+        ) AS attempt ON logged_id = {id}
+        WHERE sent_at IS NOT NULL ORDER BY {sequence}"
     );
     let parse = |line: &str| {
         let mut words = line.split(' ');
@@ -101,13 +122,11 @@ async fn read_rows(database: &Database) -> Result<Vec<Row>> {
             inserted: Duration::from_micros(words.next()?.parse().ok()?),
             marked: Duration::from_micros(words.next()?.parse().ok()?),
             logged_attempts: words.next()?.parse().ok()?,
+            has_left_its_place: words.next()? != "0",
         })
     };
     let lines = database.column(&query).await?;
-    lines
-        .iter()
-        .map(|line| parse(line).with_context(|| format!("cannot parse the source row {line:?}")))
-        .collect()
+    lines.iter().map(|line| parse(line).with_context(|| format!("cannot parse the row {line:?}"))).collect()
 }
 
 fn histories<'a>(rows: &'a [Row], copies: &[Received], evidence: &'a Evidence) -> Vec<History<'a>> {
@@ -139,9 +158,9 @@ fn histories<'a>(rows: &'a [Row], copies: &[Received], evidence: &'a Evidence) -
     histories
 }
 
-fn count_duplicates(histories: &[History], findings: &mut Findings) {
+fn count_duplicates(histories: &[History], mode: Mode, findings: &mut Findings) {
     for history in histories {
-        let unexplained = history.unexplained_duplicates();
+        let unexplained = history.unexplained_duplicates(mode);
         if unexplained > 0 && findings.unexplained_duplicates < PRINTED_MAX {
             eprintln!("torture: unexplained duplicate: {history:?}");
         }
@@ -150,14 +169,13 @@ fn count_duplicates(histories: &[History], findings: &mut Findings) {
 }
 
 /// Counts the events that first arrived after a later event of their aggregate. `histories` are in sequence order.
-fn count_overtaken(histories: &[History], findings: &mut Findings) {
+fn count_overtaken(histories: &[History], locks: &[Range<Duration>], findings: &mut Findings) {
     // For each aggregate, the events that follow the current one, sorted by their arrival.
     let mut followers: HashMap<&str, Vec<&History>> = HashMap::new();
     for history in histories.iter().rev().filter(|history| history.arrival.is_some()) {
         let later = followers.entry(&history.row.aggregate).or_default();
         let ahead = later.partition_point(|other| other.arrival < history.arrival);
-        // An event that went to the retry table has given up its place.
-        if ahead > 0 && history.row.logged_attempts == 0 {
+        if ahead > 0 && !history.row.has_left_its_place && !history.may_have_been_locked(later[0], locks) {
             match later[..ahead].iter().find(|other| !history.may_be_overtaken_by(other)) {
                 None => findings.overtaken_in_flight += 1,
                 Some(other) => {
@@ -174,9 +192,11 @@ fn count_overtaken(histories: &[History], findings: &mut Findings) {
 
 impl History<'_> {
     /// Each duplicate needs a cause of its own. Unless that is a logged attempt, it also needs the repeat header.
-    fn unexplained_duplicates(&self) -> usize {
+    fn unexplained_duplicates(&self, mode: Mode) -> usize {
         let failures = self.publishes.iter().filter(|publish| publish.outcome == Outcome::Failed).count();
         let causes = failures + self.crashes + self.replays + self.late_marks();
+        // A stall of the machine can also cause a takeover, after which exclusive mode repeats a row once.
+        let causes = causes.max(usize::from(mode == Mode::Exclusive));
         self.copies.saturating_sub(1 + self.row.logged_attempts + causes.min(self.flagged))
     }
 
@@ -188,6 +208,15 @@ impl History<'_> {
             .fold(self.row.marked, Duration::max);
         let confirmed = self.publishes.iter().filter(|publish| publish.outcome == Outcome::Confirmed);
         confirmed.filter(|publish| publish.began + LEASE_MARGIN <= pending_until).count()
+    }
+
+    /// Returns whether a fault may have kept this row locked for [`LOCK_WAIT`] when `later` was published.
+    fn may_have_been_locked(&self, later: &Self, locks: &[Range<Duration>]) -> bool {
+        let published = later.publishes.first().map_or(later.row.marked, |publish| publish.began);
+        locks.iter().any(|lock| {
+            let skipped = lock.start.max(self.row.inserted) + LOCK_WAIT;
+            skipped <= lock.end && (skipped..lock.end + UNLOCK_LATENCY).contains(&published)
+        })
     }
 
     /// Returns whether `later` was in flight when a publish of this event failed, and was never published while this

@@ -6,11 +6,11 @@ use super::*;
 use crate::audit::tests::PRODUCT;
 use crate::collector::Outcome::{Confirmed, Failed};
 use crate::collector::unix_time;
-use crate::fleet::Mode;
 use crate::stage::{TABLES, source_tables};
 
 /// The events `a`, `b` and `c` of one aggregate, in this order.
 struct Round {
+    mode: Mode,
     rows: Vec<Row>,
     evidence: Evidence,
 }
@@ -24,8 +24,9 @@ impl Round {
             inserted: Duration::from_secs(1),
             marked: Duration::from_millis(marked),
             logged_attempts: 0,
+            has_left_its_place: false,
         };
-        Self { rows: ["a", "b", "c"].map(row).into(), evidence: Evidence::default() }
+        Self { mode: Mode::SourceTable, rows: ["a", "b", "c"].map(row).into(), evidence: Evidence::default() }
     }
 
     fn publish(mut self, id: &str, began: u64, ended: u64, outcome: Outcome) -> Self {
@@ -49,8 +50,8 @@ impl Round {
         let copies: Vec<Received> = arrivals.split(' ').map(copy).collect();
         let histories = histories(&self.rows, &copies, &self.evidence);
         let mut findings = Findings::default();
-        count_duplicates(&histories, &mut findings);
-        count_overtaken(&histories, &mut findings);
+        count_duplicates(&histories, self.mode, &mut findings);
+        count_overtaken(&histories, &self.evidence.locks, &mut findings);
         findings
     }
 
@@ -158,10 +159,32 @@ fn an_event_that_did_not_fail_may_not_be_overtaken_even_after_a_crash() {
 #[test]
 fn order_is_kept_only_within_an_aggregate_and_outside_the_retry_table() {
     let mut round = Round::marked_at(1300);
-    round.rows[0].logged_attempts = 1;
+    round.rows[0].has_left_its_place = true;
     round.rows[2].aggregate = "2".into();
 
     assert_eq!(round.audit("c b a"), Findings::default());
+}
+
+#[test]
+fn exclusive_mode_explains_one_unlogged_duplicate_with_the_repeat_header() {
+    let round = Round { mode: Mode::Exclusive, ..Round::marked_at(1300) };
+
+    assert_eq!(round.unexplained("a a+"), 0);
+    assert_eq!(round.unexplained("a a+ a+ b b"), 2);
+}
+
+#[test]
+fn a_lock_lets_an_event_be_overtaken_only_after_five_seconds_and_until_it_ends() {
+    let out_of_order = |unlocked, overtaken| {
+        let mut round = Round::marked_at(20_000).publish("b", overtaken, overtaken + 10, Confirmed);
+        round.evidence.locks.push(Duration::from_secs(2)..Duration::from_millis(unlocked));
+        round.audit("b a").out_of_order
+    };
+
+    assert_eq!(out_of_order(9000, 7100), 0);
+    assert_eq!(out_of_order(9000, 6900), 1);
+    assert_eq!(out_of_order(6900, 7100), 1);
+    assert_eq!(out_of_order(9000, 11_100), 1);
 }
 
 #[tokio::test]
@@ -170,6 +193,8 @@ async fn rows_are_read_in_sequence_with_their_unix_times_and_logged_attempts() {
     const ROWS: &str = "
     INSERT INTO outboxevent (id, aggregatetype, aggregateid, type, sent_at) VALUES
         ('e-2', 'Order', '7', 'Paid', CURRENT_TIMESTAMP(6)), ('e-1', 'Order', '8', 'Paid', CURRENT_TIMESTAMP(6));
+    INSERT INTO outbox_event (event_id, aggregate_id, status, payload, sent_at) VALUES
+        ('e-2', '7', 'SENT', '{}', CURRENT_TIMESTAMP(6)), ('e-1', '8', 'SENT', '{}', CURRENT_TIMESTAMP(6));
     INSERT INTO consign_attempt (event_id, lease_token, outcome) VALUES
         ('e-1', 'a', 'swept'), ('e-1', 'a', 'fenced'), ('e-2', 'a', 'released'), ('e-2', 'b', 'confirmed');";
     let mysql = mysql::TestDatabase::new(mysql::Server::MySql).await;
@@ -181,10 +206,16 @@ async fn rows_are_read_in_sequence_with_their_unix_times_and_logged_attempts() {
         database.run(&sql.replace("'e-", "'00000000-0000-4000-8000-00000000000")).await.unwrap();
         let during = before..=unix_time();
 
-        let rows = read_rows(&database).await.unwrap();
+        // In exclusive mode, a row keeps its place when its lease expires.
+        for (mode, has_left) in [(Mode::SourceTable, true), (Mode::Exclusive, false)] {
+            let rows = read_rows(&database, mode).await.unwrap();
 
-        let read: Vec<_> = rows.iter().map(|row| (row.aggregate.as_str(), row.logged_attempts)).collect();
-        assert_eq!(read, [("7", 0), ("8", 1)]);
-        assert!(during.contains(&rows[0].inserted) && during.contains(&rows[0].marked), "{rows:?}");
+            let read: Vec<_> = rows
+                .iter()
+                .map(|row| (row.aggregate.as_str(), row.logged_attempts, row.has_left_its_place))
+                .collect();
+            assert_eq!(read, [("7", 0, false), ("8", 1, has_left)]);
+            assert!(during.contains(&rows[0].inserted) && during.contains(&rows[0].marked), "{rows:?}");
+        }
     }
 }
