@@ -104,8 +104,8 @@ pub enum StartError {
     },
     /// Exclusive mode was combined with SQLite, or with settings that require order.
     #[error(
-        "exclusive mode needs a database server and does not keep events in order: remove `Consign::exclusive` \
-         or `Consign::append_only`"
+        "exclusive mode needs a database server, and cannot be combined with ordered mode: remove \
+         `Consign::exclusive` or `Consign::append_only`"
     )]
     Exclusive,
     /// The broker URL is invalid.
