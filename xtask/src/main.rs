@@ -85,14 +85,15 @@ usage: cargo xtask <command>
 
   compare [--binary FILE] [--baseline FILE] [--only NAME[/NAME...]]... [--no-debezium] [--no-postponed]
           [--rounds N] [--backlog-seconds N | --events N] [--steady-seconds N] [--debezium-poll-ms N]
-          [--keys 100|10000] [--limit-seconds N] [--json]
+          [--keys 100|10000] [--limit-seconds N] [--no-poller] [--skip CONTENDER[,CONTENDER...]] [--json]
         run Debezium and consign (FILE, or a dist build) in turn; print rates, CPU time, latency and memory
         NAME, as in `--only mysql/kafka --only backlog`; those in brackets run only if they are named:
           mysql postgres, rabbitmq kafka (rocketmq), backlog bulk steady (large growth delay),
-          append_only exclusive competing source_table source_ordered (lean)
-        source_table and source_ordered run on Kafka against a batch poller, with 10000 and 100 keys unless
-        --keys selects one; each of their backlogs ends after --limit-seconds (1-300, default 10)
-        rocketmq limits the run to these two modes, and has a poller on the classic Java client
+          new_table append_only source_table source_ordered (lean)
+        new_table is the config of `consign init --yes`. On Kafka, it runs against a batch poller too, as source_table
+        and source_ordered do: with 10000 and 100 keys unless --keys selects one, and for at most --limit-seconds
+        (1-300, default 10). --no-poller omits that comparison, and --skip omits single rows of the results
+        rocketmq limits the run to the two source modes, and has a poller on the classic Java client
         --baseline adds an older consign to each round; --no-postponed skips the wait for an empty table
         defaults: 5 rounds (1-100), backlogs that last 5 s (1-60) unless --events sets a size (10000-1000000),
         3 s of steady load (1-600), and Debezium's poll.interval.ms at 10 under steady load (1-1000)

@@ -1,27 +1,51 @@
 """A plain batch poller: the best case of what consign's users replace.
 
-It reads 1,000 pending rows by id, publishes them, waits for all confirmations, and marks them with one
+It reads 1,000 pending rows in order, publishes them, waits for all confirmations, and marks them with one
 UPDATE. It has no lease, checksum, retry table or metrics, and stops at the first error.
 
-Usage: poller.py DATABASE_URL KAFKA_ADDRESS TOPIC
+Usage: poller.py DATABASE_URL outbox|outbox_event KAFKA_ADDRESS TOPIC
 """
 
 import sys
 import time
 from collections.abc import Sequence
-from typing import Protocol
+from typing import Any, NamedTuple, Protocol
 from urllib.parse import urlsplit
 
 import psycopg
 import pymysql
 from confluent_kafka import KafkaError, KafkaException, Message, Producer
 
-SELECT_PENDING = (
-    "SELECT id, aggregate_id, type, payload FROM outbox WHERE sent_at IS NULL ORDER BY id LIMIT 1000"
-)
 IDLE_SECONDS = 0.1
 
-Row = tuple[int, str, str, str]
+# A row starts with its serial number, and ends with the event's id, key, type and payload. In the plain
+# table, the number is also the id.
+Row = tuple[Any, ...]
+
+
+class Statements(NamedTuple):
+    read_pending: str
+    mark_sent: str
+
+
+READ_PLAIN = "SELECT id, aggregate_id, type, payload FROM outbox WHERE sent_at IS NULL ORDER BY id LIMIT 1000"
+POSTGRES = {
+    "outbox": Statements(READ_PLAIN, "UPDATE outbox SET sent_at = now() WHERE id = ANY(%s::bigint[])"),
+    "outbox_event": Statements(
+        "SELECT sequence, event_id, aggregate_id, event_type, payload::text FROM outbox_event"
+        " WHERE status = 'NEW' ORDER BY sequence LIMIT 1000",
+        "UPDATE outbox_event SET status = 'SENT', sent_at = now() WHERE sequence = ANY(%s::bigint[])",
+    ),
+}
+MYSQL = {
+    "outbox": Statements(READ_PLAIN, "UPDATE outbox SET sent_at = NOW(6) WHERE id IN %s"),
+    "outbox_event": Statements(
+        "SELECT sequence, event_id, aggregate_id, event_type, payload FROM outbox_event"
+        " WHERE status = 'NEW' ORDER BY sequence LIMIT 1000",
+        # Like consign, free the row's padding, so that the row does not grow.
+        "UPDATE outbox_event SET status = 'SENT', sent_at = NOW(6), consign_room = NULL WHERE sequence IN %s",
+    ),
+}
 
 
 class Outbox(Protocol):
@@ -31,18 +55,20 @@ class Outbox(Protocol):
 
 
 class PostgresOutbox:
-    def __init__(self, url: str) -> None:
+    def __init__(self, url: str, table: str) -> None:
+        self.statements = POSTGRES[table]
         self.connection = psycopg.connect(url, autocommit=True)
 
     def read_pending(self) -> Sequence[Row]:
-        return self.connection.execute(SELECT_PENDING).fetchall()
+        return self.connection.execute(self.statements.read_pending).fetchall()
 
     def mark_sent(self, ids: list[int]) -> None:
-        self.connection.execute("UPDATE outbox SET sent_at = now() WHERE id = ANY(%s::bigint[])", [ids])
+        self.connection.execute(self.statements.mark_sent, [ids])
 
 
 class MysqlOutbox:
-    def __init__(self, url: str) -> None:
+    def __init__(self, url: str, table: str) -> None:
+        self.statements = MYSQL[table]
         parts = urlsplit(url)
         self.cursor = pymysql.connect(
             host=parts.hostname,
@@ -54,11 +80,11 @@ class MysqlOutbox:
         ).cursor()
 
     def read_pending(self) -> Sequence[Row]:
-        self.cursor.execute(SELECT_PENDING)
+        self.cursor.execute(self.statements.read_pending)
         return self.cursor.fetchall()
 
     def mark_sent(self, ids: list[int]) -> None:
-        self.cursor.execute("UPDATE outbox SET sent_at = NOW(6) WHERE id IN %s", [ids])
+        self.cursor.execute(self.statements.mark_sent, [ids])
 
 
 def raise_if_failed(error: KafkaError | None, _message: Message) -> None:
@@ -72,12 +98,13 @@ def poll(outbox: Outbox, producer: Producer, topic: str) -> None:
         if not rows:
             time.sleep(IDLE_SECONDS)
             continue
-        for row_id, key, event_type, payload in rows:
+        for row in rows:
+            event_id, key, event_type, payload = row[-4:]
             producer.produce(
                 topic,
                 payload,
                 key,
-                headers=[("id", str(row_id)), ("type", event_type)],
+                headers=[("id", str(event_id)), ("type", event_type)],
                 on_delivery=raise_if_failed,
             )
         producer.flush()
@@ -85,8 +112,8 @@ def poll(outbox: Outbox, producer: Producer, topic: str) -> None:
 
 
 def main() -> None:
-    url, kafka_address, topic = sys.argv[1:]
-    outbox = MysqlOutbox(url) if url.startswith("mysql:") else PostgresOutbox(url)
+    url, table, kafka_address, topic = sys.argv[1:]
+    outbox = MysqlOutbox(url, table) if url.startswith("mysql:") else PostgresOutbox(url, table)
     producer = Producer({"bootstrap.servers": kafka_address, "enable.idempotence": True, "acks": "all"})
     poll(outbox, producer, topic)
 

@@ -6,8 +6,8 @@ import java.util.Map;
  * Fills the outbox while the relay is stopped, and measures how the relay drains it.
  *
  * <p>consign reads the table, where the size of the writing transactions makes no difference, so each drain
- * gets a table that was filled in bulk. Debezium reads the log, and has a {@link LoggedBacklog}. A table with
- * a sent marker has a {@link SourceBacklog}.
+ * gets a table that was filled in bulk. Debezium reads the log, and has a {@link LoggedBacklog}. The comparison
+ * with the poller has a {@link KeyedBacklog}.
  */
 class Backlog {
     /** What follows the last arrival. Each step includes the one before it. */

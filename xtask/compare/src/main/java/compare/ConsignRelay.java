@@ -7,6 +7,7 @@ import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 
 /** Configures consign and controls its process. */
 final class ConsignRelay implements Relay {
@@ -15,34 +16,36 @@ final class ConsignRelay implements Relay {
 
     private final Path binary;
     private final Path folder;
+    private final Map<String, String> variables;
     private Process process;
 
-    private ConsignRelay(Path binary, Path folder) {
+    private ConsignRelay(Path binary, Path folder, Map<String, String> variables) {
         this.binary = binary;
         this.folder = folder;
+        this.variables = variables;
     }
 
     /** Writes a config, and creates consign's tables. {@code sections} starts with the keys of the destination. */
-    ConsignRelay(Path binary, Servers servers, String storeUrl, String mode, String sections) throws Exception {
-        this(binary, servers.newFolder());
+    ConsignRelay(Path binary, Servers servers, String storeUrl, String sections) throws Exception {
+        this(binary, servers.newFolder(), Map.of());
         Files.writeString(folder.resolve("consign.toml"), """
                 [store]
                 url = '%s'
                 [relay]
-                mode = '%s'
+                mode = 'exclusive'
                 [[route]]
                 event_type = '*'
                 destination = 'broker'
                 key = 'outbox.event.{aggregate_type}'
                 [destination.broker]
-                %s""".formatted(storeUrl, mode, sections));
+                %s""".formatted(storeUrl, sections));
         run("migrate");
     }
 
     /** Lets {@code consign init} write the config for a {@link SourceTable}, and creates consign's tables. */
     static ConsignRelay forSourceTable(
             Path binary, Servers servers, String storeUrl, String brokerOption, boolean isOrdered) throws Exception {
-        ConsignRelay relay = new ConsignRelay(binary, servers.newFolder());
+        ConsignRelay relay = new ConsignRelay(binary, servers.newFolder(), Map.of());
         relay.run("init", "--database", storeUrl, brokerOption,
                 "--table", SourceTable.NAME, "--topic", SourceTable.TOPIC, "--id-prefix", "orders-", "--yes");
         if (isOrdered) {
@@ -51,6 +54,22 @@ final class ConsignRelay implements Relay {
         }
         relay.run("migrate");
         return relay;
+    }
+
+    /** Lets {@code consign init} write the config for a {@link NewTable}, and creates that table. */
+    static ConsignRelay forNewTable(
+            Path binary, Servers servers, String storeUrl, String brokerUrl, String nameOption) throws Exception {
+        ConsignRelay relay = new ConsignRelay(binary, servers.newFolder(), Map.of()).withUrls(storeUrl, brokerUrl);
+        relay.run("init", "--database", "${STORE_URL}", "--broker", "${BROKER_URL}", nameOption, "--yes");
+        relay.run("migrate");
+        return relay;
+    }
+
+    /** Returns a relay with the same config of {@link #forNewTable}, which connects to these addresses. */
+    ConsignRelay withUrls(String storeUrl, String brokerUrl) {
+        // The config has a fixed port for the dashboard, which may be in use.
+        return new ConsignRelay(binary, folder,
+                Map.of("STORE_URL", storeUrl, "BROKER_URL", brokerUrl, "CONSIGN__DASHBOARD__LISTEN", "127.0.0.1:0"));
     }
 
     /** Returns the sections for an append-only table, whose failed events go to a table of their own. */
@@ -85,6 +104,7 @@ final class ConsignRelay implements Relay {
         ProcessBuilder builder = new ProcessBuilder(command).directory(folder.toFile());
         // Any other variable could point consign at a database that is not ours.
         builder.environment().keySet().removeIf(name -> !name.startsWith(TUNING));
+        builder.environment().putAll(variables);
         builder.environment().put("CONSIGN_LOG", "warn");
         return builder.redirectOutput(Redirect.DISCARD);
     }

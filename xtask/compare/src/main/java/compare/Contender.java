@@ -11,17 +11,20 @@ enum Contender {
     DEBEZIUM_BULK(null, false),
     APPEND_ONLY(Mode.APPEND_ONLY, false),
     LEAN(Mode.LEAN, false),
-    EXCLUSIVE(Mode.EXCLUSIVE, false),
-    COMPETING(Mode.COMPETING, false),
+    NEW_TABLE(Mode.NEW_TABLE, false),
     BASELINE_APPEND_ONLY(Mode.APPEND_ONLY, true),
-    BASELINE_EXCLUSIVE(Mode.EXCLUSIVE, true),
-    BASELINE_COMPETING(Mode.COMPETING, true),
-    POLLER_10000_KEYS(null, false, 10_000),
+    BASELINE_NEW_TABLE(Mode.NEW_TABLE, true),
+    /** The poller on a {@link SourceTable}. Its work does not depend on the number of keys, so it runs only once. */
+    POLLER(null, false, 10_000),
+    POLLER_ON_NEW_TABLE(null, false, 10_000),
+    NEW_TABLE_10000_KEYS(Mode.NEW_TABLE, false, 10_000),
+    NEW_TABLE_100_KEYS(Mode.NEW_TABLE, false, 100),
+    BASELINE_NEW_TABLE_10000_KEYS(Mode.NEW_TABLE, true, 10_000),
+    BASELINE_NEW_TABLE_100_KEYS(Mode.NEW_TABLE, true, 100),
     SOURCE_TABLE_10000_KEYS(Mode.SOURCE_TABLE, false, 10_000),
     SOURCE_ORDERED_10000_KEYS(Mode.SOURCE_ORDERED, false, 10_000),
     BASELINE_SOURCE_TABLE_10000_KEYS(Mode.SOURCE_TABLE, true, 10_000),
     BASELINE_SOURCE_ORDERED_10000_KEYS(Mode.SOURCE_ORDERED, true, 10_000),
-    POLLER_100_KEYS(null, false, 100),
     SOURCE_TABLE_100_KEYS(Mode.SOURCE_TABLE, false, 100),
     SOURCE_ORDERED_100_KEYS(Mode.SOURCE_ORDERED, false, 100),
     BASELINE_SOURCE_TABLE_100_KEYS(Mode.SOURCE_TABLE, true, 100),
@@ -31,7 +34,7 @@ enum Contender {
     final Mode mode;
     /** Whether the contender runs the binary of {@code --baseline}. */
     final boolean isBaseline;
-    /** The number of distinct keys in a {@link SourceTable}, or 0 for the other tables. */
+    /** The number of distinct keys in a {@link KeyedBacklog}, or 0 if each event has its own key. */
     final int keys;
 
     Contender(Mode mode, boolean isBaseline) {
@@ -44,12 +47,20 @@ enum Contender {
         this.keys = keys;
     }
 
-    boolean hasSourceTable() {
+    boolean isKeyed() {
         return keys > 0;
     }
 
+    boolean hasNewTable() {
+        return mode == Mode.NEW_TABLE || this == POLLER_ON_NEW_TABLE;
+    }
+
+    boolean hasSourceTable() {
+        return isKeyed() && !hasNewTable();
+    }
+
     boolean isPoller() {
-        return hasSourceTable() && mode == null;
+        return this == POLLER || this == POLLER_ON_NEW_TABLE;
     }
 
     boolean isDebezium() {
@@ -69,7 +80,7 @@ enum Contender {
         if (hasSourceTable()) {
             return SourceTable.NAME;
         }
-        return hasDebeziumTable() ? "outboxevent" : "outbox_event";
+        return hasDebeziumTable() ? "outboxevent" : NewTable.NAME;
     }
 
     /** Returns the start of an INSERT of id, aggregate type, aggregate id, event type and payload. */

@@ -71,9 +71,12 @@ final class Events {
 
     /** Returns the values for {@link Contender#insert}. Both arguments are SQL expressions. */
     private static String values(Database database, String number, String after) {
-        String id = database.choose("BIN_TO_UUID(RANDOM_BYTES(16))", "gen_random_uuid()");
         String payload = payloadExpression(number, after);
-        return "%s, 'order', CONCAT(%s), 'OrderPaid', CAST(%s AS JSON)".formatted(id, number, payload);
+        return "%s, 'order', CONCAT(%s), 'OrderPaid', CAST(%s AS JSON)".formatted(randomId(database), number, payload);
+    }
+
+    static String randomId(Database database) {
+        return database.choose("BIN_TO_UUID(RANDOM_BYTES(16))", "gen_random_uuid()");
     }
 
     /** Returns the SQL expression for a payload of the usual size. {@code number} is an SQL expression too. */

@@ -9,6 +9,7 @@ enum Figure {
     PER_SECOND("per second", 0),
     RATIO_TO_DEBEZIUM("/ Debezium", 2),
     RATIO_TO_DEBEZIUM_BULK("/ bulk", 2),
+    RATIO_TO_POLLER_ON_NEW_TABLE("/ poller, same table", 2),
     RATIO_TO_POLLER("/ poller", 2),
     RATIO_TO_BASELINE("/ baseline", 2),
     REFERENCE_PER_SECOND("reference", 0),

@@ -91,11 +91,15 @@ final class KafkaTopics implements Broker {
         };
     }
 
+    static String url(int port) {
+        return "kafka://127.0.0.1:" + port;
+    }
+
     @Override
     public String consignDestination(int port) {
         String topic = "{ name = '%s', partitions = " + partitionsPerTopic + ", replicas = 1 }";
         String topics = String.join(", ", names.stream().map(topic::formatted).toList());
-        return "type = 'kafka'\nurl = 'kafka://127.0.0.1:" + port + "'\ntopic = [" + topics + "]\n";
+        return "type = 'kafka'\nurl = '" + url(port) + "'\ntopic = [" + topics + "]\n";
     }
 
     @Override

@@ -3,7 +3,7 @@ package compare;
 import java.util.BitSet;
 import java.util.function.Consumer;
 
-/** Counts the events of a {@link SourceTable} that first arrive after a later event of their key. */
+/** Counts the events of a {@link KeyedBacklog} that first arrive after a later event of their key. */
 final class KeyOrder implements Consumer<byte[]> {
     private final BitSet seen = new BitSet();
     /** The highest number that has arrived for each key. */

@@ -19,7 +19,7 @@ final class Lineup implements Closeable {
     private final Map<Contender, Stage> stages = new EnumMap<>(Contender.class);
     private DebeziumRelay debezium;
     private Jvm rocketMqPoller;
-    private Broker sourceTopic;
+    private Broker keyedTopic;
 
     Lineup(Options options, Servers servers, Database.Kind databaseKind, Broker.Kind brokerKind) throws Exception {
         this.options = options;
@@ -58,50 +58,65 @@ final class Lineup implements Closeable {
         if (!stages.containsKey(contender)) {
             Database database = new Database(databaseKind, servers, Options.name(contender));
             Events.createTables(database, contender);
-            Broker destination = contender.hasSourceTable() ? sourceTopic() : broker;
+            Broker destination = contender.isKeyed() ? keyedTopic() : broker;
             long brokerPid = servers.get(brokerKind.service).pid();
             stages.put(contender, new Stage(database, destination, brokerPid, contender, relay(contender, database)));
         }
         return stages.get(contender);
     }
 
-    private Broker sourceTopic() throws Exception {
+    private Broker keyedTopic() throws Exception {
         if (brokerKind == Broker.Kind.ROCKETMQ) {
             return broker;
         }
-        if (sourceTopic == null) {
-            sourceTopic = new KafkaTopics(brokerPort(), List.of(SourceTable.TOPIC), SourceTable.PARTITIONS);
-            sourceTopic.reset();
+        if (keyedTopic == null) {
+            keyedTopic = new KafkaTopics(brokerPort(), List.of(SourceTable.TOPIC), SourceTable.PARTITIONS);
+            keyedTopic.reset();
         }
-        return sourceTopic;
+        return keyedTopic;
     }
 
     /** Returns null for the contender without an outbox. */
     private Relay relay(Contender contender, Database database) throws Exception {
+        if (contender.hasNewTable()) {
+            // This also creates the table for the poller.
+            ConsignRelay consign = newTableRelay(contender, database);
+            return contender.isPoller() ? poller(contender, database) : consign;
+        }
         if (contender.isPoller()) {
-            return poller(database);
+            return poller(contender, database);
         }
         if (contender.hasSourceTable()) {
             String url = database.consignUrl(databasePort());
             boolean isOrdered = contender.mode == Mode.SOURCE_ORDERED;
             String brokerOption = brokerKind == Broker.Kind.KAFKA
-                    ? "--broker=kafka://127.0.0.1:" + brokerPort()
+                    ? "--broker=" + brokerUrl(brokerPort())
                     : "--name-server=" + RocketMqTopic.nameServer(brokerPort());
             return ConsignRelay.forSourceTable(binary(contender), servers, url, brokerOption, isOrdered);
         }
         if (contender.mode == null) {
             return contender.isDebezium() ? debezium() : null;
         }
-        ConsignRelay consign = consign(contender, database, databasePort(), brokerPort());
-        if (contender.isAppendOnly()) {
-            consign.adopt();
-        }
+        ConsignRelay consign = appendOnlyRelay(contender, database, databasePort(), brokerPort());
+        consign.adopt();
         return consign;
     }
 
-    private Relay poller(Database database) throws Exception {
+    private ConsignRelay newTableRelay(Contender contender, Database database) throws Exception {
+        String name = contender.isKeyed() ? SourceTable.TOPIC : Broker.DESTINATION;
+        // On RabbitMQ, all contenders publish to the same queue through the default exchange.
+        String nameOption = (brokerKind == Broker.Kind.KAFKA ? "--name=" : "--queue=") + name;
+        return ConsignRelay.forNewTable(
+                binary(contender), servers, database.consignUrl(databasePort()), brokerUrl(brokerPort()), nameOption);
+    }
+
+    private String brokerUrl(int port) {
+        return brokerKind == Broker.Kind.KAFKA ? KafkaTopics.url(port) : QuorumQueue.url(port);
+    }
+
+    private Relay poller(Contender contender, Database database) throws Exception {
         if (brokerKind == Broker.Kind.KAFKA) {
-            return new PollerRelay(database.consignUrl(databasePort()), brokerPort());
+            return new PollerRelay(database.consignUrl(databasePort()), contender.table(), brokerPort());
         }
         if (rocketMqPoller == null) {
             rocketMqPoller = new Jvm("the poller", RocketMqPollerMain.class, RocketMqTopic.nameServer(brokerPort()));
@@ -116,26 +131,21 @@ final class Lineup implements Closeable {
     /** Returns the stage of one of consign's contenders, with a relay that connects through the proxies. */
     Stage stageBehind(Contender contender, DelayProxy toDatabase, DelayProxy toBroker) throws Exception {
         Stage direct = stage(contender);
-        Relay relay = consign(contender, direct.database(), toDatabase.port(), toBroker.port());
+        Relay relay = contender.hasNewTable() && direct.relay() instanceof ConsignRelay consign
+                ? consign.withUrls(direct.database().consignUrl(toDatabase.port()), brokerUrl(toBroker.port()))
+                : appendOnlyRelay(contender, direct.database(), toDatabase.port(), toBroker.port());
         return new Stage(direct.database(), broker, direct.brokerPid(), contender, relay);
     }
 
-    private ConsignRelay consign(Contender contender, Database database, int databasePort, int brokerPort)
+    private ConsignRelay appendOnlyRelay(Contender contender, Database database, int databasePort, int brokerPort)
             throws Exception {
         String sections = broker.consignDestination(brokerPort);
         if (contender.mode == Mode.LEAN) {
             sections += "lean_properties = true\n";
         }
-        if (contender.isAppendOnly()) {
-            sections += brokerKind == Broker.Kind.KAFKA ? ConsignRelay.preset("string", "string") : "";
-            sections += ConsignRelay.appendOnly(contender.table());
-        }
-        return new ConsignRelay(
-                binary(contender),
-                servers,
-                database.consignUrl(databasePort),
-                contender.mode == Mode.COMPETING ? "competing" : "exclusive",
-                sections);
+        sections += brokerKind == Broker.Kind.KAFKA ? ConsignRelay.preset("string", "string") : "";
+        sections += ConsignRelay.appendOnly(contender.table());
+        return new ConsignRelay(binary(contender), servers, database.consignUrl(databasePort), sections);
     }
 
     @Override
@@ -146,8 +156,8 @@ final class Lineup implements Closeable {
         if (rocketMqPoller != null) {
             rocketMqPoller.kill();
         }
-        if (sourceTopic != null) {
-            sourceTopic.close();
+        if (keyedTopic != null) {
+            keyedTopic.close();
         }
         try (broker) {
             for (Stage stage : stages.values()) {

@@ -17,8 +17,8 @@ import java.util.List;
  *       in Debezium's process, and publishes through a {@link Sink}.
  *   <li>{@link Events} and {@link Load} write events, {@link Arrivals} checks that they arrive, and
  *       {@link Usage} reads the CPU time and memory of the processes.
- *   <li>{@link SourceBacklog} measures consign and a poller on a {@link SourceTable}: the {@link PollerRelay} for
- *       Kafka, or {@link RocketMqPollerMain}. {@link KeyOrder} counts the events that arrive out of order.
+ *   <li>{@link KeyedBacklog} measures consign and a poller on a {@link SourceTable} or a {@link NewTable}. The poller
+ *       is the {@link PollerRelay} for Kafka, or {@link RocketMqPollerMain}. {@link KeyOrder} checks the order.
  *   <li>{@link Wire} compares the Kafka records of both relays for the {@link WireRows}.
  * </ul>
  */

@@ -16,6 +16,7 @@ record Options(
         Path binary,
         Path baseline,
         boolean debezium,
+        boolean poller,
         boolean bulk,
         boolean postponed,
         int rounds,
@@ -28,7 +29,8 @@ record Options(
         List<Database.Kind> databases,
         List<Broker.Kind> brokers,
         List<Workload> workloads,
-        List<Mode> modes) {
+        List<Mode> modes,
+        List<Contender> skipped) {
 
     /** In the order in which they run. */
     enum Workload {
@@ -45,8 +47,8 @@ record Options(
         APPEND_ONLY,
         /** The same with lean AMQP properties. */
         LEAN,
-        EXCLUSIVE,
-        COMPETING,
+        /** The config that {@code consign init --yes} writes for a {@link NewTable}. */
+        NEW_TABLE,
         /** The default mode on a table with a sent marker. */
         SOURCE_TABLE,
         /** Ordered mode on that table. */
@@ -63,6 +65,7 @@ record Options(
         Path binary = null;
         Path baseline = null;
         boolean debezium = true;
+        boolean poller = true;
         boolean postponed = true;
         int rounds = 5;
         OptionalInt events = OptionalInt.empty();
@@ -72,6 +75,7 @@ record Options(
         int steadySeconds = 3;
         int pollMillis = 10;
         List<String> only = new ArrayList<>();
+        List<String> skip = new ArrayList<>();
         for (Iterator<String> words = arguments.iterator(); words.hasNext(); ) {
             String option = words.next();
             switch (option) {
@@ -80,6 +84,7 @@ record Options(
                 case "--binary" -> binary = executable(option, words);
                 case "--baseline" -> baseline = executable(option, words);
                 case "--no-debezium" -> debezium = false;
+                case "--no-poller" -> poller = false;
                 case "--no-postponed" -> postponed = false;
                 case "--rounds" -> rounds = number(option, words, 1, 100);
                 case "--events" -> events = OptionalInt.of(number(option, words, 10_000, 1_000_000));
@@ -89,6 +94,7 @@ record Options(
                 case "--steady-seconds" -> steadySeconds = number(option, words, 1, 600);
                 case "--debezium-poll-ms" -> pollMillis = number(option, words, 1, 1000);
                 case "--only" -> only.addAll(List.of(value(option, words).split("[/,]", -1)));
+                case "--skip" -> skip.addAll(List.of(value(option, words).split(",", -1)));
                 default -> throw new IllegalArgumentException("unknown option `" + option + "`");
             }
         }
@@ -110,6 +116,12 @@ record Options(
             String known = wire ? "mysql or postgres" : "the name of a database, broker, workload or mode";
             throw new IllegalArgumentException("--only takes " + known + ", not `" + only.get(0) + "`");
         }
+        List<Contender> skippable = Arrays.stream(Contender.values()).filter(it -> it != Contender.NO_OUTBOX).toList();
+        List<Contender> skipped = take(skip, skippable.toArray(Contender[]::new), List.of());
+        if (!skip.isEmpty()) {
+            throw new IllegalArgumentException("--skip takes names from "
+                    + skippable.stream().map(Options::name).toList() + ", not `" + skip.get(0) + "`");
+        }
         if (modes.equals(List.of(Mode.LEAN))) {
             if (!brokers.contains(Broker.Kind.RABBITMQ)) {
                 throw new IllegalArgumentException("the mode `lean` needs the broker rabbitmq");
@@ -130,11 +142,12 @@ record Options(
             // These modes are compared with the poller.
             debezium = false;
         }
-        Options options = new Options(json, wire, binary, baseline, debezium, bulk, postponed, rounds, events,
-                backlogSeconds, limitSeconds, keys, steadySeconds, pollMillis, databases, brokers, workloads, modes);
+        Options options = new Options(json, wire, binary, baseline, debezium, poller, bulk, postponed, rounds, events,
+                backlogSeconds, limitSeconds, keys, steadySeconds, pollMillis, databases, brokers, workloads, modes,
+                skipped);
         if (!wire && brokers.stream().allMatch(broker -> options.workloads(broker).isEmpty())) {
-            throw new IllegalArgumentException(
-                    "the mode `source_table` needs the workload backlog or growth, and `source_ordered` needs backlog");
+            throw new IllegalArgumentException("these options leave no contender of consign; the mode `source_table` "
+                    + "needs the workload backlog or growth, and `source_ordered` needs backlog");
         }
         return options;
     }
@@ -147,24 +160,41 @@ record Options(
     }
 
     List<Contender> contenders(Workload workload, Broker.Kind broker) {
-        return Arrays.stream(Contender.values()).filter(contender -> switch (contender) {
+        return Arrays.stream(Contender.values())
+                .filter(contender -> !skipped.contains(contender) && takesPart(contender, workload, broker))
+                .toList();
+    }
+
+    private boolean takesPart(Contender contender, Workload workload, Broker.Kind broker) {
+        if (contender.mode != null && !modes.contains(contender.mode) || contender.isBaseline && baseline == null) {
+            return false;
+        }
+        boolean isBacklog = workload == Workload.BACKLOG;
+        return switch (contender) {
             case NO_OUTBOX -> workload == Workload.STEADY;
             // These two workloads compare consign with itself.
             case DEBEZIUM -> debezium && workload != Workload.GROWTH && workload != Workload.DELAY;
-            case DEBEZIUM_BULK -> debezium && bulk && workload == Workload.BACKLOG;
-            case LEAN -> modes.contains(Mode.LEAN) && broker == Broker.Kind.RABBITMQ;
-            case POLLER_10000_KEYS, POLLER_100_KEYS -> workload == Workload.BACKLOG
-                    && modes.stream().anyMatch(Mode::hasSourceTable) && fits(contender, workload, broker);
-            default -> modes.contains(contender.mode) && (baseline != null || !contender.isBaseline)
-                    && (!contender.hasSourceTable() || fits(contender, workload, broker));
-        }).toList();
+            case DEBEZIUM_BULK -> debezium && bulk && isBacklog;
+            case APPEND_ONLY, BASELINE_APPEND_ONLY -> true;
+            case LEAN -> broker == Broker.Kind.RABBITMQ;
+            // Without Debezium, these would only repeat the keyed backlog.
+            case NEW_TABLE, BASELINE_NEW_TABLE ->
+                    debezium && isBacklog || !hasKeyedBacklog(Mode.NEW_TABLE, workload, broker);
+            case POLLER -> isBacklog && modes.stream().anyMatch(mode -> hasKeyedBacklog(mode, workload, broker));
+            case POLLER_ON_NEW_TABLE -> isBacklog && hasKeyedBacklog(Mode.NEW_TABLE, workload, broker);
+            default ->
+                    hasKeyedBacklog(contender.mode, workload, broker) && keys.orElse(contender.keys) == contender.keys;
+        };
     }
 
-    /** Returns whether a contender with a source table takes part in this workload. */
-    private boolean fits(Contender contender, Workload workload, Broker.Kind broker) {
-        boolean hasWorkload =
-                workload == Workload.BACKLOG || workload == Workload.GROWTH && contender.mode == Mode.SOURCE_TABLE;
-        return hasWorkload && broker != Broker.Kind.RABBITMQ && keys.orElse(contender.keys) == contender.keys;
+    /** Returns whether the mode drains a {@link KeyedBacklog} in this workload. */
+    private boolean hasKeyedBacklog(Mode mode, Workload workload, Broker.Kind broker) {
+        boolean hasWorkload = switch (mode) {
+            case APPEND_ONLY, LEAN -> false;
+            case NEW_TABLE, SOURCE_TABLE -> workload == Workload.BACKLOG && poller || workload == Workload.GROWTH;
+            case SOURCE_ORDERED -> workload == Workload.BACKLOG && poller;
+        };
+        return hasWorkload && modes.contains(mode) && broker != Broker.Kind.RABBITMQ;
     }
 
     /** Returns the name of a constant on the command line and in the results. */

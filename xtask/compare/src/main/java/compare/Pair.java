@@ -65,11 +65,11 @@ final class Pair {
 
     private void backlog(Workload workload, int payloadBytes) throws Exception {
         Map<Contender, Backlog> backlogs = new EnumMap<>(Contender.class);
-        Contender firstPoller = contenders(workload).stream().filter(Contender::isPoller).findFirst().orElse(null);
+        Contender firstKeyed = contenders(workload).stream().filter(Contender::isKeyed).findFirst().orElse(null);
         for (Contender contender : contenders(workload)) {
             Backlog backlog = newBacklog(contender, payloadBytes, contender == Contender.DEBEZIUM_BULK);
-            // With a source table, one poller warms up the broker for all, and the JVM that RocketMQ's pollers share.
-            Contender sizedBy = contender.hasSourceTable() ? firstPoller : contender;
+            // The first keyed contender, usually the poller, warms up the broker and sets the size for the others.
+            Contender sizedBy = contender.isKeyed() ? firstKeyed : contender;
             if (contender == sizedBy) {
                 warmUp(workload, backlog);
             }
@@ -88,7 +88,7 @@ final class Pair {
     }
 
     private void steady() throws Exception {
-        if (options.debezium()) {
+        if (contenders(Workload.STEADY).contains(Contender.DEBEZIUM)) {
             if (!warmRates.containsKey(Contender.DEBEZIUM)) {
                 Backlog backlog = newBacklog(Contender.DEBEZIUM, Events.PAYLOAD_BYTES, true);
                 warmUp(Workload.STEADY, backlog);
@@ -150,7 +150,7 @@ final class Pair {
 
     private Map<Figure, Double> drainSized(Backlog backlog, After after) throws Exception {
         Map<Figure, Double> figures = backlog.drain(after);
-        boolean hasOwnSize = options.events().isEmpty() && !backlog.stage.contender().hasSourceTable();
+        boolean hasOwnSize = options.events().isEmpty() && !backlog.stage.contender().isKeyed();
         if (hasOwnSize && figures.get(Figure.SECONDS) < options.backlogSeconds()) {
             Main.progress("warning: %s drained its backlog in only %.1f s"
                     .formatted(Options.name(backlog.stage.contender()), figures.get(Figure.SECONDS)));
@@ -160,8 +160,8 @@ final class Pair {
 
     private Backlog newBacklog(Contender contender, int payloadBytes, boolean logInBulk) throws Exception {
         Stage stage = lineup.stage(contender);
-        if (contender.hasSourceTable()) {
-            return new SourceBacklog(stage, options.limitSeconds());
+        if (contender.isKeyed()) {
+            return new KeyedBacklog(stage, options.limitSeconds());
         }
         if (!contender.isDebezium()) {
             return new Backlog(stage, payloadBytes);
@@ -173,15 +173,15 @@ final class Pair {
     /** Returns a backlog that one of consign's contenders drains to its end. */
     private Backlog unlimitedBacklog(Contender contender) throws Exception {
         Stage stage = lineup.stage(contender);
-        return contender.hasSourceTable()
-                ? new SourceBacklog(stage, Wait.LIMIT_SECONDS)
+        return contender.isKeyed()
+                ? new KeyedBacklog(stage, Wait.LIMIT_SECONDS)
                 : new Backlog(stage, Events.PAYLOAD_BYTES);
     }
 
     private void warmUpConsign(Workload workload) throws Exception {
         for (Contender contender : contenders(workload)) {
-            boolean isWarm = contender.hasSourceTable()
-                    ? warmRates.keySet().stream().anyMatch(Contender::hasSourceTable)
+            boolean isWarm = contender.isKeyed()
+                    ? warmRates.keySet().stream().anyMatch(Contender::isKeyed)
                     : warmRates.containsKey(contender);
             if (contender.mode != null && !isWarm) {
                 warmUp(workload, unlimitedBacklog(contender));
@@ -190,6 +190,10 @@ final class Pair {
     }
 
     private void warmUp(Workload workload, Backlog backlog) throws Exception {
+        boolean needsOnlySize = !warmRates.isEmpty() && backlog.stage.relay() instanceof ConsignRelay;
+        if (needsOnlySize && options.events().isPresent()) {
+            return;
+        }
         // The first backlog must outlast a few batches of the fastest relay.
         int eventsMin = result.broker() != Broker.Kind.RABBITMQ && workload != Workload.LARGE ? 30_000 : 10_000;
         double rate = backlog.warmUp(title(workload), eventsMin, options.events().orElse(Integer.MAX_VALUE));
@@ -197,7 +201,7 @@ final class Pair {
     }
 
     private int size(Contender contender) {
-        return options.events().orElse(Backlog.sizeFor(warmRates.get(contender), options.backlogSeconds()));
+        return options.events().orElseGet(() -> Backlog.sizeFor(warmRates.get(contender), options.backlogSeconds()));
     }
 
     private List<Contender> contenders(Workload workload) {
@@ -241,7 +245,7 @@ final class Pair {
         for (Contender contender : relays) {
             Map<Figure, Double> own = all.get(contender);
             for (Contender other : relays) {
-                if (other.keys != contender.keys) {
+                if (other.isKeyed() != contender.isKeyed()) {
                     continue;
                 }
                 double ratio = own.get(compared) / all.get(other).get(compared);
@@ -249,9 +253,11 @@ final class Pair {
                     own.put(isSteady ? Figure.CPU_RATIO : Figure.RATIO_TO_DEBEZIUM, ratio);
                 } else if (other == Contender.DEBEZIUM_BULK) {
                     own.put(Figure.RATIO_TO_DEBEZIUM_BULK, ratio);
-                } else if (other.isPoller()) {
+                } else if (other == Contender.POLLER_ON_NEW_TABLE && contender.hasNewTable()) {
+                    own.put(Figure.RATIO_TO_POLLER_ON_NEW_TABLE, ratio);
+                } else if (other == Contender.POLLER) {
                     own.put(Figure.RATIO_TO_POLLER, ratio);
-                } else if (other.isBaseline && other.mode == contender.mode) {
+                } else if (other.isBaseline && other.mode == contender.mode && other.keys == contender.keys) {
                     own.put(isSteady ? Figure.CPU_RATIO_TO_BASELINE : Figure.RATIO_TO_BASELINE, ratio);
                 }
             }

@@ -14,10 +14,10 @@ final class PollerRelay implements Relay {
     private final ProcessBuilder command;
     private Process process;
 
-    PollerRelay(String databaseUrl, int kafkaPort) throws Exception {
+    PollerRelay(String databaseUrl, String table, int kafkaPort) throws Exception {
         install();
         String program = resource("poller.py").toString();
-        command = new ProcessBuilder(PYTHON, program, databaseUrl, "127.0.0.1:" + kafkaPort, SourceTable.TOPIC)
+        command = new ProcessBuilder(PYTHON, program, databaseUrl, table, "127.0.0.1:" + kafkaPort, SourceTable.TOPIC)
                 .redirectOutput(Redirect.DISCARD)
                 .redirectError(Redirect.INHERIT);
         // Variables such as PGHOSTADDR could point the poller at a database that is not ours.

@@ -53,9 +53,13 @@ final class QuorumQueue implements Broker {
         return subscription;
     }
 
+    static String url(int port) {
+        return "amqp://guest:guest@127.0.0.1:" + port + "/%2f";
+    }
+
     @Override
     public String consignDestination(int port) {
-        return "type = 'rabbitmq'\nurl = 'amqp://guest:guest@127.0.0.1:" + port + "/%2f'\n";
+        return "type = 'rabbitmq'\nurl = '" + url(port) + "'\n";
     }
 
     @Override

@@ -92,15 +92,15 @@ final class Report {
     }
 
     /**
-     * Returns the higher median of append-only and exclusive mode: the better rate, but the worse CPU time. Returns
-     * null if the figure was measured for neither.
+     * Returns the higher median of append-only mode and the new table: the better rate, but the worse CPU time.
+     * Returns null if the figure was measured for neither.
      */
     private static Double highest(Pair.Result result, Workload workload, Figure figure) {
         if (!result.rounds().containsKey(workload)) {
             return null;
         }
         var medians = medians(result.rounds().get(workload)).figures();
-        return Stream.of(Contender.APPEND_ONLY, Contender.EXCLUSIVE)
+        return Stream.of(Contender.APPEND_ONLY, Contender.NEW_TABLE)
                 .map(contender -> medians.getOrDefault(contender, Map.of()).get(figure))
                 .filter(Objects::nonNull)
                 .max(Double::compare)
@@ -147,10 +147,13 @@ final class Report {
                 "Others: the share of the machine that the kernel and other processes took."));
         if (options.brokers().stream()
                 .flatMap(broker -> options.contenders(Workload.BACKLOG, broker).stream())
-                .anyMatch(Contender::isPoller)) {
-            notes.add("Source tables: a backlog ends after at most %d s. The poller has the same backlog and keys."
+                .anyMatch(Contender::isKeyed)) {
+            notes.add("Backlogs with keys have one size, and end after at most %d s. The pollers have 10,000 keys."
                     .formatted(options.limitSeconds()));
             notes.add("Out of order: events that first arrived after a later one of their key, in the worst round.");
+        }
+        if (options.modes().contains(Options.Mode.NEW_TABLE)) {
+            notes.add("New table: the config of `consign init --yes`, with the table of `consign migrate`.");
         }
         if (options.workloads().contains(Workload.GROWTH)) {
             notes.add("Growth: the reference is a backlog that is " + Pair.GROWTH_FACTOR + " times smaller.");

@@ -23,14 +23,11 @@ final class SourceTable {
     }
 
     /**
-     * Writes the events from 0 to below {@code count}, which take the keys in turn. The ids are explicit, so that
-     * they follow the events' numbers although several writers run in parallel.
+     * Returns an INSERT up to its FROM. Both arguments are SQL expressions. The ids are explicit, so that they follow
+     * the events' numbers although several writers run in parallel.
      */
-    static void fill(Stage stage, int count) throws Exception {
-        String insert = "INSERT INTO %1$s (id, aggregate_id, type, payload) SELECT %2$s + 1, CONCAT('order-', "
-                + "MOD(%2$s, %3$d)), 'OrderPaid', %4$s";
-        Events.writeInBulk(stage, 0, count, number -> insert.formatted(
-                NAME, number, stage.contender().keys, Events.payloadExpression(number)));
-        stage.database().execute(stage.database().choose("ANALYZE TABLE ", "ANALYZE ") + NAME);
+    static String insert(String number, String key) {
+        return "INSERT INTO %s (id, aggregate_id, type, payload) SELECT %s + 1, %s, 'OrderPaid', %s"
+                .formatted(NAME, number, key, Events.payloadExpression(number));
     }
 }

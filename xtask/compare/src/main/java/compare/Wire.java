@@ -160,7 +160,7 @@ final class Wire {
             String sections =
                     topics.consignDestination(servers.get("kafka").port()) + consignSections(database, table, format);
             String storeUrl = database.consignUrl(database.server.port());
-            ConsignRelay consign = new ConsignRelay(options.binary(), servers, storeUrl, "exclusive", sections);
+            ConsignRelay consign = new ConsignRelay(options.binary(), servers, storeUrl, sections);
             consign.adopt();
             consign.start();
             Map<String, Seen> actual = read(topics, consign, own);

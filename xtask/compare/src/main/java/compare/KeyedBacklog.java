@@ -3,13 +3,14 @@ package compare;
 import java.util.Map;
 
 /**
- * A backlog in a {@link SourceTable}. The rates of its contenders differ widely, but also depend on the size of
- * the backlog. So all get the same size, and a slow contender is stopped at a time limit.
+ * A backlog whose events take a fixed number of keys in turn, in a {@link SourceTable} or a {@link NewTable}. The
+ * rates of its contenders differ widely, but also depend on the size of the backlog. So all get the same size, and a
+ * slow contender is stopped at a time limit.
  */
-final class SourceBacklog extends Backlog {
+final class KeyedBacklog extends Backlog {
     private final int secondsMax;
 
-    SourceBacklog(Stage stage, int secondsMax) {
+    KeyedBacklog(Stage stage, int secondsMax) {
         super(stage, Events.PAYLOAD_BYTES);
         this.secondsMax = secondsMax;
     }
@@ -17,7 +18,7 @@ final class SourceBacklog extends Backlog {
     /** The clock runs from the first arrival to the last, or to the time limit. No postponed work is measured. */
     @Override
     Map<Figure, Double> drain(After after) throws Exception {
-        SourceTable.fill(stage, events);
+        prepare();
         stage.awaitQuiet(false, 1);
         stage.relay().start();
 
@@ -44,6 +45,18 @@ final class SourceBacklog extends Backlog {
         stage.truncate();
         stage.broker().reset();
         return figures;
+    }
+
+    @Override
+    int prepare() throws Exception {
+        Contender contender = stage.contender();
+        Database database = stage.database();
+        Events.writeInBulk(stage, 0, events, number -> {
+            String key = "CONCAT('order-', MOD(%s, %d))".formatted(number, contender.keys);
+            return contender.hasNewTable() ? NewTable.insert(database, number, key) : SourceTable.insert(number, key);
+        });
+        database.execute(database.choose("ANALYZE TABLE ", "ANALYZE ") + contender.table());
+        return events;
     }
 
     /** Waits for the last arrival or the deadline, and returns the number of arrivals. */

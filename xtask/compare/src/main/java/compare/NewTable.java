@@ -1,0 +1,16 @@
+package compare;
+
+/** The table that {@code consign migrate} creates for the config of {@code consign init --yes}. */
+final class NewTable {
+    static final String NAME = "outbox_event";
+
+    private NewTable() {}
+
+    /** Like {@link SourceTable#insert}, with a random event id. */
+    static String insert(Database database, String number, String key) {
+        return """
+                INSERT INTO %s (sequence, event_id, aggregate_type, aggregate_id, event_type, payload)
+                SELECT %s + 1, %s, 'order', %s, 'OrderPaid', CAST(%s AS JSON)"""
+                .formatted(NAME, number, Events.randomId(database), key, Events.payloadExpression(number));
+    }
+}
