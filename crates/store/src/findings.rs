@@ -150,7 +150,7 @@ async fn portable_findings(
         Err(finding) => Some(finding),
     });
     findings.extend(ids::byte_order_finding(session, mapping, shape).await?);
-    // Only ordered mode needs `sequence`, and a migration does not add it to an existing table.
+    // Only the order of events needs `sequence`, and a migration does not add it to an existing table.
     let optional: Vec<&str> =
         shape.missing(&OUTBOX_OPTIONAL).into_iter().filter(|column| *column != "sequence").collect();
     if !optional.is_empty() {
@@ -324,7 +324,12 @@ pub(crate) fn subject(table: &Identifier, column: &Column) -> String {
 }
 
 /// Renders the SQL of a fix on one line. The template can use the macros in `doctor_macros.sql`.
-fn fix_sql(dialect: Dialect, mapping: &OutboxMapping, flags: &[(Flag, bool)], template: &str) -> String {
+pub(crate) fn fix_sql(
+    dialect: Dialect,
+    mapping: &OutboxMapping,
+    flags: &[(Flag, bool)],
+    template: &str,
+) -> String {
     let flags = enabled_flags(flags.iter().copied()).collect();
     let sql = dialect.rendering().names(mapping.names()).present(&flags).render(template);
     sql.lines().map(str::trim).collect::<Vec<_>>().join(" ")

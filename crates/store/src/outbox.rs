@@ -44,6 +44,7 @@ mod leader_lease;
 mod leadership;
 mod list;
 pub mod order;
+pub(crate) mod order_index;
 pub(crate) mod ordered;
 pub(crate) mod postponed;
 pub(crate) mod prepared;

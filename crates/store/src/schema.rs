@@ -85,6 +85,7 @@ pub struct Schema<D = Database> {
 struct Tables {
     outbox: Option<OutboxMapping>,
     ordered: bool,
+    exclusive: bool,
     append_only: bool,
     source: Option<SourceTable>,
     markers: Option<MarkerMapping>,
@@ -133,6 +134,14 @@ impl<D: Backend> Schema<D> {
     #[must_use]
     pub fn with_order(mut self) -> Self {
         self.tables.ordered = true;
+        self
+    }
+
+    /// Gives a new outbox the order index, with which exclusive mode keeps the order of events. Existing tables and
+    /// SQLite are not affected.
+    #[must_use]
+    pub fn with_exclusive(mut self) -> Self {
+        self.tables.exclusive = true;
         self
     }
 
@@ -379,6 +388,7 @@ impl Tables {
                 (Flag::LONGBLOB, self.payload == PayloadColumn::LongBlob || self.append_only),
                 (Flag::TEXT_PAYLOAD, self.text_payload),
                 (Flag::ORDERED, self.ordered),
+                (Flag::ORDER_INDEX, self.exclusive),
                 (Flag::WIDE, self.append_only),
                 (Flag::LONG_WORDS, mapping.statuses().longest() > STATUS_LENGTH),
                 (Flag::ALL_VISIBLE, !server.invisible_columns),

@@ -58,12 +58,13 @@ pub struct Script {
     dialect: Dialect,
     schema: Option<Identifier>,
     ordered: bool,
+    exclusive: bool,
 }
 
 impl Script {
     /// Selects the driver `"mysql"`, `"postgres"` or `"sqlite"`. Returns `None` if it is not compiled in.
     pub fn for_driver(name: &str) -> Option<Self> {
-        Some(Self { dialect: dialect_named(name)?, schema: None, ordered: false })
+        Some(Self { dialect: dialect_named(name)?, schema: None, ordered: false, exclusive: false })
     }
 
     /// Creates this schema, and names it before each table.
@@ -76,6 +77,12 @@ impl Script {
     #[must_use]
     pub fn with_order(self) -> Self {
         Self { ordered: true, ..self }
+    }
+
+    /// Gives a new outbox the order index, with which exclusive mode keeps the order of events. SQLite is not affected.
+    #[must_use]
+    pub fn with_exclusive(self) -> Self {
+        Self { exclusive: true, ..self }
     }
 
     /// Returns the statements for a database of version `from`. None of them begins or ends a transaction, or
@@ -109,8 +116,12 @@ impl Script {
 
     fn create(&self, table: &'static str, file: File) -> String {
         let text_payload = self.dialect.needs_text_payload();
-        let flags =
-            enabled_flags([(Flag::ORDERED, self.ordered), (Flag::TEXT_PAYLOAD, text_payload)]).collect();
+        let flags = enabled_flags([
+            (Flag::ORDERED, self.ordered),
+            (Flag::ORDER_INDEX, self.exclusive),
+            (Flag::TEXT_PAYLOAD, text_payload),
+        ])
+        .collect();
         render(self.dialect, file, &self.names(table, table), &flags)
     }
 

@@ -21,6 +21,9 @@ pub struct Arguments {
     /// With --dialect: give the new outbox table the index for ordered mode.
     #[arg(long, requires = "dialect", conflicts_with = "from")]
     ordered: bool,
+    /// With --dialect: give the new outbox table the index with which exclusive mode keeps the order of events.
+    #[arg(long, requires = "dialect", conflicts_with = "from")]
+    exclusive: bool,
 }
 
 pub fn print(dialect: &str, arguments: &Arguments) -> anyhow::Result<Exit> {
@@ -33,6 +36,15 @@ pub fn print(dialect: &str, arguments: &Arguments) -> anyhow::Result<Exit> {
             return Ok(Exit::Usage);
         }
         script = script.in_schema(schema.clone());
+    }
+    if arguments.exclusive {
+        if dialect == "sqlite" {
+            output::print_error(
+                "--exclusive does not apply to SQLite, which has no exclusive mode: remove it",
+            );
+            return Ok(Exit::Usage);
+        }
+        script = script.with_exclusive();
     }
     let script = if arguments.ordered { script.with_order() } else { script };
     let from = arguments.from.unwrap_or_default();

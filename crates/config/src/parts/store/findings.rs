@@ -82,6 +82,8 @@ impl Store {
             if config.destinations.values().any(|destination| destination.imitates_debezium()) {
                 findings.extend(debezium::findings(config, store.database(), table).await?);
             }
+        } else if config.has_leader(outbox) {
+            findings.extend(consign_store::internal::exclusive_order_finding(&store).await?);
         }
         if let Ok(Some(owner)) = store.owner().await {
             let text = format!("{owner} is the leader of this outbox in exclusive mode");

@@ -98,8 +98,10 @@ impl RelayOptions {
     /// Returns the tables and indexes that an outbox needs in this mode, and for HTTP calls if it `makes_calls`.
     pub fn schema(&self, database: Database, mapping: OutboxMapping, makes_calls: bool) -> Schema {
         let mut schema = Schema::new(database).with_outbox(mapping, PayloadColumn::default());
-        if let RelayMode::Source(table) = &self.mode {
-            schema = schema.with_source(table);
+        match &self.mode {
+            RelayMode::Source(table) => schema = schema.with_source(table),
+            RelayMode::Exclusive => schema = schema.with_exclusive(),
+            RelayMode::Competing | RelayMode::Ordered => {}
         }
         if self.settings.order != Order::Competing {
             schema = schema.with_order();

@@ -6,7 +6,7 @@ use futures_util::future::BoxFuture;
 
 use crate::driver::Database;
 use crate::driver::dialect::Dialect;
-use crate::driver::session::{Row, Session, query};
+use crate::driver::session::{Query, Row, Session, query};
 use crate::driver::unit::{Pending, UnitError};
 use crate::schema::PENDING_INDEX;
 use crate::sql::{File, INTROSPECT_AUTOMATIC, INTROSPECT_TABLE};
@@ -195,13 +195,21 @@ pub(crate) async fn has_unique_id(
     mapping: &OutboxMapping,
     shape: &TableShape,
 ) -> Result<bool, UnitError> {
-    let id = &shape.columns["event_id"];
-    if session.dialect().numbered_is_unique && id.numbered {
+    is_unique(session, mapping.table(), &shape.columns["event_id"]).await
+}
+
+/// Returns whether a key prevents duplicate values in `column`.
+pub(crate) async fn is_unique(
+    session: &mut Session<'_>,
+    table: &Identifier,
+    column: &Column,
+) -> Result<bool, UnitError> {
+    if session.dialect().numbered_is_unique && column.numbered {
         return Ok(true);
     }
-    let only_id = [id.name.to_ascii_lowercase()];
-    let indexes = session.indexes(mapping.table()).await?;
-    Ok(indexes.iter().any(|index| index.unique && !index.partial && index.columns() == only_id))
+    let key = [column.name.to_ascii_lowercase()];
+    let indexes = session.indexes(table).await?;
+    Ok(indexes.iter().any(|index| index.unique && !index.partial && index.columns() == key))
 }
 
 /// Returns the template flag `keyed`, which is set if these standard columns are the table's primary key.
@@ -217,14 +225,19 @@ pub(crate) async fn primary_key_flag(
     Ok((Flag::KEYED, primary.is_some_and(|index| Some(index.columns()) == wanted)))
 }
 
-/// Runs an introspection query, which gets the table as `:schema` and `:name`, and quoted as `:table`.
+/// Runs a [`table_query`] that has no other parameters.
 pub(crate) async fn introspect_table(
     session: &mut Session<'_>,
     file: File,
     table: &Identifier,
 ) -> Result<Vec<Row>, sqlx::Error> {
+    table_query(session, file, table).fetch_all(session).await
+}
+
+/// Returns an introspection query, which gets the table as `:schema` and `:name`, and quoted as `:table`.
+pub(crate) fn table_query(session: &Session<'_>, file: File, table: &Identifier) -> Query {
     let select = query(&session.own(file)).set("schema", table.schema()).set("name", table.local());
-    select.set("table", table.quoted(session.dialect().quote)).fetch_all(session).await
+    select.set("table", table.quoted(session.dialect().quote))
 }
 
 /// Returns a table's name as the server spells it, with the schema only if that is not the session's own.

@@ -4,7 +4,8 @@
 --   assigned at INSERT, not at COMMIT.
 --   Only ordered mode has `idx_aggregate`, because maintaining it more than doubles the cost of a claim
 --   (docs/operations/performance.md). The nullable type comes last, since an ordered index read needs plain equality on the
---   preceding columns.
+--   preceding columns. Only exclusive mode has `idx_order`.
+--   A primary key on `sequence` would drain faster, but the server would then scan for a list of ids, and wait for producers.
 --   The last four columns are internal and never mapped. They are invisible, so that SELECT * and an INSERT without a column
 --   list keep working. See settle_retry.sql for `consign_delay`. The other three are optimisations, omitted on servers without
 --   invisible columns. Two record a successful attempt (settle_sent.sql). `consign_room` is padding that a relay's first update
@@ -47,5 +48,6 @@ CREATE TABLE `outbox_event` (
     PRIMARY KEY (`event_id`),
     UNIQUE KEY `idx_sequence` (`sequence`),
     KEY `idx_pending` (`status`, `available_at`, `event_id`)
+-- ? order_index: , KEY `idx_order` @order_index_definition
 -- ? ordered: , KEY `idx_aggregate` (`aggregate_id`, `status`, `sequence`, `aggregate_type`)
 ) ENGINE = InnoDB DEFAULT CHARSET = utf8mb4 COLLATE = /*M! utf8mb4_nopad_bin */ /*!80000 utf8mb4_0900_bin */;

@@ -5,7 +5,8 @@
 --   Each event is updated twice. Half-empty pages keep the new row versions on their page, which saves a third of the WAL, and
 --   early vacuuming removes the dead index entries that claims would have to skip. The two keys leave room for all three
 --   versions of a row, so that draining a backlog neither splits nor cleans their pages. That saves over a tenth of the CPU time.
---   Only ordered mode has the index on the aggregate, because every status change has to maintain it.
+--   Only ordered mode has the index on the aggregate, because every status change has to maintain it. Only exclusive mode has the
+--   order index. That cannot replace the key on "sequence", by which a replay reads the table.
 --   The last three columns are internal and never mapped; see settle_retry.sql and settle_sent.sql.
 --   The retry table of a source table is `wide`, like the columns of Debezium.
 CREATE TABLE "outbox_event" (
@@ -42,4 +43,5 @@ CREATE TABLE "outbox_event" (
     PRIMARY KEY ("event_id") WITH (fillfactor = 30)
 ) WITH (fillfactor = 50, autovacuum_vacuum_scale_factor = 0.01, autovacuum_vacuum_threshold = 1000);
 CREATE INDEX ON "outbox_event" ("status", "available_at", "event_id");
+-- ? order_index: CREATE INDEX ON "outbox_event" @order_index_definition;
 -- ? ordered: CREATE INDEX ON "outbox_event" ("aggregate_id", "status", "sequence", "aggregate_type");

@@ -1,0 +1,78 @@
+//! The order index lists an outbox's NEW rows by `sequence`. Exclusive mode keeps the order of events only on a
+//! table that has it. `order_index_macros.sql` defines the index.
+
+use consign_core::finding::Finding;
+use consign_core::ports::StoreError;
+use futures_util::FutureExt;
+
+use crate::driver::session::Session;
+use crate::driver::unit::UnitError;
+use crate::findings::fix_sql;
+use crate::outbox::Outbox;
+use crate::sql::INTROSPECT_ORDER_INDEX;
+use crate::table::introspection::{ColumnKind, TableShape, catalog};
+use crate::table::mapping::OutboxMapping;
+
+/// Whether an outbox has the order index.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum OrderIndex {
+    Present,
+    /// The table lacks only the index.
+    Missing,
+    /// The index would not be enough: the table is a view or on SQLite, or it lacks unique ids or a suitable
+    /// `sequence`.
+    Unsupported,
+}
+
+impl OrderIndex {
+    pub(super) async fn read(
+        session: &mut Session<'_>,
+        mapping: &OutboxMapping,
+        shape: &TableShape,
+    ) -> Result<Self, UnitError> {
+        let (Some(status), Some(sequence)) = (shape.column("status"), shape.column("sequence")) else {
+            return Ok(Self::Unsupported);
+        };
+        let is_counter = sequence.kind == ColumnKind::Integer && sequence.numbered && !sequence.nullable;
+        if session.dialect().locks_all
+            || !shape.is_complete()
+            || !is_counter
+            || !catalog::is_unique(session, mapping.table(), sequence).await?
+            || !catalog::has_unique_id(session, mapping, shape).await?
+        {
+            return Ok(Self::Unsupported);
+        }
+        let select = catalog::table_query(session, INTROSPECT_ORDER_INDEX, mapping.table())
+            .set("status", status.name.as_str())
+            .set("sequence", sequence.name.as_str())
+            .set("word", mapping.statuses().word("NEW"));
+        Ok(if select.fetch_all(session).await?.is_empty() { Self::Missing } else { Self::Present })
+    }
+}
+
+/// Reports whether exclusive mode keeps the order of this outbox's events; `None` if the table does not exist.
+/// An outbox without order gets no warning, because its config does not ask for order.
+pub async fn exclusive_order_finding(outbox: &Outbox) -> Result<Option<Finding>, StoreError> {
+    let mapping = outbox.mapping().clone();
+    outbox.store().read(move |session| async move { finding(session, &mapping).await }.boxed()).await
+}
+
+async fn finding(session: &mut Session<'_>, mapping: &OutboxMapping) -> Result<Option<Finding>, UnitError> {
+    let Some(shape) = catalog::shape(session, OutboxMapping::TABLE, mapping.names()).await? else {
+        return Ok(None);
+    };
+    let text = match OrderIndex::read(session, mapping, &shape).await? {
+        OrderIndex::Present => "exclusive mode keeps the order of events: the order index exists".to_owned(),
+        OrderIndex::Missing => format!(
+            "exclusive mode does not keep the order of events, because the table lacks the order index. If you \
+             need order, run this statement and then restart the relays: {}",
+            fix_sql(session.dialect(), mapping, &[], "@add_order_index")
+        ),
+        OrderIndex::Unsupported => {
+            "exclusive mode does not keep the order of events: that needs a table with a NOT NULL \
+             auto-increment or identity column sequence, a unique key on it and on event_id, and the order index"
+                .to_owned()
+        }
+    };
+    Ok(Some(Finding::fine("outbox-exclusive-order", mapping.table().as_str(), text)))
+}
