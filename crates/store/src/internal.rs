@@ -26,7 +26,7 @@ pub use crate::operators::source::spellings::{
 };
 pub use crate::outbox::exclusive::{is_leader, yield_leadership};
 pub use crate::outbox::idle::{WatchedTable, quiet_since, record_activity, watch_idle_tables};
-pub use crate::outbox::order_index::exclusive_order_finding;
+pub use crate::outbox::order_index::{exclusive_order_finding, has_order_index};
 pub use crate::outbox::ordered::scheduled::{ScheduledBlocker, find_scheduled_blockers};
 pub use crate::outbox::resend::{read_as_published, read_sequences};
 pub use crate::outbox::sent_index::{SentIndex, SentRow};

@@ -5,6 +5,7 @@ use consign_core::finding::Finding;
 use consign_core::ports::StoreError;
 use futures_util::FutureExt;
 
+use crate::Database;
 use crate::driver::session::Session;
 use crate::driver::unit::UnitError;
 use crate::findings::fix_sql;
@@ -48,6 +49,18 @@ impl OrderIndex {
             .set("word", mapping.statuses().word("NEW"));
         Ok(if select.fetch_all(session).await?.is_empty() { Self::Missing } else { Self::Present })
     }
+}
+
+/// Returns whether the table exists and has the order index.
+pub async fn has_order_index(database: &Database, mapping: OutboxMapping) -> Result<bool, StoreError> {
+    database.read(move |session| async move { is_present(session, &mapping).await }.boxed()).await
+}
+
+async fn is_present(session: &mut Session<'_>, mapping: &OutboxMapping) -> Result<bool, UnitError> {
+    let Some(shape) = catalog::shape(session, OutboxMapping::TABLE, mapping.names()).await? else {
+        return Ok(false);
+    };
+    Ok(matches!(OrderIndex::read(session, mapping, &shape).await?, OrderIndex::Present))
 }
 
 /// Reports whether exclusive mode keeps the order of this outbox's events; `None` if the table does not exist.

@@ -9,6 +9,7 @@ use consign_store::introspection::{Column, ColumnKind};
 use consign_store::mapping::{Identifier, OUTBOX_OPTIONAL, OUTBOX_REQUIRED, OutboxMapping};
 
 use super::draft::{Draft, usage};
+use super::mode::Mode;
 use super::table::Existing;
 use super::{Arguments, statuses};
 
@@ -70,11 +71,16 @@ pub async fn section(
         prefix: existing.write_id_prefix(draft, arguments, is_numeric)?,
         ..IdSettings::default()
     };
-    let review = database.review_outbox(mapping.with_statuses(statuses).with_ids(ids)).await;
+    let mapping = mapping.with_statuses(statuses).with_ids(ids);
+    let review = database.review_outbox(mapping.clone()).await;
     let (errors, corrected_byte_order) = review.with_context(|| format!("cannot inspect {table}"))?;
     // It is set if the stored binary UUIDs make sense only in another byte order.
     if let Some(order) = corrected_byte_order {
         draft.set("id_bytes", order.word());
+    }
+    // The table was created for exclusive mode, so a second config for it must not lose the order.
+    if is_consign_table && consign_store::internal::has_order_index(database, mapping).await? {
+        draft.mode = Mode::Undecided;
     }
     Ok(errors)
 }

@@ -16,7 +16,7 @@ pub const ORDER_KEEPING_TYPES: [&str; 2] = ["kafka", "rabbitmq"];
 pub enum Mode {
     /// The config has no `mode`.
     Default,
-    /// The table is new, and its mode depends on the destination, which is not known yet.
+    /// The table is new or has the order index. Its mode depends on the destination, which is not known yet.
     Undecided,
     Exclusive,
     Ordered,

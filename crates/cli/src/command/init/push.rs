@@ -10,8 +10,8 @@ use consign::draw::SystemDraw;
 use consign_config::topology;
 use consign_core::time::RandomSource;
 
-use super::Arguments;
 use super::draft::{Draft, Usage};
+use super::{Arguments, mode};
 
 const KEY_FILE: &str = "webhook.key";
 
@@ -29,6 +29,7 @@ pub async fn section(draft: &mut Draft, arguments: &Arguments, url: &str) -> any
         ["http://", "https://"].iter().any(|scheme| draft.resolved(url).starts_with(scheme)),
         Usage("--push-to needs your service's URL, such as http://127.0.0.1:8000/events".into())
     );
+    mode::section(draft, arguments, false)?;
     let url = draft.url(url, "PUSH_TO")?;
     draft.add("\n# Gets every event in a POST request. The handler deduplicates by the header webhook-id.\n[[consumer]]");
     draft.set("name", arguments.name.as_deref().unwrap_or("app"));

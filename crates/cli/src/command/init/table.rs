@@ -98,8 +98,8 @@ pub async fn section(
         write_new_table(draft, arguments, &table)?;
         production::sections(draft);
         draft.mode = Mode::Undecided;
-        // SQLite has no exclusive mode, and pushes overtake each other. Otherwise the broker decides.
-        if is_file || arguments.push_to.is_some() {
+        // SQLite has no exclusive mode, whatever the destination.
+        if is_file {
             mode::section(draft, arguments, false)?;
         }
         return Ok(Vec::new());
