@@ -5,11 +5,13 @@
 //! once, after its publish. A row that fails goes to the *retry table*, an ordinary outbox: as a *copy* if the source
 //! table keeps its rows, and otherwise for good.
 //!
-//! - `claim` has the steps of a claim, and `settle` the writes of a settle.
-//! - `term` is what a leader knows about its rows and about crashed predecessors.
-//! - `pass` plans the reads, and `pacing` their sizes and pauses.
-//! - `blocked` holds back aggregates in ordered mode.
-//! - `copies` compares the claim of a copy with its row.
+//! - A claim: `step` has the protocol, and `claim` chooses the steps. `scan` plans a read with `pass` and `pacing`,
+//!   `page` sorts out its rows, and `blocked` holds back aggregates in ordered mode.
+//! - A settle: `settle` plans the writes.
+//! - The leader's memory: `term`, with its parts `returned`, `leftovers` and `duplicates`.
+//! - Crashes: `handover` is what the next leader learns, and `recovery` looks for a poison row.
+//! - The retry table: `turns` decides when to claim from it, `copies` compares the claim of a copy with its row, and
+//!   `follow` brings the row up to date afterwards.
 //! - `foreign_marks` counts the rows that another program publishes too.
 //! - `safeguard` names the checks that mutation tests disable.
 //!
@@ -18,13 +20,23 @@
 mod blocked;
 mod claim;
 mod copies;
+mod duplicates;
+mod follow;
 mod foreign_marks;
+mod handover;
+mod leftovers;
 mod pacing;
+mod page;
 mod pass;
+mod recovery;
+mod returned;
 mod row;
 mod safeguard;
+mod scan;
 mod settle;
+mod step;
 mod term;
+mod turns;
 
 use std::time::Duration;
 
@@ -32,19 +44,22 @@ use crate::relay::Order;
 use crate::time::Monotonic;
 
 pub use blocked::{AggregateName, RetryState, RowSearch, UnfinishedRetries};
-pub use claim::{Answer, Step, StoredState};
-pub use copies::{CopyFacts, CopyOrigin, Review, RowState, SettledContents};
+pub use copies::{CopyFacts, CopyOrigin, Review, RowState};
+pub use follow::{ChangedCopy, CopyAttempts, CopyState, CopyUpdate, EntryUpdate, RowMark};
 pub use foreign_marks::ForeignMarks;
+pub use handover::{Handover, Progress};
 pub use pacing::MEDIUM_BYTES;
 pub use pass::Read;
+pub use returned::Waiting;
 pub use row::{Cursor, OrderKey, Page, Row, RowKey};
 pub use safeguard::SourceSafeguard;
 pub use settle::{Action, Settling, Transfer, Write, Written};
-pub use term::{Progress, Waiting};
+pub use step::{Answer, Step, StoredState};
 
-use claim::{Claiming, RetryPoll};
+use claim::Claiming;
 use copies::Copies;
 use term::Term;
+use turns::Turns;
 
 /// The most ids or aggregates that one statement leaves out. MySQL and SQLite need a parameter for each.
 pub const LISTED_MAX: usize = 16_384;
@@ -69,6 +84,8 @@ pub struct Table {
     pub sequence: Sequence,
     /// Whether sent rows are marked instead of deleted.
     pub keeps_rows: bool,
+    /// Whether a kept row is marked as failed when its copy becomes a dead letter.
+    pub has_failed_marker: bool,
     /// False if the table's key has further columns, as that of a partitioned table has.
     pub has_unique_id: bool,
     /// Whether rows have a due time.
@@ -92,7 +109,7 @@ pub struct SourceLeader {
     /// `None` until this relay has the leader lease and the table is adopted.
     term: Option<Term>,
     claiming: Claiming,
-    retry_poll: RetryPoll,
+    turns: Turns,
     copies: Copies,
     /// The earliest time to compare all copies with their entries again.
     next_follow: Monotonic,
@@ -109,7 +126,7 @@ impl SourceLeader {
             table: Table::default(),
             term: None,
             claiming: Claiming::default(),
-            retry_poll: RetryPoll::default(),
+            turns: Turns::default(),
             copies: Copies::default(),
             next_follow: Monotonic::default(),
             next_adoption_check: Monotonic::default(),
@@ -118,7 +135,7 @@ impl SourceLeader {
 
     /// Returns the token of the leader lease under which this relay last began to publish.
     pub fn lease_token(&self) -> Option<u128> {
-        self.term.as_ref().map(|term| term.token)
+        self.term.as_ref().map(|term| term.lease_token)
     }
 
     /// Returns whether the relay engine holds rows of the source table whose leases have not ended.
@@ -132,20 +149,19 @@ impl SourceLeader {
     /// Makes reads look for skipped rows. Call it before such a row is recorded.
     pub fn expect_skipped_rows(&mut self) {
         if let Some(term) = &mut self.term {
-            term.has_skipped_rows = true;
+            term.skipped.may_exist = true;
         }
     }
 
     /// Returns the failure for which rows have waited in the source table for at least `least`.
     pub fn waiting(&self, now: Monotonic, least: Duration) -> Option<&Waiting> {
-        self.term.as_ref()?.waiting.as_ref().filter(|waiting| now.since(waiting.since) >= least)
+        self.term.as_ref()?.returned.waiting.as_ref().filter(|waiting| now.since(waiting.since) >= least)
     }
 
     /// Ends the term of the lease `token`, and returns what the store must record before it gives up the lease.
     pub fn resign(&mut self, token: u128) -> Option<Progress> {
-        let term = self.term.take().filter(|term| term.token == token)?;
-        let progress = term.progress();
-        Some(Progress { open_terms: progress.open_terms - 1, ..progress })
+        let term = self.term.take().filter(|term| term.lease_token == token)?;
+        Some(term.recorder.final_progress(term.handover()))
     }
 
     const fn is_ordered(&self) -> bool {

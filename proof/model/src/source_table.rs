@@ -6,7 +6,7 @@
 //! | `Read` | `source_read.sql` with `@is_unsent` |
 //! | `Mark` | `finish_in` (`writes.rs`) with `source_mark.sql` |
 //! | `Copy` | `transfer_in` (`writes.rs`) and `insert` (`copies.rs`) |
-//! | `Look`, `Follow` | `copy_changed.sql`, and `follow_group` (`copies.rs`) |
+//! | `Look`, `Follow` | `copy_changed.sql`, and `follow_group` (`follow.rs`) |
 //!
 //! [`append_only`](crate::append_only) covers passes and duplicate flags, and the other models cover the retry table.
 

@@ -127,11 +127,13 @@ pub(super) struct Aggregates {
 }
 
 impl Aggregates {
-    pub(super) fn hold(&mut self, aggregate: &OrderKey) {
+    pub(super) fn hold(&mut self, row: &RowKey) {
+        let Some(aggregate) = &row.aggregate else { return };
         *self.held.entry(Arc::clone(aggregate)).or_default() += 1;
     }
 
-    pub(super) fn release(&mut self, aggregate: &OrderKey) {
+    pub(super) fn release(&mut self, row: &RowKey) {
+        let Some(aggregate) = &row.aggregate else { return };
         match self.held.get_mut(aggregate) {
             Some(rows @ 2..) => *rows -= 1,
             Some(_) | None => drop(self.held.remove(aggregate)),

@@ -29,7 +29,6 @@ use crate::time::Monotonic;
 use super::SourceLeader;
 use super::blocked::{AggregateName, aggregate_name};
 use super::safeguard::SourceSafeguard;
-use super::term::Term;
 
 /// The longest delay of a copy whose row may change again at any time.
 const RECHECK_DELAY: Duration = Duration::from_secs(10);
@@ -112,9 +111,13 @@ impl Review {
     }
 }
 
-/// For each copy that is being settled with a later content of its row: the checksum of that content, and whether the
-/// destination has confirmed it.
-pub type SettledContents = HashMap<EventId, (i64, bool)>;
+/// A later content of a row, which the engine has published in place of its copy's content.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct SettledEdit {
+    pub(super) checksum: i64,
+    /// Whether the destination has confirmed this content.
+    pub(super) is_confirmed: bool,
+}
 
 /// A claim from the retry table that the engine holds.
 #[derive(Debug)]
@@ -129,7 +132,8 @@ struct HeldCopy {
 #[derive(Debug, Default)]
 pub(super) struct Copies {
     held: HashMap<EventId, HeldCopy>,
-    settled: SettledContents,
+    /// The edits whose settle is in progress.
+    settling: HashMap<EventId, SettledEdit>,
     /// The confirmed contents of finished settles, with the time. The update of their rows may have failed.
     unfollowed: HashMap<EventId, (i64, Monotonic)>,
 }
@@ -144,21 +148,30 @@ impl Copies {
             self.unfollowed.remove(settlement.id());
         }
         if let Some(checksum) = self.of(settlement).and_then(|held| held.checksum) {
-            let is_sent = matches!(settlement.to(), Transition::Sent(_));
-            self.settled.insert(settlement.id().clone(), (checksum, is_sent));
+            let is_confirmed = matches!(settlement.to(), Transition::Sent(_));
+            self.settling.insert(settlement.id().clone(), SettledEdit { checksum, is_confirmed });
         }
     }
 
     /// Forgets a claim. Returns its aggregate if the copy may no longer block it.
     pub(super) fn finish_settle(&mut self, now: Monotonic, settlement: &Settlement) -> Option<AggregateName> {
-        if !self.settled.is_empty()
-            && let Some((id, (checksum, true))) = self.settled.remove_entry(settlement.id())
+        if !self.settling.is_empty()
+            && let Some((id, SettledEdit { checksum, is_confirmed: true })) =
+                self.settling.remove_entry(settlement.id())
         {
             self.unfollowed.insert(id, (checksum, now));
         }
         self.of(settlement)?;
         let is_final = matches!(settlement.to(), Transition::Sent(_) | Transition::Dead { .. });
         self.held.remove(settlement.id())?.aggregate.filter(|_| is_final)
+    }
+
+    /// Returns the edit with which a copy is being settled, or was settled recently.
+    pub(super) fn settled_edit(&self, id: &EventId) -> Option<SettledEdit> {
+        self.settling.get(id).copied().or_else(|| {
+            let &(checksum, _) = self.unfollowed.get(id)?;
+            Some(SettledEdit { checksum, is_confirmed: true })
+        })
     }
 
     /// Records that the rows of all copies which were settled before `began` are up to date.
@@ -216,13 +229,6 @@ fn judge(facts: &CopyFacts, is_out_of_place: bool) -> Verdict {
 }
 
 impl SourceLeader {
-    /// Returns the contents with which copies are being settled, where they differ from the copies' own.
-    pub fn settled_contents(&self) -> SettledContents {
-        let unfollowed =
-            self.copies.unfollowed.iter().map(|(id, (checksum, _))| (id.clone(), (*checksum, true)));
-        unfollowed.chain(self.copies.settled.clone()).collect()
-    }
-
     /// Decides what becomes of each event that was claimed from the retry table. `found` has the facts about those
     /// that are copies, or the error of their lookup.
     pub fn review_retries(
@@ -231,7 +237,7 @@ impl SourceLeader {
         mut claimed: Claimed,
         found: Result<HashMap<EventId, CopyFacts>, StoreError>,
     ) -> Review {
-        self.retries_claimed(now, &mut claimed);
+        self.turns.end_retry_turn(now, self.order, &mut claimed);
         let claims = std::mem::take(&mut claimed.claims);
         let mut review = Review { claimed, ..Review::default() };
         let mut found = match found {
@@ -277,7 +283,9 @@ impl SourceLeader {
                         term.aggregates.copy_finished(name);
                     }
                     // The row will be read again, and an attempt for its copy may have reached the broker.
-                    self.term.iter_mut().filter(|_| is_out_of_place).for_each(Term::expect_duplicates);
+                    if is_out_of_place && let Some(term) = &mut self.term {
+                        term.duplicates.include_all_rows();
+                    }
                     // Following the deleted copy removes its entry.
                     self.next_follow = now;
                 }

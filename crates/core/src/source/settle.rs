@@ -9,14 +9,13 @@
 use std::collections::{HashSet, VecDeque};
 use std::sync::Arc;
 
-use crate::failure::FailureReason;
-use crate::settle::{SettleBatch, Settled, Settlement, Transition, Trial};
+use crate::settle::{SettleBatch, Settled, Settlement, Transition};
 use crate::time::Monotonic;
 
 use super::SourceLeader;
+use super::leftovers::Receipts;
 use super::pass::Phase;
 use super::row::RowKey;
-use super::term::{Held, Receipts, Term, Waiting};
 
 /// The state in which rows arrive in the retry table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -122,7 +121,7 @@ impl SourceLeader {
             if_still_pending: if is_ordered { Settled::Fenced } else { Settled::Applied },
         };
         batch.settlements.iter().for_each(|settlement| self.copies.begin_settle(settlement));
-        let Some(term) = self.term.as_mut().filter(|term| Some(term.token) == lease_token) else {
+        let Some(term) = self.term.as_mut().filter(|term| Some(term.lease_token) == lease_token) else {
             return settling;
         };
         let mut sent = Write::new(Action::Finish);
@@ -130,7 +129,8 @@ impl SourceLeader {
         let mut may_write_receipt =
             self.table.takes_receipts && !is_ordered && term.pass.phase == Phase::InBacklog;
         for (place, one) in batch.settlements.iter().enumerate().filter(|(_, one)| !one.is_returned) {
-            let held = term.held.get_mut(one.id().as_str()).filter(|held| held.token == one.token().bits());
+            let held =
+                term.held.get_mut(one.id().as_str()).filter(|held| held.claim_token == one.token().bits());
             let Some(held) = held else { continue };
             // The retry table also records the response to an HTTP call, and a transfer replaces a dead letter.
             let is_sent = matches!(one.to(), Transition::Sent(_));
@@ -138,15 +138,15 @@ impl SourceLeader {
                 may_write_receipt &= held.pass == term.pass.number;
                 &mut sent
             } else {
-                transfer_of(&mut settling.writes, held.token)
+                transfer_of(&mut settling.writes, held.claim_token)
             };
-            write.is_repeated |= held.is_repeated || held.is_settling;
+            write.is_repeated |= held.is_possible_duplicate || held.is_settling;
             held.is_settling = true;
             write.rows.push(held.key.clone());
             write.places.push(place);
         }
         // An earlier try of this settle may have failed.
-        term.receipts = term.receipts.min(Receipts::Written);
+        term.receipts.end_write();
         if !sent.rows.is_empty() {
             if may_write_receipt {
                 sent.action = Action::Receipt;
@@ -167,20 +167,16 @@ impl SourceLeader {
         retried: Vec<Settled>,
     ) -> Vec<Settled> {
         if !retried.is_empty() {
-            self.retry_poll.expect_retries();
+            self.turns.expect_retries();
         }
         for settlement in &batch.settlements {
             let finished = self.copies.finish_settle(now, settlement);
             let Some(term) = &mut self.term else { continue };
-            term.receipts = term.receipts.min(Receipts::Written);
+            term.receipts.end_write();
             if let Some(aggregate) = finished {
                 term.aggregates.copy_finished(&aggregate);
             }
-            match term.release(settlement.id().as_str(), settlement.token().bits()) {
-                Some(held) if settlement.is_returned => take_back(term, now, held, settlement),
-                Some(held) => term.count_as_finished(&held.key),
-                None => {}
-            }
+            term.settle(now, settlement);
         }
         let mut retried = retried.into_iter();
         settling.answers.into_iter().filter_map(|answer| answer.or_else(|| retried.next())).collect()
@@ -195,23 +191,4 @@ fn transfer_of(writes: &mut VecDeque<Write>, token: u128) -> &mut Write {
         writes.len() - 1
     });
     &mut writes[place]
-}
-
-/// Remembers a row that the engine has returned, and why it has to wait.
-fn take_back(term: &mut Term, now: Monotonic, held: Held, settlement: &Settlement) {
-    if held.is_repeated || settlement.trial() == Trial::Tried {
-        term.maybe_published.insert(Arc::clone(&held.key.id), (held.key.checksum, held.publication));
-    }
-    term.returned.insert(held.key.id);
-    let Transition::Release { why, .. } = settlement.to() else { return };
-    let is_failure = !why.is_empty()
-        && !matches!(
-            FailureReason::parse(why),
-            FailureReason::Paused(_) | FailureReason::BehindEarlierEvent | FailureReason::LeaseTooShort
-        );
-    if is_failure {
-        let event_id = settlement.id().clone();
-        let waiting = term.waiting.get_or_insert(Waiting { event_id, reason: String::new(), since: now });
-        waiting.reason.clone_from(why);
-    }
 }

@@ -1,259 +1,204 @@
-//! What a leader remembers during its *term*, the time for which it holds one lease.
+//! What the leader of a source table keeps in memory during its *term*, the time for which it holds one leader lease.
 //!
-//! The store counts the *open terms*: those that began and did not end cleanly. The count is 0 without a leader and 1
-//! with one. A higher number tells a new leader that its predecessors crashed, and so may have published rows that
-//! still look unsent. One of those rows may also be the cause of the crashes; see [`Recovery`].
+//! The leader scans the table's pending rows again and again. One scan is a *pass*. Reading a row does not change it
+//! in the database, so only the [`Term`] knows which rows the relay engine *holds*, that is, is publishing:
+//!
+//! ```text
+//! pending ──► held ─┬─► finished: sent, skipped, or passed to the retry table
+//!                   ├─► returned: the engine cannot publish the row now, so it is pending again
+//!                   └─► expired:  the engine reported no result in time, so the row is pending again
+//! ```
+//!
+//! All of this is lost in a crash. The next leader learns only the [`Handover`], which is stored in the database.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::HashMap;
 use std::sync::Arc;
-use std::time::Duration;
 
-use crate::event::EventId;
+use crate::settle::{Settlement, Trial};
 use crate::time::Monotonic;
 
+use super::Sequence;
 use super::blocked::Aggregates;
-use super::claim::StoredState;
+use super::duplicates::PossibleDuplicates;
+use super::handover::{Handover, Recorder};
+use super::leftovers::{Receipts, SkippedRows};
 use super::pacing::Pacing;
 use super::pass::{Pass, Phase};
+use super::recovery::Recovery;
+use super::returned::ReturnedRows;
 use super::row::RowKey;
-use super::safeguard::SourceSafeguard;
-use super::{Sequence, Table};
-
-/// The interval between two records of the progress, and between two clean-ups of the list of skipped rows.
-pub(super) const RECORD_INTERVAL: Duration = Duration::from_secs(2);
-/// The most rows that a leader holds after two crashes in a row.
-const SUSPECTS_MAX: usize = 64;
-
-/// What the store records about a term.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Progress {
-    /// The number of open terms.
-    pub open_terms: u64,
-    /// The number of new rows that the leader has dealt with since the last record.
-    pub rows: u64,
-}
-
-/// A failure of a destination, for which rows wait in the source table.
-#[derive(Debug)]
-pub struct Waiting {
-    /// The first event that had to wait.
-    pub event_id: EventId,
-    /// The latest error.
-    pub reason: String,
-    pub(super) since: Monotonic,
-}
-
-/// A row that the relay engine holds.
-#[derive(Debug)]
-pub(super) struct Held {
-    pub(super) key: RowKey,
-    /// The token of the request that read the row.
-    pub(super) token: u128,
-    /// The end of that request's lease.
-    pub(super) until: Monotonic,
-    pub(super) pass: u64,
-    /// Whether this leader or a crashed one may have published the row before.
-    pub(super) is_repeated: bool,
-    /// Whether a settle has tried to write the row.
-    pub(super) is_settling: bool,
-    /// Labels all attempts to publish this content.
-    pub(super) publication: u128,
-}
-
-/// How a leader looks for a row that has crashed its predecessors. Claims from the retry table count attempts, and so
-/// turn such a row into a dead letter, but they do not keep the order.
-///
-/// Without an order, the suspects simply go there. With one, the suspects are the first pending rows, and each further
-/// crash narrows them: to [`SUSPECTS_MAX`] rows, then to one. Only that row goes to the retry table.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) struct Recovery {
-    /// The number of rows that still have to go to the retry table.
-    pub(super) to_inherit: usize,
-    /// The most rows to hold, until `probation_rows` more are settled.
-    hold_max: usize,
-    probation_rows: usize,
-}
-
-impl Recovery {
-    fn after(crashes: u64, table: Table, held_max: usize) -> Self {
-        let none = Self::default();
-        match (table.sequence, crashes) {
-            _ if !SourceSafeguard::CrashRecovery.is_enabled() => none,
-            (_, 0) | (Sequence::Serial | Sequence::PerAggregate, 1) => none,
-            // With random keys, the crashed leader's rows are usually the first, but may be anywhere.
-            (Sequence::Absent, 1) => Self { to_inherit: held_max, ..none },
-            (Sequence::Absent, _) => Self { to_inherit: usize::MAX, ..none },
-            (_, 2) => Self { hold_max: SUSPECTS_MAX, probation_rows: held_max, ..none },
-            (_, _) => {
-                Self { to_inherit: usize::from(crashes > 3), hold_max: 1, probation_rows: SUSPECTS_MAX }
-            }
-        }
-    }
-
-    /// Returns the most rows that the engine may hold.
-    pub(super) const fn hold_max(self) -> usize {
-        if self.probation_rows > 0 { self.hold_max } else { usize::MAX }
-    }
-}
+use super::step::StoredState;
 
 #[derive(Debug)]
 pub(super) struct Term {
-    /// The leader lease's token.
-    pub(super) token: u128,
-    /// The rows that the relay engine holds, by event id.
-    pub(super) held: HashMap<Arc<str>, Held>,
-    /// The rows that the engine has returned. They are not read again until it rewinds.
-    pub(super) returned: BTreeSet<Arc<str>>,
-    /// The engine's count of its rewinds, as of its last claim.
-    pub(super) rewinds: u64,
-    /// The checksum and publication of each returned row that may have reached the broker, until it is read again.
-    pub(super) maybe_published: HashMap<Arc<str>, (i64, u128)>,
-    pub(super) waiting: Option<Waiting>,
+    /// Identifies the leader lease.
+    pub(super) lease_token: u128,
+    /// The kind of column that orders the table, if any.
+    sequence: Sequence,
+
+    /// The position of the current scan.
     pub(super) pass: Pass,
+    /// The size and the time of the next read.
     pub(super) pacing: Pacing,
+
+    /// The rows that the engine is publishing, by event id.
+    pub(super) held: HashMap<Arc<str>, Held>,
+    /// The rows that the engine has returned, and does not want again yet.
+    pub(super) returned: ReturnedRows,
+    /// In ordered mode: how many rows of each aggregate are held, and which aggregates wait for an earlier event.
     pub(super) aggregates: Aggregates,
+    /// Whether sent rows still have to be deleted.
     pub(super) receipts: Receipts,
-    pub(super) has_skipped_rows: bool,
-    /// The number of complete passes whose rows may have been published before, and are flagged as possible duplicates.
-    pub(super) repeating_passes: u8,
+    /// Whether rows are set aside because they cannot be read or written.
+    pub(super) skipped: SkippedRows,
+
+    /// The pending rows that may already have reached the broker.
+    pub(super) duplicates: PossibleDuplicates,
+    /// The search for a poison row, after earlier leaders have crashed.
     pub(super) recovery: Recovery,
-    has_order: bool,
-    recorded_open_terms: u64,
-    pub(super) unrecorded_rows: u64,
-    next_record: Monotonic,
-    pub(super) next_cleanup: Monotonic,
+    /// What this leader has stored for the next one.
+    pub(super) recorder: Recorder,
 }
 
-/// Whether sent rows may still be in the table. No pass begins until they are deleted.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Receipts {
-    Cleared,
-    Written,
-    BeingWritten,
+/// A row that the relay engine is publishing.
+#[derive(Debug)]
+pub(super) struct Held {
+    pub(super) key: RowKey,
+    /// Identifies the engine's request for rows, the *claim*, that read this row.
+    pub(super) claim_token: u128,
+    /// When that claim expires.
+    pub(super) until: Monotonic,
+    /// The number of the pass that read the row.
+    pub(super) pass: u64,
+    /// Whether this leader or a crashed one may have published the row before.
+    pub(super) is_possible_duplicate: bool,
+    /// Whether the leader has already tried to write the row's result.
+    pub(super) is_settling: bool,
+    /// A label that all attempts to publish this content share, so that a broker can drop the repeats.
+    pub(super) publication: u128,
 }
 
 impl Term {
-    /// Creates the term that follows the stored state, which the store has just counted.
+    /// Begins a term from the state that the previous leader left. No leader holds more than `held_max` rows.
     pub(super) fn new(
         now: Monotonic,
-        token: u128,
-        state: StoredState,
-        table: Table,
+        lease_token: u128,
+        stored: StoredState,
+        sequence: Sequence,
         held_max: usize,
     ) -> Self {
         Self {
-            token,
-            held: HashMap::new(),
-            returned: BTreeSet::new(),
-            rewinds: 0,
-            maybe_published: HashMap::new(),
-            waiting: None,
+            lease_token,
+            sequence,
             pass: Pass::before_the_first(),
             pacing: Pacing::default(),
+            held: HashMap::new(),
+            returned: ReturnedRows::default(),
             aggregates: Aggregates::default(),
-            receipts: if state.has_receipts { Receipts::Written } else { Receipts::Cleared },
-            has_skipped_rows: state.has_skipped_rows,
-            repeating_passes: (state.open_terms > 0).into(),
-            recovery: Recovery::after(state.open_terms, table, held_max),
-            has_order: table.sequence != Sequence::Absent,
-            recorded_open_terms: state.open_terms + 1,
-            unrecorded_rows: 0,
-            next_record: now,
-            next_cleanup: now,
+            receipts: if stored.has_receipts { Receipts::Written } else { Receipts::Cleared },
+            skipped: SkippedRows::new(now, stored.has_skipped_rows),
+            duplicates: PossibleDuplicates::after(stored.handover),
+            recovery: Recovery::after(stored.handover, sequence, held_max),
+            recorder: Recorder::new(now, stored.handover),
         }
     }
 
+    /// Records that the engine gets a row.
     pub(super) fn hold(&mut self, held: Held) {
-        if let Some(aggregate) = &held.key.aggregate {
-            self.aggregates.hold(aggregate);
-        }
+        self.aggregates.hold(&held.key);
         if let Some(replaced) = self.held.insert(Arc::clone(&held.key.id), held) {
-            self.count_as_released(&replaced);
+            self.aggregates.release(&replaced.key);
         }
     }
 
-    /// Stops holding a row. After its lease has ended, a row may be held again under another token.
-    pub(super) fn release(&mut self, id: &str, token: u128) -> Option<Held> {
-        let (id, held) = self.held.remove_entry(id)?;
-        if held.token != token {
+    /// Records the engine's result for a row, which is then either returned or finished.
+    pub(super) fn settle(&mut self, now: Monotonic, settlement: &Settlement) {
+        let Some(held) = self.release(settlement) else { return };
+        if settlement.is_returned {
+            let may_have_reached_broker = held.is_possible_duplicate || settlement.trial() == Trial::Tried;
+            if may_have_reached_broker {
+                self.duplicates.add_attempt(&held.key, held.publication);
+            }
+            self.returned.add(now, held.key.id, settlement);
+        } else {
+            self.recorder.count_row(&held.key);
+            self.recovery.count_settled();
+            self.returned.end_wait_of(&held.key.id);
+        }
+    }
+
+    /// Stops holding the row of a result. Returns `None` if the result's claim does not hold that row.
+    fn release(&mut self, settlement: &Settlement) -> Option<Held> {
+        let (id, held) = self.held.remove_entry(settlement.id().as_str())?;
+        if held.claim_token != settlement.token().bits() {
+            // The result's claim has expired, and a later claim has read the row again.
             self.held.insert(id, held);
             return None;
         }
-        self.count_as_released(&held);
+        self.aggregates.release(&held.key);
         Some(held)
     }
 
-    fn count_as_released(&mut self, held: &Held) {
-        if let Some(aggregate) = &held.key.aggregate {
-            self.aggregates.release(aggregate);
-        }
-    }
-
-    /// Counts a row that was sent, skipped or passed to the retry table.
-    pub(super) fn count_as_finished(&mut self, row: &RowKey) {
-        self.unrecorded_rows += u64::from(row.tries == 0);
-        self.recovery.probation_rows = self.recovery.probation_rows.saturating_sub(1);
-        self.waiting.take_if(|waiting| waiting.event_id.as_str() == &*row.id);
-    }
-
-    /// Forgets the rows whose lease has ended. They may have been published.
+    /// Forgets the rows whose claim has expired. They may have been published, and can no longer be told from others.
     pub(super) fn expire(&mut self, now: Monotonic) {
-        let expired: Vec<Held> =
-            self.held.extract_if(|_, held| held.until <= now).map(|(_, held)| held).collect();
-        for held in &expired {
-            self.count_as_released(held);
-            self.expect_duplicates();
+        for (_, held) in self.held.extract_if(|_, held| held.until <= now) {
+            self.aggregates.release(&held.key);
+            self.duplicates.include_all_rows();
         }
     }
 
-    /// Flags the next rows as possible duplicates, because a pending row that is not held may have been published.
-    pub(super) const fn expect_duplicates(&mut self) {
-        // The row may lie behind the cursor, where only the pass after this one finds it.
-        self.repeating_passes = 2;
-    }
-
-    /// Begins the next pass. `has_stalled_types` says whether reads leave out the rows of some destination.
-    pub(super) fn begin_pass(&mut self, now: Monotonic, has_stalled_types: bool) {
-        if self.pass.phase == Phase::Complete && self.returned.is_empty() && !has_stalled_types {
-            self.aggregates.complete_pass(self.repeating_passes > 0);
-            self.repeating_passes = self.repeating_passes.saturating_sub(1);
-            self.recovery.to_inherit = 0;
-            self.maybe_published.clear();
-            if self.held.is_empty() {
-                self.recovery = Recovery::default();
-                self.waiting = None;
-            }
+    /// Begins the next pass. Reads leave out the event types in `stalled_types`, whose destination is unavailable.
+    pub(super) fn begin_pass(&mut self, now: Monotonic, stalled_types: &[String]) {
+        let has_left_rows_out = !self.returned.ids.is_empty() || !stalled_types.is_empty();
+        if self.pass.phase == Phase::Complete && !has_left_rows_out {
+            self.complete_pass();
         }
         self.pass = self.pass.next(now);
         self.aggregates.begin_pass(now);
     }
 
-    /// Returns the state to record. Earlier crashes count until their rows are settled.
-    pub(super) fn progress(&self) -> Progress {
-        let has_possible_duplicates = self.repeating_passes > 0
-            || !self.maybe_published.is_empty()
-            || !self.aggregates.maybe_published.is_empty()
-            || self.held.values().any(|held| held.is_repeated);
-        let has_suspects =
-            if self.has_order { self.recovery.probation_rows > 0 } else { has_possible_duplicates };
-        let open_terms = if has_suspects {
-            self.recorded_open_terms.max(2)
+    /// Ends the precautions for old rows, because a pass has read all rows that were pending when it began.
+    fn complete_pass(&mut self) {
+        // Waiting aggregates are the exception. Their rows were not read, and so remain possible duplicates.
+        self.aggregates.complete_pass(self.duplicates.includes_all_rows());
+        self.duplicates.complete_pass();
+        if self.held.is_empty() {
+            self.recovery = Recovery::Done;
+            self.returned.waiting = None;
         } else {
-            1 + u64::from(has_possible_duplicates)
-        };
-        Progress { open_terms, rows: self.unrecorded_rows }
+            // A held row may still be the poison row, but no unread one can be.
+            self.recovery.stop_transferring();
+        }
     }
 
-    /// Returns the progress at once if the open terms have changed, and otherwise at intervals.
-    pub(super) fn due_progress(&self, now: Monotonic) -> Option<Progress> {
-        let progress = self.progress();
-        let has_news = progress.rows > 0 && now >= self.next_record;
-        (progress.open_terms != self.recorded_open_terms || has_news).then_some(progress)
+    /// Returns what the next leader must assume if this one resigns now.
+    pub(super) fn handover(&self) -> Handover {
+        if self.may_have_poison_row() {
+            // Keep the number of earlier crashes, so that the next leader continues the search.
+            match self.recorder.handover() {
+                Handover::Crashed(crashes) => Handover::Crashed(crashes),
+                Handover::Clean | Handover::MayRepeat => Handover::MayRepeat,
+            }
+        } else if self.has_possible_duplicates() {
+            Handover::MayRepeat
+        } else {
+            Handover::Clean
+        }
     }
 
-    pub(super) fn progress_recorded(&mut self, now: Monotonic, progress: Progress) {
-        self.recorded_open_terms = progress.open_terms;
-        self.unrecorded_rows = self.unrecorded_rows.saturating_sub(progress.rows);
-        self.next_record = now.plus(RECORD_INTERVAL);
+    /// Returns whether an unfinished row may have caused the crashes of earlier leaders.
+    fn may_have_poison_row(&self) -> bool {
+        match self.sequence {
+            // A crashed leader held the first pending rows, which the recovery works through.
+            Sequence::Serial | Sequence::PerAggregate => self.recovery != Recovery::Done,
+            // Without an order, a crashed leader may have held any row.
+            Sequence::Absent => self.has_possible_duplicates(),
+        }
+    }
+
+    fn has_possible_duplicates(&self) -> bool {
+        !self.duplicates.is_empty()
+            || !self.aggregates.maybe_published.is_empty()
+            || self.held.values().any(|held| held.is_possible_duplicate)
     }
 }

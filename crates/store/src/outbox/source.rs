@@ -8,7 +8,8 @@
 //! - The table: `table` has its settings, and `layout` its statements, built from `columns`, `key`, `expression`
 //!   and `fragments`.
 //! - The leader: `claim` runs the steps of a claim, `page` and `blockers` its queries, `row` decodes, and `writes`
-//!   writes. `copies` follows the retry table, and `copy_facts` looks up the rows of copies.
+//!   writes. `copies` copies rows to the retry table, `copy_facts` looks up the rows of copies, and `follow`
+//!   updates those rows.
 //! - Operators: `state` has the table's state, `kept` serves their queries, and `trace` explains single rows.
 //!   `survey` serves `consign init`, `latest` serves `consign preview`, and `listing` serves `consign sql`. `sample`
 //!   reads the rows that `init` and `doctor` compare with the settings.
@@ -20,6 +21,7 @@ mod copies;
 pub(crate) mod copy_facts;
 mod expression;
 pub(crate) mod filter;
+mod follow;
 mod fragments;
 pub(super) mod kept;
 mod key;

@@ -3,7 +3,10 @@
 use std::collections::{BTreeSet, HashMap};
 
 use consign_core::event::EventId;
-use consign_core::internal::source::{CopyFacts, CopyOrigin, RowKey, RowState, Transfer};
+use consign_core::internal::source::{
+    ChangedCopy, CopyAttempts, CopyFacts, CopyOrigin, CopyState, CopyUpdate, EntryUpdate, RowKey, RowMark,
+    RowState, Transfer,
+};
 use consign_core::lease::Claim;
 use consign_core::time::Monotonic;
 
@@ -23,29 +26,13 @@ pub(super) struct Entry {
     /// `None` once the row of a failed copy has changed.
     pub checksum: Option<i64>,
     has_failed: bool,
-    attempts: u32,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum CopyState {
-    Waiting,
-    Failed,
-    Sent,
-    Gone,
-}
-
-/// A state of a copy that its row does not show yet.
-#[derive(Clone, Debug)]
-pub(super) struct CopyChange {
-    pub key: RowKey,
-    pub state: CopyState,
-    attempts: u32,
+    attempts: i64,
 }
 
 impl Environment {
     /// Returns whether a copy keeps the leader from reading this row.
     pub fn is_hidden(&self, id: usize) -> bool {
-        let uncovers = |entry: &Entry| self.setup.has_failed_marker || entry.checksum.is_none();
+        let uncovers = |entry: &Entry| self.setup.table.has_failed_marker || entry.checksum.is_none();
         self.retries.entries.get(&id).is_some_and(|entry| !(entry.has_failed && uncovers(entry)))
     }
 
@@ -149,63 +136,76 @@ impl Environment {
     }
 
     /// Returns the changes of all copies, or of the listed ones.
-    pub fn changed_copies(&self, listed: Option<&BTreeSet<usize>>) -> Vec<CopyChange> {
+    pub fn changed_copies(&self, listed: Option<&BTreeSet<usize>>) -> Vec<ChangedCopy> {
         let change = |(id, entry): (&usize, &Entry)| {
             let retry = self.retries.rows.get(id);
+            let total = retry.map_or(0, |retry| i64::from(retry.attempts));
+            let attempts = CopyAttempts { total, recorded: entry.attempts, last_error: None };
             let state = match retry.map(|retry| retry.status) {
                 None => CopyState::Gone,
                 Some(Status::Sending) => return None,
                 Some(Status::Sent) => CopyState::Sent,
-                Some(Status::New) => CopyState::Waiting,
-                Some(_) => CopyState::Failed,
+                Some(Status::New) => CopyState::Waiting(attempts),
+                Some(_) => CopyState::Failed(attempts),
             };
-            let attempts = retry.map_or(0, |retry| retry.attempts);
-            let known = if entry.has_failed { CopyState::Failed } else { CopyState::Waiting };
-            let tries = self.tries_if_due(*id).filter(|_| (state, attempts) != (known, entry.attempts))?;
+            let has_new_state = match state {
+                CopyState::Waiting(_) => entry.has_failed,
+                CopyState::Failed(_) => !entry.has_failed,
+                CopyState::Sent | CopyState::Gone => true,
+            };
+            let tries = self.tries_if_due(*id).filter(|_| has_new_state || total != entry.attempts)?;
             let key = RowKey { checksum: entry.checksum.unwrap_or(-1), tries, ..RowKey::of(id.to_string()) };
-            Some(CopyChange { key, state, attempts })
+            Some(ChangedCopy { key, state })
         };
         let entries = self.retries.entries.iter().filter(|(id, _)| listed.is_none_or(|ids| ids.contains(id)));
         entries.filter_map(change).collect()
     }
 
-    /// Writes the changes to the rows and their entries. Returns the rows that fail, or `None` if the lease is lost.
-    pub fn follow(&mut self, token: u128, changes: &[CopyChange]) -> Option<Vec<RowKey>> {
+    /// Writes the updates to the rows and their entries. Returns the rows that fail, or `None` if the lease is lost.
+    pub fn follow(&mut self, token: u128, updates: &[(CopyUpdate, RowKey)]) -> Option<Vec<RowKey>> {
         if !self.is_leader(token) {
             return None;
         }
         let mut failed = Vec::new();
-        for CopyChange { key, state, attempts } in changes {
+        for (update, key) in updates {
             let id = parse_id(&key.id);
-            let row = self.table.rows.get(&id).copied().filter(|row| row.matches(key.checksum));
             self.history.progress += 1;
-            match state {
-                CopyState::Sent
-                    if self.retries.rows.get(&id).is_none_or(|retry| retry.status != Status::Sent) =>
-                {
-                    failed.push(key.clone());
-                }
-                CopyState::Sent | CopyState::Gone => {
-                    self.retries.entries.remove(&id);
-                    if *state == CopyState::Sent {
-                        self.retries.rows.remove(&id);
-                        row.inspect(|row| self.finish_row(id, row.content));
-                    }
-                }
-                CopyState::Waiting | CopyState::Failed => {
-                    let has_failed = *state == CopyState::Failed;
-                    if row.is_some() && self.setup.has_failed_marker {
-                        let what = if has_failed { "marks as failed" } else { "marks as retried" };
-                        self.log.note(Actor::Store, what, Some(id), 0);
-                        self.table.mark(id, if has_failed { Marker::Failed } else { Marker::Pending });
-                    }
+            match update.entry {
+                EntryUpdate::Record { has_failed, attempts } => {
                     if let Some(entry) = self.retries.entries.get_mut(&id) {
-                        *entry = Entry { has_failed, attempts: *attempts, ..*entry };
+                        *entry = Entry { has_failed, attempts, ..*entry };
                     }
                 }
+                EntryUpdate::DeleteWithCopy => {
+                    if self.retries.rows.get(&id).is_none_or(|retry| retry.status != Status::Sent) {
+                        failed.push(key.clone());
+                        continue;
+                    }
+                    self.retries.entries.remove(&id);
+                    self.retries.rows.remove(&id);
+                }
+                EntryUpdate::Delete => {
+                    self.retries.entries.remove(&id);
+                }
+            }
+            if let Some(mark) = update.mark {
+                self.mark_if_unchanged(id, key.checksum, mark);
             }
         }
         Some(failed)
+    }
+
+    fn mark_if_unchanged(&mut self, id: usize, checksum: i64, mark: RowMark) {
+        let Some(row) = self.table.rows.get(&id).copied().filter(|row| row.matches(checksum)) else { return };
+        let (marker, what) = match mark {
+            RowMark::Sent => return self.finish_row(id, row.content),
+            RowMark::Failed => (Marker::Failed, "marks as failed"),
+            RowMark::Retrying => (Marker::Pending, "marks as retried"),
+        };
+        if self.setup.table.has_failed_marker {
+            self.log.note(Actor::Store, what, Some(id), 0);
+            self.table.mark(id, marker);
+        }
     }
 
     /// Lets the leader read the changed rows of failed copies again, in a table without a marker for failed rows.

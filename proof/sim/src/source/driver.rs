@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use consign_core::event::EventId;
 use consign_core::internal::source::{
-    Action, Answer, CopyFacts, RowKey, SourceLeader, Step, Transfer, Write, Written,
+    Action, Answer, CopyFacts, Handover, RowKey, SourceLeader, Step, Transfer, Write, Written,
 };
 use consign_core::lease::{Claim, ClaimRequest};
 use consign_core::ports::{Claimed, StoreError};
@@ -19,7 +19,6 @@ use consign_core::time::Monotonic;
 use crate::options::{Fault, millis};
 use crate::trace::Actor;
 
-use super::copies::CopyState;
 use super::environment::{Environment, Shared};
 use super::setup::Setup;
 use super::situations::Met;
@@ -136,7 +135,7 @@ impl Driver {
                 .borrow_mut()
                 .log
                 .met
-                .meet_if(is_recorded && progress.open_terms == 0, Met::Resigned);
+                .meet_if(is_recorded && progress.handover == Handover::Clean, Met::Resigned);
         }
         self.set_lease_length(Duration::ZERO).await
     }
@@ -159,8 +158,9 @@ impl Driver {
         let mut step = self.leader.borrow_mut().begin_claim(self.now(), request, token, self.setup.table);
         loop {
             let answer = match step {
-                Step::FollowCopies => {
-                    self.follow_copies(token, None).await.map(|()| Answer::Followed(true))?
+                Step::FollowCopies { uncovers_rows } => {
+                    self.follow_all_copies(token, uncovers_rows).await?;
+                    Answer::Followed { is_done: true }
                 }
                 Step::LoadState => Answer::State(Some(self.run(Environment::load_state).await?)),
                 Step::Record(progress) => {
@@ -168,7 +168,7 @@ impl Driver {
                         self.run(|environment| environment.record_progress(token, progress)).await?;
                     Answer::Recorded(is_recorded.then_some(progress))
                 }
-                Step::ClearReceipts => Answer::ReceiptsCleared(self.clear_receipts(token).await?),
+                Step::ClearReceipts => Answer::ReceiptsCleared { is_done: self.clear_receipts(token).await? },
                 Step::FindHorizon => Answer::Horizon(self.run(|environment| environment.horizon()).await?),
                 Step::Read(read) => {
                     Answer::Page(self.run(|environment| environment.read(token, &read, began)).await?)
@@ -185,7 +185,7 @@ impl Driver {
                 }
                 Step::Transfer(rows, how) => self.transfer(token, &rows, how).await.map(|_| Answer::Done)?,
                 Step::ForgetSkippedRows => {
-                    Answer::SkippedRows(self.run(Environment::forget_overdue_rows).await?)
+                    Answer::SkippedRows { remain: self.run(Environment::forget_overdue_rows).await? }
                 }
                 Step::ClaimRetries => return Ok(None),
                 Step::Finish(claimed) => {
@@ -249,6 +249,7 @@ impl Driver {
             drop(without_claims);
             if let Some(token) = self.token().filter(|_| self.setup.table.keeps_rows) {
                 let ids = rest.iter().map(|settlement| parse_id(settlement.id().as_str())).collect();
+                let _alone = self.following_copies.acquire(&self.environment).await;
                 // A later claim repeats this if it fails.
                 let _ = self.follow_copies(token, Some(&ids)).await;
             }
@@ -336,24 +337,24 @@ impl Driver {
         Ok(false)
     }
 
+    async fn follow_all_copies(&self, token: u128, uncovers_rows: bool) -> Result<()> {
+        let _alone = self.following_copies.acquire(&self.environment).await;
+        self.follow_copies(token, None).await?;
+        if uncovers_rows {
+            self.run(Environment::uncover_changed_rows).await?;
+        }
+        Ok(())
+    }
+
     /// Brings the rows of all copies up to date, or those of the listed ones.
     async fn follow_copies(&self, token: u128, listed: Option<&BTreeSet<usize>>) -> Result<()> {
-        let _alone = self.following_copies.acquire(&self.environment).await;
-        let mut changes = self.run(|environment| environment.changed_copies(listed)).await?;
-        let contents = self.leader.borrow().settled_contents();
-        for change in &mut changes {
-            let content = contents.get(&EventId::stored(&*change.key.id));
-            let content = content.filter(|(_, is_sent)| *is_sent || change.state != CopyState::Sent);
-            change.key.checksum = content.map_or(change.key.checksum, |(checksum, _)| *checksum);
-        }
-        if !changes.is_empty()
-            && let Some(failed) = self.run(|environment| environment.follow(token, &changes)).await?
+        let changed = self.run(|environment| environment.changed_copies(listed)).await?;
+        let updates = self.leader.borrow().follow_copies(changed);
+        if !updates.is_empty()
+            && let Some(failed) = self.run(|environment| environment.follow(token, &updates)).await?
         {
-            self.forget(&changes.into_iter().map(|change| change.key).collect::<Vec<_>>()).await?;
+            self.forget(&updates.into_iter().map(|(_, key)| key).collect::<Vec<_>>()).await?;
             self.skip(&failed).await?;
-        }
-        if listed.is_none() && !self.setup.has_failed_marker {
-            self.run(Environment::uncover_changed_rows).await?;
         }
         Ok(())
     }

@@ -147,7 +147,7 @@ impl Environment {
             // Without a marker for failed rows, the row of a dead letter stays pending.
             let is_covered = copy.is_some_and(|(entry, retry)| {
                 let is_dead_letter = retry.has_failed() && entry.checksum == Some(content.checksum());
-                retry.is_unsent() || is_dead_letter && !self.setup.has_failed_marker
+                retry.is_unsent() || is_dead_letter && !self.setup.table.has_failed_marker
             });
             !is_covered && !self.is_skipped_for_good(*id, content) && !is_blocked(content)
         };

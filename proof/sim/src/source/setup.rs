@@ -19,7 +19,6 @@ const LARGE_BACKLOG: usize = 4_500;
 #[derive(Debug)]
 pub(crate) struct Setup {
     pub(super) table: Table,
-    pub(super) has_failed_marker: bool,
     /// Whether a read can leave out event types.
     pub(super) has_type_column: bool,
     pub(super) settings: RelaySettings,
@@ -63,7 +62,7 @@ impl Setup {
             has_unique_id: true,
             has_schedule: draw.chance(35),
             takes_receipts: !keeps_rows && draw.chance(70),
-            labels_publications: false,
+            ..Table::default()
         };
         let faults_end = millis(if is_long { 100_000 } else { 1_000 + draw.below(5_000) });
         let is_possible = |change: &Change| match change {
@@ -72,8 +71,7 @@ impl Setup {
             Change::Edit | Change::Delete | Change::Reuse => true,
         };
         Self {
-            table,
-            has_failed_marker: keeps_rows && draw.chance(50),
+            table: Table { has_failed_marker: keeps_rows && draw.chance(50), ..table },
             has_type_column: draw.chance(80),
             settings: if is_large { default_settings(order) } else { small_settings(&mut draw, order) },
             leader_lease: millis(if is_long { 10_000 } else { draw.pick(&[1_000, 1_000, 3_000]) }),
@@ -142,7 +140,7 @@ fn small_settings(draw: &mut Seeded, order: Order) -> RelaySettings {
 impl fmt::Display for Setup {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { table, settings, .. } = self;
-        let sent_rows = match (table.keeps_rows, self.has_failed_marker, table.takes_receipts) {
+        let sent_rows = match (table.keeps_rows, table.has_failed_marker, table.takes_receipts) {
             (true, true, _) => "marks sent and failed rows",
             (true, false, _) => "marks sent rows",
             (false, _, true) => "takes receipts",

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use consign_core::internal::source::{
-    Cursor, OrderKey, Page, Progress, Read, Row as ReadRow, RowKey, RowSearch, StoredState,
+    Cursor, Handover, OrderKey, Page, Progress, Read, Row as ReadRow, RowKey, RowSearch, StoredState,
 };
 use consign_core::time::Monotonic;
 
@@ -67,7 +67,7 @@ pub(super) struct SourceTable {
     receipts_written: u64,
     /// The checksums that receipts name.
     receipted: HashSet<i64>,
-    open_terms: u64,
+    handover: Handover,
     /// The end of the latest page.
     cursor: Option<Position>,
 }
@@ -114,9 +114,11 @@ fn order_key(aggregate: usize) -> OrderKey {
 impl Environment {
     pub fn load_state(&mut self) -> StoredState {
         let has_receipts = !self.table.receipts.is_empty();
-        self.log.met.meet_if(has_receipts && self.table.open_terms > 0, WorldMet::ReceiptInherited);
+        self.log
+            .met
+            .meet_if(has_receipts && self.table.handover != Handover::Clean, WorldMet::ReceiptInherited);
         StoredState {
-            open_terms: if self.guards(StoreGuard::PassFlags) { self.table.open_terms } else { 0 },
+            handover: if self.guards(StoreGuard::PassFlags) { self.table.handover } else { Handover::Clean },
             has_receipts,
             has_skipped_rows: !self.table.skipped.is_empty(),
         }
@@ -124,10 +126,10 @@ impl Environment {
 
     pub fn record_progress(&mut self, token: u128, progress: Progress) -> bool {
         let is_leader = self.is_leader(token);
-        if is_leader && progress.open_terms != self.table.open_terms {
-            self.history.open_terms += u64::from(progress.open_terms > self.table.open_terms);
-            self.table.open_terms = progress.open_terms;
-            self.log.note(Actor::Store, "records the open terms", None, progress.open_terms);
+        if is_leader && progress.handover != self.table.handover {
+            self.history.open_terms += u64::from(progress.handover > self.table.handover);
+            self.table.handover = progress.handover;
+            self.log.note(Actor::Store, "records the open terms", None, progress.handover.open_terms());
         }
         is_leader
     }

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::time::Instant;
 
-use consign_core::internal::source::{Answer, Page, Progress, Read, Step, StoredState};
+use consign_core::internal::source::{Answer, Handover, Page, Progress, Read, Step, StoredState};
 use consign_core::lease::ClaimRequest;
 use consign_core::ports::{Claimed, StoreError};
 use consign_failpoint as failpoint;
@@ -33,13 +33,15 @@ impl<D: Backend> SourceOutbox<D> {
         let mut step = self.shared.leader().begin_claim(self.now(), request, leased.token, table);
         loop {
             let answer = match step {
-                Step::FollowCopies => Answer::Followed(leased.follow_all_copies().await?),
+                Step::FollowCopies { uncovers_rows } => {
+                    Answer::Followed { is_done: leased.follow_all_copies(uncovers_rows).await? }
+                }
                 Step::LoadState => Answer::State(leased.load_state().await?),
                 Step::Record(progress) => {
                     Answer::Recorded(leased.record(progress).await?.then_some(progress))
                 }
                 Step::ClearReceipts => {
-                    Answer::ReceiptsCleared(leased.clear_receipts(RECEIPTS_PER_CLAIM).await?)
+                    Answer::ReceiptsCleared { is_done: leased.clear_receipts(RECEIPTS_PER_CLAIM).await? }
                 }
                 Step::FindHorizon => Answer::Horizon(leased.find_horizon().await?),
                 Step::Read(read) => Answer::Page(leased.read_page(read).await?),
@@ -58,7 +60,9 @@ impl<D: Backend> SourceOutbox<D> {
                     self.outbox().shared.bookmark.clear();
                     Answer::Done
                 }
-                Step::ForgetSkippedRows => Answer::SkippedRows(leased.forget_vanished_rows().await?),
+                Step::ForgetSkippedRows => {
+                    Answer::SkippedRows { remain: leased.forget_vanished_rows().await? }
+                }
                 Step::ClaimRetries => return Ok(None),
                 Step::Finish(claimed) => {
                     if !claimed.claims.is_empty() {
@@ -117,7 +121,7 @@ impl Leased {
             });
         }
         Ok(state.adopted.map(|_| StoredState {
-            open_terms: state.open_terms,
+            handover: Handover::from_open_terms(state.open_terms),
             has_receipts: state.receipted > 0,
             has_skipped_rows: state.passed_by > 0,
         }))
@@ -126,7 +130,7 @@ impl Leased {
     /// Returns false if the lease is lost.
     pub(super) async fn record(&self, progress: Progress) -> Result<bool, StoreError> {
         let update = self.bind_leader(self.layout.query(sql::SOURCE_CHANGE, &[]));
-        let update = update.set("open_terms", progress.open_terms).set("met", progress.rows);
+        let update = update.set("open_terms", progress.handover.open_terms()).set("met", progress.rows);
         Ok(self.source.execute(update).await? == 1)
     }
 

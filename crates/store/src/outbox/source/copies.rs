@@ -1,42 +1,33 @@
-//! The copies of source rows in the retry table.
+//! Inserts the events of source rows into the retry table.
 //!
 //! A kept row whose publish fails stays pending, so that the application's own poller could still send it. The retry
-//! table gets a copy, and an entry in `consign_copy` keeps the row out of the leader's reads. The leader then *follows*
-//! the copy: it writes its attempts and its failure to the source row, and once the copy is SENT, one transaction marks
-//! the row and deletes the copy and the entry. Following compares states, so it repairs whatever a crash interrupts.
+//! table gets a *copy*, and an entry in `consign_copy` keeps the row out of the leader's reads. `follow.rs` later
+//! writes the copy's result to the row.
 //!
 //! The *source table* is the application's own outbox, and the *retry table* is an ordinary outbox that takes
 //! its failed events. A row is *kept* if the source table marks sent rows instead of deleting them. In this
 //! file, `layout` describes the source table and `retries` the retry table.
 
-use std::collections::{BTreeMap, VecDeque};
-
-use consign_core::event::{Event, EventId, NewEvent};
+use consign_core::event::{Event, NewEvent};
 use consign_core::internal::DUE_HEADER;
 use consign_core::internal::source::RowKey;
 use consign_core::ports::StoreError;
-use consign_failpoint as failpoint;
-use futures_util::FutureExt;
 use uuid::Uuid;
 
 use super::expression::UNEVALUATED;
-use super::layout::{Layout, ROWS_MAX};
+use super::layout::Layout;
 use super::row::Found;
 use super::state::Intake;
-use super::writes::{LOCKED, Leased, UPDATE_IGNORED, Writer};
-use crate::driver::database::Purpose;
-use crate::driver::session::{Bind, Query, Row, Session, query};
+use crate::driver::session::{Bind, Query, Session, query};
 use crate::driver::unit::UnitError;
 use crate::outbox::append::Appending;
 use crate::outbox::leader_lease::hex;
 use crate::outbox::prepared::Prepared;
-use crate::outbox::rejected_rows::{bisect, check_count, is_rejection};
 use crate::outbox::settling::micros;
 use crate::sql::{self, File};
 use crate::statement::flag::Flag;
 use crate::statement::rendered::Sql;
 use crate::table::append::AppendError;
-use crate::table::diagnostic::fitted;
 
 /// The flags of a read that needs only the ids and checksums of rows, whether they have a copy or not.
 pub(super) const CHECKSUMS_ONLY: [(Flag, bool); 3] =
@@ -54,27 +45,6 @@ pub(super) enum Arrival {
     Replayed,
 }
 
-/// What has become of a copy.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum State {
-    Waiting,
-    /// Dead or discarded.
-    Failed,
-    Sent,
-    /// Deleted by another program. The leader reads the source row again.
-    Gone,
-}
-
-/// A change that one statement can write to many source rows.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct Change {
-    state: State,
-    /// The copy's attempts, and how many of them the source row does not count yet.
-    attempts: i64,
-    new_attempts: i64,
-    error: Option<String>,
-}
-
 /// Renders a statement for the retry table, with these template flags.
 pub(super) fn on_retry_table(
     layout: &Layout,
@@ -88,7 +58,7 @@ pub(super) fn on_retry_table(
 }
 
 /// Returns the rows' event ids as the retry table stores them.
-fn ids<'k>(retries: &Prepared, rows: &'k [RowKey]) -> Vec<Bind<'k>> {
+pub(super) fn ids<'k>(retries: &Prepared, rows: &'k [RowKey]) -> Vec<Bind<'k>> {
     retries.ids.bind_all(rows.iter().map(|row| &*row.id)).collect()
 }
 
@@ -180,199 +150,8 @@ pub(super) async fn insert(
 }
 
 /// Returns the statement that creates or resets the rows' entries in `consign_copy`.
-fn record_entries(layout: &Layout, retries: &Prepared, rows: &[RowKey]) -> Query {
+pub(super) fn record_entries(layout: &Layout, retries: &Prepared, rows: &[RowKey]) -> Query {
     (layout.query(sql::COPY_INSERT, &[]).list("row_keys", row_keys(layout, rows)))
         .list("ids", ids(retries, rows))
         .list("checksums", rows.iter().map(|key| key.checksum))
-}
-
-impl Leased {
-    /// Brings all source rows up to date with their copies. Returns false if more may be left.
-    pub(super) async fn follow_all_copies(&self) -> Result<bool, StoreError> {
-        let mut checked_up_to = self.shared.following_copies.lock().await;
-        let is_done = self.follow_copies(None).await?;
-        if !self.layout.has_flag(Flag::RESETTABLE) {
-            *checked_up_to = self.source.uncover_changed_rows(&self.layout, &checked_up_to).await?;
-        }
-        Ok(is_done)
-    }
-
-    /// Brings the source rows of the copies with these event ids up to date.
-    pub(super) async fn follow_settled_copies(&self, event_ids: &[&str]) -> Result<(), StoreError> {
-        let _alone = self.shared.following_copies.lock().await;
-        self.follow_copies(Some(event_ids)).await.map(drop)
-    }
-
-    async fn follow_copies(&self, event_ids: Option<&[&str]>) -> Result<bool, StoreError> {
-        let layout = &self.layout;
-        let retries = self.source.outbox.prepared().await?;
-        let listed = event_ids.unwrap_or_default().iter().filter_map(|id| layout.key.row_key(id));
-        let limit = event_ids.map_or(ROWS_MAX, <[_]>::len);
-        let select =
-            on_retry_table(layout, &retries, sql::COPY_CHANGED, &[(Flag::LISTED, event_ids.is_some())]);
-        let select = select.list("row_keys", listed).set("limit", limit as u64);
-        let mut changed = self.source.list(select, |row| self.decode_change(&retries, row)).await?;
-        // Only now are the contents known of all settles that the query has seen.
-        let contents = self.shared.leader().settled_contents();
-        for (change, key) in &mut changed {
-            let content = contents.get(&EventId::stored(&*key.id));
-            // Only a confirmed content may mark its row as sent.
-            let content = content.filter(|(_, is_sent)| *is_sent || change.state != State::Sent);
-            key.checksum = content.map_or(key.checksum, |(checksum, _)| *checksum);
-        }
-        let is_done = changed.len() < limit;
-        // Write each group in one transaction. If the database rejects a group, halve it until the row at
-        // fault is alone. Rows that are rejected or locked are skipped: recorded, and tried again later.
-        let mut groups: VecDeque<_> = changed.chunks(ROWS_MAX).map(<[_]>::to_vec).collect();
-        let mut skipped = Vec::new();
-        let mut writer = Writer::new(self);
-        while let Some(group) = groups.pop_front() {
-            let keys: Vec<RowKey> = group.iter().map(|(_, key)| key.clone()).collect();
-            let reason = match writer.write(|leased| leased.follow_group(group.clone())).await {
-                Ok(()) => {
-                    self.forget_skipped(&keys).await?;
-                    continue;
-                }
-                // The lease is lost, so the rest is the next leader's work.
-                Err(_) if !self.is_leader().await? => return Ok(true),
-                Err(error) if is_rejection(&error) && group.len() > 1 => {
-                    bisect(group, &mut groups);
-                    continue;
-                }
-                Err(error) if is_rejection(&error) => error.to_string(),
-                Err(StoreError::Contended(_)) => LOCKED.to_owned(),
-                Err(error) => return self.source.layout.reset_if_stale(Err(error)),
-            };
-            let reason =
-                format!("the row cannot be given the state of its copy in the retry table: {reason}");
-            skipped.extend(keys.into_iter().map(|key| (key, reason.clone())));
-        }
-        self.skip(&skipped).await?;
-        Ok(is_done)
-    }
-
-    /// Decodes a row of `copy_changed.sql`.
-    fn decode_change(&self, retries: &Prepared, row: &Row) -> Result<(Change, RowKey), sqlx::Error> {
-        let key = RowKey {
-            checksum: row.get("checksum")?,
-            tries: row.get::<Option<i64>>("tries")?.unwrap_or(0),
-            ..RowKey::of(retries.ids.read(row, "event_id")?)
-        };
-        let state = match row.get::<i64>("state")? {
-            0 => State::Waiting,
-            1 => State::Failed,
-            2 => State::Sent,
-            _ => State::Gone,
-        };
-        let mut change = Change { state, attempts: 0, new_attempts: 0, error: None };
-        if matches!(state, State::Waiting | State::Failed) {
-            change.attempts = row.get("attempts")?;
-            // A requeue starts the copy's count again.
-            change.new_attempts = (change.attempts - row.get::<i64>("known_attempts")?).max(0);
-            let column = self.layout.table.last_error.as_ref().map(|name| &self.layout.columns[name]);
-            let error = row.get::<Option<String>>("last_error")?;
-            change.error = error.zip(column).map(|(error, column)| fitted(&error, column));
-        }
-        Ok((change, key))
-    }
-
-    /// Updates source rows and their entries in one transaction. Fails if this relay is no longer the leader.
-    async fn follow_group(self, group: Vec<(Change, RowKey)>) -> Result<(), StoreError> {
-        let mut changes = BTreeMap::<Change, Vec<RowKey>>::new();
-        for (change, key) in group {
-            changes.entry(change).or_default().push(key);
-        }
-        let this = self.clone();
-        let outbox = &self.source.outbox;
-        let retries = outbox.prepared().await?;
-        let following = outbox.store().transact(Purpose::Settle, move |session| {
-            async move {
-                for (change, rows) in &changes {
-                    this.update_rows(session, &retries, change, rows).await?;
-                    this.update_copies(session, &retries, change, rows).await?;
-                }
-                // The fence is a query of its own here, because a paused leader must keep no lock on the lease.
-                check_count("the check of the lease", this.is_leader_in(session).await?.into(), 1)?;
-                failpoint::pass("copy.after_update_before_commit");
-                Ok(())
-            }
-            .boxed()
-        });
-        outbox.reset_if_stale(following.await)
-    }
-
-    /// Writes a change to the source rows. One that was deleted or rewritten meanwhile is left alone.
-    async fn update_rows(
-        &self,
-        session: &mut Session<'_>,
-        retries: &Prepared,
-        change: &Change,
-        rows: &[RowKey],
-    ) -> Result<(), UnitError> {
-        let layout = &self.layout;
-        let (mark, assignments) = match change.state {
-            State::Sent => (Flag::SENT, "set_sent"),
-            State::Failed => (Flag::FAILED, "set_failed"),
-            State::Waiting => (Flag::RETRYING, "set_retrying"),
-            State::Gone => return Ok(()),
-        };
-        if !layout.has_assignments(assignments) {
-            return Ok(());
-        }
-        let rows = layout.unchanged(session, rows).await?;
-        if rows.is_empty() {
-            return Ok(());
-        }
-        let update =
-            layout.list_query(sql::SOURCE_MARK, &rows, &[(mark, true)]).set("attempts", change.new_attempts);
-        let updated = update.set("error", Bind::lossy(&change.error)).execute(session).await?;
-        // A trigger may have changed a column that an expression reads, such as `updated_at`, and that is no edit. If the
-        // UPDATE has matched every row, it has locked them all, so nothing else can have changed them.
-        let holds_all_rows = layout.has_unique_id && updated == rows.len() as u64;
-        if change.state != State::Sent && layout.table.has_expressions() && holds_all_rows {
-            let found = layout.select(session, &rows, &CHECKSUMS_ONLY).await?;
-            let rows: Vec<RowKey> = found.into_iter().map(|row| row.key).collect();
-            record_entries(layout, retries, &rows).execute(session).await?;
-        }
-        Ok(())
-    }
-
-    /// Records in `consign_copy` that the change was written, or removes a finished copy and its entry. Fails
-    /// if a source row that should have left the pending state has not.
-    async fn update_copies(
-        &self,
-        session: &mut Session<'_>,
-        retries: &Prepared,
-        change: &Change,
-        rows: &[RowKey],
-    ) -> Result<(), UnitError> {
-        let layout = &self.layout;
-        let file = match change.state {
-            State::Waiting | State::Failed => sql::COPY_CHANGE,
-            State::Sent | State::Gone => sql::COPY_DELETE,
-        };
-        (layout.query(file, &[]).list("row_keys", row_keys(layout, rows)))
-            .set("failed", change.state == State::Failed)
-            .set("attempts", change.attempts)
-            .execute(session)
-            .await?;
-        if change.state == State::Sent {
-            let delete = on_retry_table(layout, retries, sql::COPY_REMOVE, &[(Flag::SENT, true)]);
-            let deleted = delete.list("ids", ids(retries, rows)).execute(session).await?;
-            check_count("deleting the sent copies", deleted, rows.len())?;
-        }
-        // A row that is still pending would now be published again. `resettable` means that the table has a
-        // marker for failed rows. The read finds only pending rows, and `size_only` leaves their payloads out.
-        let must_end_pending =
-            change.state == State::Sent || change.state == State::Failed && layout.has_flag(Flag::RESETTABLE);
-        if must_end_pending
-            && !layout
-                .fetch_with_flags(session, rows, &[(Flag::SIZE_ONLY, true), UNEVALUATED])
-                .await?
-                .is_empty()
-        {
-            return Err(StoreError::Mismatch(UPDATE_IGNORED.into()).into());
-        }
-        Ok(())
-    }
 }

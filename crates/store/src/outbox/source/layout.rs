@@ -157,6 +157,11 @@ impl Layout {
         self.names.fragment(fragment).is_some_and(|text| !text.is_empty())
     }
 
+    /// Returns whether a row is marked as failed when its event becomes a dead letter.
+    pub(super) fn has_failed_marker(&self) -> bool {
+        self.has_flag(Flag::RESETTABLE)
+    }
+
     pub(super) fn sequence(&self) -> Sequence {
         match &self.table.sequence {
             None => Sequence::Absent,
@@ -174,6 +179,7 @@ impl Layout {
                 sequence => sequence,
             },
             keeps_rows: self.table.keeps_rows(),
+            has_failed_marker: self.has_failed_marker(),
             has_unique_id: self.has_unique_id,
             has_schedule: self.table.has_due_times(),
             takes_receipts: self.dialect.receipts && !self.table.keeps_rows(),

@@ -1,0 +1,91 @@
+//! Decides whether a claim gets its events from the source table or from the retry table.
+//!
+//! The two tables take turns while both have events. An empty retry table is polled less and less often.
+
+use std::time::Duration;
+
+use crate::ports::Claimed;
+use crate::relay::Order;
+use crate::time::Monotonic;
+
+use super::step::Step;
+
+/// The interval between claims from the retry table doubles within these bounds while they find nothing.
+const RETRY_POLL_MIN: Duration = Duration::from_millis(10);
+const RETRY_POLL_MAX: Duration = Duration::from_secs(1);
+/// In ordered mode, later events wait for those of the retry table.
+const ORDERED_RETRY_POLL_MAX: Duration = Duration::from_millis(50);
+
+/// The result of a claim after which the engine claims again at once.
+pub(super) fn claim_again() -> Claimed {
+    Claimed { more: true, deferred: 1, ..Claimed::default() }
+}
+
+/// The result of a claim that has to wait for the engine's settles, which then do not linger.
+pub(super) fn await_settles() -> Claimed {
+    Claimed { more: true, ..Claimed::default() }
+}
+
+/// The table with which the next claim begins.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+enum Turn {
+    #[default]
+    SourceTable,
+    /// Set if the retry table was due, but the source table had events.
+    RetryTable,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Turns {
+    next: Turn,
+    next_retry_poll: Monotonic,
+    retry_poll_interval: Duration,
+    /// The source table's result, without events, in the claim that went on to the retry table.
+    source_result: Claimed,
+}
+
+impl Turns {
+    /// Returns true, once, if the claim that begins goes to the retry table without reading the source table.
+    pub(super) fn take_retry_turn(&mut self) -> bool {
+        let is_retry_turn = self.next == Turn::RetryTable;
+        if is_retry_turn {
+            self.next = Turn::SourceTable;
+            self.source_result = claim_again();
+        }
+        is_retry_turn
+    }
+
+    /// Ends the source table's part of a claim. If the retry table is due, it gets this claim or the next one.
+    pub(super) fn end_source_turn(&mut self, now: Monotonic, claimed: Claimed) -> Step {
+        let is_due = now >= self.next_retry_poll;
+        if is_due && claimed.claims.is_empty() {
+            self.source_result = claimed;
+            return Step::ClaimRetries;
+        }
+        self.next = if is_due { Turn::RetryTable } else { Turn::SourceTable };
+        Step::Finish(claimed)
+    }
+
+    /// Schedules the next claim from the retry table, and adds the source table's result to `claimed`.
+    pub(super) fn end_retry_turn(&mut self, now: Monotonic, order: Order, claimed: &mut Claimed) {
+        let longest = match order {
+            Order::Competing => RETRY_POLL_MAX,
+            Order::PerAggregate { .. } => ORDERED_RETRY_POLL_MAX,
+        };
+        let is_busy = claimed.claims.len() + claimed.malformed.len() + claimed.deferred > 0;
+        self.retry_poll_interval = if is_busy {
+            Duration::ZERO
+        } else {
+            (2 * self.retry_poll_interval).clamp(RETRY_POLL_MIN, longest)
+        };
+        self.next_retry_poll = now.plus(self.retry_poll_interval);
+        claimed.more |= self.source_result.more;
+        claimed.deferred += self.source_result.deferred;
+    }
+
+    /// Makes the retry table due at once, because the leader has written to it.
+    pub(super) fn expect_retries(&mut self) {
+        self.next_retry_poll = Monotonic::default();
+        self.retry_poll_interval = Duration::ZERO;
+    }
+}
