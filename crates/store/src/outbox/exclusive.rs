@@ -188,12 +188,12 @@ impl<D: Backend> ExclusiveOutbox<D> {
 
     /// Makes [`hold`](Self::hold) release the outbox, to yield to a relay with a route that this one lacks.
     pub fn stand_by(&self, standing_by: bool) {
-        self.leadership.stand_by(standing_by);
+        self.leadership.set_lacks_route(standing_by);
     }
 
     /// Renews the leader lease, or rejoins after [`release`](Self::release). Call it several times per lease.
     pub async fn hold(&self) -> Result<(), StoreError> {
-        if self.leadership.is_standing_by() { self.release().await } else { self.leadership.renew().await }
+        if self.leadership.is_yielding() { self.release().await } else { self.leadership.renew().await }
     }
 
     /// Stops taking rows, waits until the current ones are settled, and hands the outbox to the next relay.
@@ -248,7 +248,7 @@ impl<D: Backend> ExclusiveOutbox<D> {
 
 /// Returns whether this relay is the outbox's leader, and is not about to resign.
 pub fn is_leader<D: Backend>(outbox: &ExclusiveOutbox<D>) -> bool {
-    outbox.leadership.token().is_some() && !outbox.leadership.is_standing_by()
+    outbox.leadership.token().is_some() && !outbox.leadership.is_yielding()
 }
 
 /// Makes the leader finish its events and resign. It tries to become the leader again after `duration`.

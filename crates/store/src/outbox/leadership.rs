@@ -1,9 +1,18 @@
 //! One relay's part in the election of an outbox's leader, in exclusive mode and for a source table.
 //!
-//! The leader holds the *leader lease*, a row in the database (`leader_lease.rs`). The other relays are standbys, and
-//! try to acquire the lease whenever they claim.
+//! Only the leader publishes. It holds the *leader lease*, a row in the database with an expiry and a random token
+//! (`leader_lease.rs`). The other relays are standbys. They try to acquire the lease at each *claim*, that is,
+//! whenever they ask for events to publish.
+//!
+//! ```text
+//! standby ──acquire──► leader ──drain──► draining ──resign──► resigned ──renew──► standby
+//!                        └── the lease expires, unless `renew` extends it ──► standby
+//! ```
+//!
+//! A background task calls `renew` several times per lease. It calls `drain` and `resign` instead at shutdown, and
+//! while this relay *yields* to one that is better suited.
 
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -17,47 +26,71 @@ use super::Outbox;
 use super::leader_lease::{LeaderLease, Lease, hex};
 use crate::driver::database::Purpose;
 use crate::driver::session::Session;
-use crate::driver::unit::Pending;
+use crate::driver::unit::{Pending, UnitError};
 
-/// How often a resigning leader checks whether its rows are settled.
-const RESIGN_POLL_INTERVAL: Duration = Duration::from_millis(50);
+/// How often a draining leader checks whether the results of its publishes are written.
+const DRAIN_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 #[derive(Debug)]
 pub(super) struct Leadership {
     outbox: Outbox,
+    /// This relay's name, which the lease shows to operators.
     pub(super) relay: String,
-    /// The length of the leader lease.
-    length: Duration,
+    lease_length: Duration,
     /// The zero of the clock that `now` reads.
     origin: Instant,
-    /// This relay's view of the leader lease, and the rows of the outbox that it has read and not yet settled.
+    /// This relay's view of the leader lease, and the rows of the outbox that it is publishing.
     leader: Mutex<Leader>,
-    /// Whether the relay is resigning or has resigned. It is locked for the whole of each claim, so that no claim is
-    /// running once the leader starts to resign.
-    is_leaving: tokio::sync::Mutex<bool>,
-    /// Whether this relay yields to one that has a route which this one lacks.
-    is_standing_by: AtomicBool,
-    /// Until when this relay yields to one that leads fewer outboxes.
-    yields_until: Mutex<Monotonic>,
+    /// Locked for the whole of each claim, so that no claim is running once the leader starts to drain.
+    claims: tokio::sync::Mutex<Claims>,
+    yielding: Mutex<Yielding>,
 }
 
-/// The right to claim. Only one exists at a time.
+/// Whether this relay may claim.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Claims {
+    /// The relay is the leader or a standby. `renew` sets this.
+    Allowed,
+    /// The relay is draining or has resigned. `drain` sets this.
+    Stopped,
+}
+
+/// The reasons for which this relay leaves the lease to other relays.
+#[derive(Debug, Default)]
+struct Yielding {
+    /// Another relay has a route that this one lacks.
+    lacks_route: bool,
+    /// Until then, a relay that leads fewer outboxes can take this one over.
+    rebalances_until: Monotonic,
+}
+
+/// A leader's write to its own lease.
+#[derive(Clone, Copy)]
+enum LeaseChange {
+    /// Start the lease's full length again.
+    Extend,
+    /// End the lease and remove the token, which tells the next leader that this one resigned cleanly.
+    Release,
+    /// End the lease but leave the token, as a crash would.
+    Expire,
+}
+
+/// While a turn exists, no other task of this relay can claim or start to drain.
 pub(super) struct Turn<'l> {
-    is_leaving: tokio::sync::MutexGuard<'l, bool>,
+    claims: tokio::sync::MutexGuard<'l, Claims>,
 }
 
 impl Leadership {
     /// Creates a standby. No relay holds more than `held_max` rows in memory.
-    pub(super) fn new(outbox: Outbox, relay: String, length: Duration, held_max: usize) -> Self {
+    pub(super) fn new(outbox: Outbox, relay: String, lease_length: Duration, held_max: usize) -> Self {
         Self {
             outbox,
             relay,
-            length,
+            lease_length,
             origin: Instant::now(),
             leader: Leader::new(held_max).into(),
-            is_leaving: false.into(),
-            is_standing_by: false.into(),
-            yields_until: Mutex::default(),
+            claims: Claims::Allowed.into(),
+            yielding: Mutex::default(),
         }
     }
 
@@ -74,23 +107,25 @@ impl Leadership {
         self.leader().token(self.now())
     }
 
-    /// Waits until no other claim is running. Returns `None` if the relay is resigning or has resigned.
+    /// Waits until no other claim is running. Returns `None` if the relay is draining or has resigned.
     pub(super) async fn turn(&self) -> Option<Turn<'_>> {
-        Some(self.exclude_claims().await).filter(|turn| !*turn.is_leaving)
+        let turn = self.exclude_claims().await;
+        (*turn.claims == Claims::Allowed).then_some(turn)
     }
 
     /// Waits until no claim is running, and keeps further ones from starting.
     pub(super) async fn exclude_claims(&self) -> Turn<'_> {
-        Turn { is_leaving: self.is_leaving.lock().await }
+        Turn { claims: self.claims.lock().await }
     }
 
-    /// Returns the row of the leader lease. Fails if the database has no table for it.
+    /// Returns the handle that reads and writes the lease's row. Fails if the database has no table for that row.
     pub(super) async fn lease(&self) -> Result<LeaderLease, StoreError> {
         let lease = self.outbox.prepared().await?.leader_lease.clone().ok_or_else(|| {
             StoreError::Schema(
                 "exclusive mode needs a database server with the table consign_partition: run `consign migrate`".into(),
             )
         });
+        // The error clears the cached schema, so that the next call notices a migration.
         self.outbox.reset_if_stale(lease)
     }
 
@@ -99,66 +134,58 @@ impl Leadership {
         if let Some(token) = self.token() {
             return Ok(Some(token));
         }
-        // The previous leader's rows may lie before the bookmark from this relay's earlier term.
+        // Claims resume their scan at a bookmark. Another leader may have left rows before this relay's old one.
         self.outbox.shared.bookmark.clear();
-        let lease = self.lease().await?;
+        let row = self.lease().await?;
         let this = Arc::clone(self);
-        let acquiring = self.write_lease(move |session| {
-            async move {
-                let known = lease.lease(session).await?;
-                let token = Uuid::new_v4().as_u128();
-                let asked = this.now();
-                if !known.live
-                    && lease.change(session, &known, Some((&this.relay, token)), this.length).await?
-                {
-                    // A token that is still in the row means that the previous leader did not resign.
-                    this.leader().begin(token, asked.plus(this.length), known.token.is_some());
-                    tracing::info!(
-                        table = %this.outbox.mapping().table(),
-                        relay = this.relay,
-                        expired = known.relay,
-                        "this relay is now the leader of the outbox"
-                    );
-                }
-                Ok(())
-            }
-            .boxed()
-        });
-        acquiring.await.map(|()| self.token())
+        self.write_lease(move |session| async move { this.take_if_free(session, &row).await }.boxed())
+            .await?;
+        Ok(self.token())
     }
 
-    pub(super) fn is_standing_by(&self) -> bool {
-        self.is_standing_by.load(Ordering::Relaxed)
-            || self.now() < *self.yields_until.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    /// Resigns at the next renewal, and leaves the lease to other relays for `duration` from now.
-    pub(super) fn yield_for(&self, duration: Duration) {
-        *self.yields_until.lock().unwrap_or_else(PoisonError::into_inner) = self.now().plus(duration);
-        self.outbox.shared.empty_claims.store(0, Ordering::Relaxed);
-    }
-
-    pub(super) fn stand_by(&self, standing_by: bool) {
-        self.is_standing_by.store(standing_by, Ordering::Relaxed);
-        // End the idle state, in which the relay would hand its lease over late.
-        self.outbox.shared.empty_claims.store(0, Ordering::Relaxed);
-    }
-
-    /// Renews the leader lease, and lets the relay claim again if it had resigned.
-    pub(super) async fn renew(&self) -> Result<(), StoreError> {
-        // If a claim holds the lock, a later call clears the flag.
-        if let Ok(mut is_leaving) = self.is_leaving.try_lock() {
-            *is_leaving = false;
+    async fn take_if_free(&self, session: &mut Session<'_>, row: &LeaderLease) -> Result<(), UnitError> {
+        let previous = row.lease(session).await?;
+        if previous.live {
+            return Ok(());
         }
-        self.set_expiry(self.length, true).await
+        let token = Uuid::new_v4().as_u128();
+        let requested_at = self.now();
+        // This is a compare-and-set, so only one of several standbys wins.
+        let has_won = row.change(session, &previous, Some((&self.relay, token)), self.lease_length).await?;
+        if has_won {
+            // A leader that resigns cleanly removes its token.
+            let follows_crash = previous.token.is_some();
+            self.leader().begin(token, requested_at.plus(self.lease_length), follows_crash);
+            tracing::info!(
+                table = %self.outbox.mapping().table(),
+                relay = self.relay,
+                expired = previous.relay,
+                "this relay is now the leader of the outbox"
+            );
+        }
+        Ok(())
     }
 
-    /// Stops claims, and keeps the lease until the outbox's rows are settled and `holds_other_rows` is false.
-    pub(super) async fn drain(&self, holds_other_rows: impl Fn(Monotonic) -> bool) -> Result<(), StoreError> {
-        *self.is_leaving.lock().await = true;
-        while self.token().is_some() && (holds_other_rows(self.now()) || !self.leader().is_idle()) {
-            self.set_expiry(self.length, true).await?;
-            tokio::time::sleep(RESIGN_POLL_INTERVAL).await;
+    /// Extends the lease of a leader, and makes a relay that has resigned a standby again.
+    pub(super) async fn renew(&self) -> Result<(), StoreError> {
+        // A slow claim must not delay the renewal. If a claim holds the lock, a later call does this.
+        if let Ok(mut claims) = self.claims.try_lock() {
+            *claims = Claims::Allowed;
+        }
+        self.change_lease(LeaseChange::Extend).await
+    }
+
+    /// Stops claims, and keeps the lease until this relay has finished the rows that it is publishing. The rows of a
+    /// source table are tracked elsewhere, so `holds_source_rows` reports on those.
+    pub(super) async fn drain(
+        &self,
+        holds_source_rows: impl Fn(Monotonic) -> bool,
+    ) -> Result<(), StoreError> {
+        *self.claims.lock().await = Claims::Stopped;
+        while self.token().is_some() && (holds_source_rows(self.now()) || !self.leader().is_idle()) {
+            self.change_lease(LeaseChange::Extend).await?;
+            tokio::time::sleep(DRAIN_POLL_INTERVAL).await;
+            // Forget the rows whose time to publish has run out, so that the wait ends.
             self.leader().sweep(self.now());
         }
         Ok(())
@@ -166,31 +193,35 @@ impl Leadership {
 
     /// Gives up the lease after [`Self::drain`].
     pub(super) async fn resign(&self) -> Result<(), StoreError> {
-        // If rows of a crashed predecessor remain, end the lease as if this relay had crashed too. The next
-        // leader then flags those rows as possible duplicates.
-        let is_unfinished = self.leader().fetch_mode(self.now()) == FetchMode::Inherit;
-        self.set_expiry(Duration::ZERO, is_unfinished).await
+        // A leader *inherits* the rows that a crashed predecessor may have published. If some are left, the next
+        // leader must see a crash too, so that it flags those rows as possible duplicates.
+        let has_inherited_rows = self.leader().fetch_mode(self.now()) == FetchMode::Inherit;
+        self.change_lease(if has_inherited_rows { LeaseChange::Expire } else { LeaseChange::Release }).await
     }
 
-    /// Makes the leader lease end `length` from now. Does nothing on a standby. Without `keeps_token`, the
-    /// relay's name and token are removed, which tells the next leader that this one resigned cleanly.
-    async fn set_expiry(&self, length: Duration, keeps_token: bool) -> Result<(), StoreError> {
+    /// Changes the lease in the database, and then in memory. Does nothing on a standby.
+    async fn change_lease(&self, change: LeaseChange) -> Result<(), StoreError> {
         let Some(token) = self.token() else { return Ok(()) };
-        let lease = self.lease().await?;
-        let relay = self.relay.clone();
-        let asked = self.now();
-        let known = Lease { relay: None, token: Some(hex(token)), live: true };
+        let (holder, time_left) = match change {
+            LeaseChange::Extend => (Some(self.relay.clone()), self.lease_length),
+            LeaseChange::Expire => (Some(self.relay.clone()), Duration::ZERO),
+            LeaseChange::Release => (None, Duration::ZERO),
+        };
+        let row = self.lease().await?;
+        // The write succeeds only if the lease is live and has this token. The relay's name is not compared.
+        let expected = Lease { relay: None, token: Some(hex(token)), live: true };
+        // Count from before the request, so that the lease ends here no later than in the database.
+        let requested_at = self.now();
         let changing = self.write_lease(move |session| {
             async move {
-                let to = keeps_token.then_some((relay.as_str(), token));
-                lease.change(session, &known, to, length).await
+                let holder = holder.as_deref().map(|relay| (relay, token));
+                row.change(session, &expected, holder, time_left).await
             }
             .boxed()
         });
-        // Count from before the request, so that the lease ends here no later than in the database. If the
-        // row did not match, the lease is already lost.
-        let until = if changing.await? { asked.plus(length) } else { asked };
-        self.leader().renew(token, until);
+        let was_still_leader = changing.await?;
+        let expiry = if was_still_leader { requested_at.plus(time_left) } else { requested_at };
+        self.leader().renew(token, expiry);
         Ok(())
     }
 
@@ -201,8 +232,34 @@ impl Leadership {
         W: for<'s, 'c> FnOnce(&'s mut Session<'c>) -> Pending<'s, T> + Send + 'static,
     {
         let store = self.outbox.store();
-        store
-            .transact(if store.dialect().autocommits { Purpose::Autocommit } else { Purpose::General }, unit)
-            .await
+        let purpose = if store.dialect().autocommits { Purpose::Autocommit } else { Purpose::General };
+        store.transact(purpose, unit).await
+    }
+
+    /// Returns whether this relay should resign instead of renewing the lease.
+    pub(super) fn is_yielding(&self) -> bool {
+        let yielding = self.yielding();
+        yielding.lacks_route || self.now() < yielding.rebalances_until
+    }
+
+    /// Yields for `duration` from now, to spread the outboxes evenly over the relays.
+    pub(super) fn yield_for(&self, duration: Duration) {
+        self.yielding().rebalances_until = self.now().plus(duration);
+        self.end_idle_state();
+    }
+
+    /// Starts or stops yielding to a relay that has a route which this one lacks.
+    pub(super) fn set_lacks_route(&self, lacks_route: bool) {
+        self.yielding().lacks_route = lacks_route;
+        self.end_idle_state();
+    }
+
+    fn yielding(&self) -> MutexGuard<'_, Yielding> {
+        self.yielding.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// A relay counts as idle after several empty claims, and would then hand its lease over late.
+    fn end_idle_state(&self) {
+        self.outbox.shared.empty_claims.store(0, Ordering::Relaxed);
     }
 }

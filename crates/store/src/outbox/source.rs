@@ -5,11 +5,11 @@
 //! that were sent, and passes those that fail to the retry table. `consign_core`'s [`SourceLeader`] makes the decisions,
 //! and this module runs its statements.
 //!
-//! - The table: `table` has its settings, and `layout` its statements, built from `columns`, `key`, `expression`
-//!   and `fragments`.
-//! - The leader: `claim` runs the steps of a claim, `page` and `blockers` its queries, `row` decodes, and `writes`
-//!   writes. `copies` copies rows to the retry table, `copy_facts` looks up the rows of copies, and `follow`
-//!   updates those rows.
+//! - The table: `table` has its settings, and `layout` its definition, built from `columns`, `indexes`, `key`,
+//!   `expression`, `fragments` and `flags`. `statements` renders its SQL.
+//! - The leader: `claim` runs the steps of a claim. `reads`, `page`, `blockers` and `lookup` read rows, `row` decodes
+//!   them, and `writes` writes them. `progress` stores the state for the next leader.
+//! - The retry table: `copies` copies rows to it, `copy_facts` looks up the rows of copies, and `follow` updates them.
 //! - Operators: `state` has the table's state, `kept` serves their queries, and `trace` explains single rows.
 //!   `survey` serves `consign init`, `latest` serves `consign preview`, and `listing` serves `consign sql`. `sample`
 //!   reads the rows that `init` and `doctor` compare with the settings.
@@ -21,18 +21,24 @@ mod copies;
 pub(crate) mod copy_facts;
 mod expression;
 pub(crate) mod filter;
+mod flags;
 mod follow;
 mod fragments;
+mod indexes;
 pub(super) mod kept;
 mod key;
 pub(crate) mod latest;
 mod layout;
 pub(crate) mod listing;
+mod lookup;
 mod page;
+mod progress;
+mod reads;
 mod row;
 pub(crate) mod sample;
 mod sent_index;
 pub(crate) mod state;
+mod statements;
 pub(crate) mod survey;
 mod table;
 pub(crate) mod trace;
@@ -44,8 +50,7 @@ use std::time::Duration;
 
 use consign_core::finding::counted;
 use consign_core::internal::source::{Action, ForeignMarks, SourceLeader};
-use consign_core::lease::ClaimRequest;
-use consign_core::ports::{Claimed, StoreError};
+use consign_core::ports::StoreError;
 use consign_core::problem::{Problem, ProblemKind};
 use consign_core::relay::{DeadHead, Order};
 use consign_core::settle::{SettleBatch, Settled};
@@ -212,15 +217,6 @@ impl<D: Backend> SourceOutbox<D> {
         self.source.adopt_if_safe(&layout).await.map(drop)
     }
 
-    /// Returns events of one table if this relay is the leader. The tables take turns while both have events.
-    pub async fn claim(&self, request: ClaimRequest) -> Result<Claimed, StoreError> {
-        // After any error, the table's columns may have changed.
-        match self.claim_source(&request).await.inspect_err(|_| self.source.layout.clear())? {
-            Some(claimed) => Ok(claimed),
-            None => self.claim_retries(request).await,
-        }
-    }
-
     /// Records the results of publishes. Unlike an ordinary settle, it may commit several times.
     pub async fn settle(&self, batch: &SettleBatch) -> Result<Vec<Settled>, StoreError> {
         let mut settling = self.shared.leader().begin_settle(batch, self.leadership.token());
@@ -271,12 +267,12 @@ impl<D: Backend> SourceOutbox<D> {
 
     /// See [`ExclusiveOutbox::stand_by`].
     pub fn stand_by(&self, standing_by: bool) {
-        self.leadership.stand_by(standing_by);
+        self.leadership.set_lacks_route(standing_by);
     }
 
     /// See [`ExclusiveOutbox::hold`].
     pub async fn hold(&self) -> Result<(), StoreError> {
-        if self.leadership.is_standing_by() { self.release().await } else { self.leadership.renew().await }
+        if self.leadership.is_yielding() { self.release().await } else { self.leadership.renew().await }
     }
 
     /// See [`ExclusiveOutbox::release`]. Receipts are left to the next leader.

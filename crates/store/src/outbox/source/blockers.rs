@@ -60,7 +60,7 @@ impl Leased {
     ) -> Result<Vec<(Arc<str>, OrderKey)>, StoreError> {
         let layout = &self.layout;
         let flags = [
-            (Flag::BOUNDED, search.up_to.sequence.is_some() || !layout.reads_sequence),
+            (Flag::BOUNDED, search.up_to.sequence.is_some() || !layout.has_flag(Flag::SEQUENCE)),
             (Flag::EXCLUDING, !search.excluded_ids.is_empty()),
         ];
         let select = layout.bind_cursor(layout.query(sql::SOURCE_BLOCKERS, &flags), &search.up_to);

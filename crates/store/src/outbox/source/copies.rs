@@ -103,7 +103,7 @@ pub(super) async fn insert(
     // aggregate.
     let replaced: Vec<RowKey> = keys.iter().filter(|key| key.has_dead_copy).cloned().collect();
     let mut sequence_numbers = Vec::new();
-    if layout.reading.is_ordered {
+    if layout.options.is_ordered {
         sequence_numbers = statement(sql::COPY_SEQUENCE, &[])
             .list("ids", ids(retries, &replaced))
             .fetch_all(session)

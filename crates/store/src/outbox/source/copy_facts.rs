@@ -12,8 +12,9 @@ use consign_core::ports::StoreError;
 use futures_util::FutureExt;
 
 use super::copies::{CHECKSUMS_ONLY, on_retry_table, row_keys};
-use super::layout::{Layout, ROWS_MAX};
+use super::layout::Layout;
 use super::state::Intake;
+use super::statements::ROWS_MAX;
 use crate::driver::failure::is_missing;
 use crate::driver::session::{Row, query};
 use crate::outbox::settling::count;

@@ -15,7 +15,7 @@ use futures_util::FutureExt;
 
 use super::copies::{CHECKSUMS_ONLY, ids, on_retry_table, record_entries, row_keys};
 use super::expression::UNEVALUATED;
-use super::layout::ROWS_MAX;
+use super::statements::ROWS_MAX;
 use super::writes::{LOCKED, Leased, UPDATE_IGNORED, Writer};
 use crate::driver::database::Purpose;
 use crate::driver::session::{Bind, Row, Session};

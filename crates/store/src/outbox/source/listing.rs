@@ -86,17 +86,16 @@ fn usual_flags(layout: &Layout, file: File, options: &[&str]) -> Option<Vec<(Fla
         sql::SOURCE_DELETE => {
             // See `@source_checksum`.
             let has_uuids = layout.has_flag(Flag::ID_UUID) || layout.has_flag(Flag::ID_BYTES);
-            let checked =
-                layout.has_flag(Flag::SQL_CHECKSUM) && (layout.has_flag(Flag::MARKED) || !has_uuids);
+            let checked = layout.dialect.computes_checksums && (layout.has_flag(Flag::MARKED) || !has_uuids);
             (!keeps_rows).then(|| vec![listed, (Flag::CHECKED, checked), (Flag::FENCED, true)])
         }
         sql::SOURCE_ROW_STATES => keeps_rows.then(|| vec![listed]),
-        sql::SOURCE_BLOCKERS => layout.reading.is_ordered.then(|| vec![(Flag::BOUNDED, true)]),
+        sql::SOURCE_BLOCKERS => layout.options.is_ordered.then(|| vec![(Flag::BOUNDED, true)]),
         sql::SOURCE_WAITING => {
-            (keeps_rows && layout.reading.is_ordered).then(|| vec![(Flag::STATUS_NEW, true)])
+            (keeps_rows && layout.options.is_ordered).then(|| vec![(Flag::STATUS_NEW, true)])
         }
         sql::SOURCE_SENT_NEWEST | sql::SOURCE_SENT_RANGE | sql::SOURCE_SENT_RANGE_COUNT => {
-            (keeps_rows && layout.position.is_some()).then(|| vec![(Flag::AFTER, true)])
+            (keeps_rows && layout.verification_column.is_some()).then(|| vec![(Flag::AFTER, true)])
         }
         sql::SOURCE_HORIZON => (layout.sequence() == Sequence::Serial).then(Vec::new),
         _ => Some(Vec::new()),

@@ -15,6 +15,7 @@ use super::table::{SourceTable, TypeSource, header_setting};
 use crate::driver::session::Row;
 use crate::outbox::row::StoredRow;
 use crate::outbox::settling::count;
+use crate::statement::flag::Flag;
 use crate::table::mapping::Identifier;
 
 /// The length at which `@source_text` cuts a value.
@@ -110,7 +111,7 @@ impl Layout {
     pub(super) fn decode_row(&self, row: &Row) -> Result<Found, sqlx::Error> {
         let optional =
             |column, is_read: bool| if is_read { row.get::<Option<i64>>(column) } else { Ok(None) };
-        let bytes_max = self.reading.payload_bytes_max;
+        let bytes_max = self.options.payload_bytes_max;
         let event_id = self.key.read_id(row)?;
         let id = event_id.as_str().into();
         let payload = row.get::<Option<Vec<u8>>>("payload")?;
@@ -118,12 +119,12 @@ impl Layout {
         let read_bytes = payload.as_ref().map_or(0, Vec::len);
         let size = measured.unwrap_or(read_bytes as u64);
         let texts: Vec<Option<Vec<u8>>> =
-            (0..self.fields.len()).map(|place| row.get(place)).collect::<Result<_, _>>()?;
+            (0..self.text_fields.len()).map(|place| row.get(place)).collect::<Result<_, _>>()?;
         let checksum = match row.get("checksum")? {
             Some(checksum) => checksum,
             None => self.checksum_of(row, &texts, payload.as_deref(), size)?,
         };
-        let aggregate = if self.reading.is_ordered { row.get::<Option<Vec<u8>>>("order_key")? } else { None };
+        let aggregate = if self.options.is_ordered { row.get::<Option<Vec<u8>>>("order_key")? } else { None };
         let has_created_at = self.table.created_at.is_some();
         let stored = if size > bytes_max {
             StoredRow::too_long(event_id, size, bytes_max)
@@ -146,13 +147,13 @@ impl Layout {
             tries: row.get::<Option<i64>>("tries")?.unwrap_or(0),
             bytes: event.as_ref().map_or(0, |event| event.weight() + unread),
             aggregate: aggregate.map(Into::into),
-            has_dead_copy: optional("copy_failed", self.reads_copy_failed)?.is_some(),
+            has_dead_copy: optional("copy_failed", self.has_flag(Flag::COPIES))?.is_some(),
         };
         Ok(Found {
             key,
             age: Duration::from_micros(count(age_micros)),
             overdue_micros: overdue_micros.map_or(age_micros, |overdue| overdue.min(age_micros)),
-            sequence: if self.reads_sequence { row.get("sequence_text")? } else { None },
+            sequence: if self.has_flag(Flag::SEQUENCE) { row.get("sequence_text")? } else { None },
             read_bytes,
             is_partial: measured.is_some() && event.is_ok(),
             event,
@@ -167,10 +168,14 @@ impl Layout {
         payload: Option<&[u8]>,
         payload_bytes: u64,
     ) -> Result<i64, sqlx::Error> {
-        let inputs: Vec<Option<Vec<u8>>> =
-            (0..self.inputs.len()).map(|place| row.get(texts.len() + place)).collect::<Result<_, _>>()?;
-        let stored =
-            self.fields.iter().zip(texts).filter_map(|((_, origin), text)| origin.column().map(|_| text));
+        let inputs: Vec<Option<Vec<u8>>> = (0..self.expression_inputs.len())
+            .map(|place| row.get(texts.len() + place))
+            .collect::<Result<_, _>>()?;
+        let stored = self
+            .text_fields
+            .iter()
+            .zip(texts)
+            .filter_map(|((_, origin), text)| origin.column().map(|_| text));
         let values = stored.chain(&inputs).map(Option::as_deref);
         let content = match self.table.expression("payload") {
             Some(_) => checksum(values, 0),
@@ -190,7 +195,7 @@ impl Layout {
             return Err(format!("the id is not {}: correct it", self.key.ids.kind().describe_type()));
         }
         let mut headers = Vec::new();
-        for ((field, column), text) in self.fields.iter().zip(texts) {
+        for ((field, column), text) in self.text_fields.iter().zip(texts) {
             let Some(text) = text else { continue };
             if text.len() >= TEXT_CUT {
                 return Err(format!("{column} has {TEXT_CUT} bytes or more: shorten it"));

@@ -57,7 +57,7 @@ impl Intake {
     pub(in crate::outbox) async fn sent_index_identity(&self) -> Result<Result<String, String>, StoreError> {
         let layout = self.layout().await?;
         let table = &layout.table;
-        Ok(match (&layout.position, growing_columns(table, &layout.columns).next()) {
+        Ok(match (&layout.verification_column, growing_columns(table, &layout.columns).next()) {
             (Some(column), _) => Ok(format!("{} {column} {}", table.table, layout.key.ids.prefix())),
             (None, Some(column)) => Err(create_index(&self.outbox, &table.table, &[column])),
             (None, None) => Err("add an indexed timestamp column, and name it in columns.created_at".into()),
@@ -75,7 +75,7 @@ impl Intake {
         range: &Range,
     ) -> Result<Query, StoreError> {
         let layout = self.layout().await?;
-        let Some(column) = &layout.position else {
+        let Some(column) = &layout.verification_column else {
             return Err(StoreError::Schema(format!(
                 "the index of the sent rows of {} is gone",
                 layout.table.table

@@ -18,8 +18,9 @@ use consign_core::internal::source::RowKey;
 use consign_core::ports::StoreError;
 use futures_util::FutureExt;
 
-use super::layout::{Layout, ROWS_MAX, Reading};
+use super::layout::{Layout, ReadOptions};
 use super::row::Found;
+use super::statements::ROWS_MAX;
 use super::table::SourceTable;
 use crate::driver::database::{Backend, Purpose};
 use crate::driver::session::{Query, Row};
@@ -374,8 +375,8 @@ impl Intake {
     pub(super) async fn read_layout(&self, is_migrated: bool) -> Result<Layout, StoreError> {
         let table = (*self.table).clone();
         let payload_bytes_max = self.outbox.shared.payload_bytes_max.load(Ordering::Relaxed);
-        let reading = Reading { payload_bytes_max, is_ordered: self.is_ordered, is_migrated };
-        self.outbox.store().read(move |session| Layout::read(session, table, reading).boxed()).await
+        let options = ReadOptions { payload_bytes_max, is_ordered: self.is_ordered, is_migrated };
+        self.outbox.store().read(move |session| Layout::read(session, table, options).boxed()).await
     }
 
     /// Returns whether the relay has asked for the header that labels the attempts to publish an event.

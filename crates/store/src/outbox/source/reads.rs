@@ -1,0 +1,85 @@
+//! Runs the leader's reads of a source table, each on the cheapest connection that suits it. `page.rs` has the queries
+//! of one read.
+
+use std::sync::Arc;
+use std::time::Instant;
+
+use consign_core::internal::source::{Page, Read};
+use consign_core::ports::StoreError;
+use consign_failpoint as failpoint;
+use futures_util::FutureExt;
+
+use super::expression::failure_of_expression;
+use super::page;
+use super::writes::Leased;
+use crate::driver::database::Purpose;
+use crate::sql;
+
+/// The length from which a list needs a query plan of its own; see [`Leased::read_purpose`].
+const LONG_LIST: usize = 64;
+
+impl Leased {
+    /// Returns the highest sequence among the pending rows, as text.
+    pub(super) async fn find_horizon(&self) -> Result<Option<String>, StoreError> {
+        let select = self.layout.query(sql::SOURCE_HORIZON, &[]);
+        Ok(self.source.list(select, |row| row.get::<Option<String>>("horizon")).await?.pop().flatten())
+    }
+
+    pub(super) async fn read_page(&self, read: Arc<Read>) -> Result<Page, StoreError> {
+        if read.is_idle
+            && let Some(empty) = self.empty_page_if_nothing_is_due().await?
+        {
+            return Ok(empty);
+        }
+        let store = self.source.outbox.store();
+        let purpose = self.read_purpose(read.excluded_ids.len().max(read.excluded_aggregates.len()));
+        let layout = Arc::clone(&self.layout);
+        let first_try = Arc::clone(&read);
+        let reading = store.transact(purpose, move |session| {
+            async move { page::read(session, &layout, &first_try).await }.boxed()
+        });
+        let page = match reading.await {
+            // A configured SQL expression that fails on one row fails the whole query, so find that row.
+            Err(error) if self.layout.table.has_expressions() && failure_of_expression(&error).is_some() => {
+                let layout = Arc::clone(&self.layout);
+                store
+                    .read(move |session| {
+                        async move { page::read_isolating(session, &layout, &read).await }.boxed()
+                    })
+                    .await
+            }
+            page => page,
+        };
+        // A statement timeout counts as contention.
+        if matches!(page, Err(StoreError::Contended(_))) {
+            self.shared.leader().read_timed_out();
+        }
+        page.inspect(|_| failpoint::pass("claim.after_select"))
+    }
+
+    /// Checks for a due row with a query that is cheaper than a read.
+    async fn empty_page_if_nothing_is_due(&self) -> Result<Option<Page>, StoreError> {
+        let poll = self.layout.query(sql::SOURCE_POLL, &[]);
+        let polling = self.source.outbox.store().transact(Purpose::Autocommit, move |session| {
+            async move {
+                let began = Instant::now();
+                let is_empty = poll.fetch_optional(session).await?.is_none();
+                Ok(is_empty.then(|| Page { took: began.elapsed(), ..Page::default() }))
+            }
+            .boxed()
+        });
+        polling.await
+    }
+
+    /// Returns the purpose of a query whose lists have up to `listed` items. PostgreSQL finds a value in a list by
+    /// hashing only if the plan has the list as a constant, which a claim's transaction ensures.
+    pub(super) fn read_purpose(&self, listed: usize) -> Purpose {
+        let dialect = self.layout.dialect;
+        let needs_own_plan = dialect.arrays && listed >= LONG_LIST;
+        if (dialect.autocommits || dialect.locks_all) && !needs_own_plan {
+            Purpose::Autocommit
+        } else {
+            Purpose::Claim
+        }
+    }
+}
