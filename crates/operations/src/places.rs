@@ -60,14 +60,14 @@ pub(crate) struct Sender {
     pub store: Answer<Outbox>,
 }
 
-/// A consumer and its inbox.
+/// A consumer and its inbox. Code that does not open every inbox has its own type `I`.
 #[derive(Clone)]
-pub(crate) struct Receiver {
+pub(crate) struct Receiver<I = Answer<Inbox>> {
     pub name: String,
     /// The config of the service that owns the consumer.
     pub config: Arc<Config>,
     pub consumer: ConsumerConfig,
-    pub inbox: Answer<Inbox>,
+    pub inbox: I,
 }
 
 /// The handler of a consumer with `push_to`. A client package writes its markers to the same table as consign.
@@ -281,7 +281,7 @@ pub(crate) fn outbox_header<'o>(config: &Config, outbox: &'o str) -> Option<&'o 
     Sharing::of(config).names_outboxes.then_some(outbox)
 }
 
-impl Receiver {
+impl<I> Receiver<I> {
     /// Builds the message that the consumer would receive for `event`, and parses it. Properties that vary
     /// between deliveries do not affect the result. `outbox` is the result of [`outbox_header`].
     pub fn read(&self, event: &Event, outbox: Option<&str>) -> (Message, Result<Operation, String>) {
@@ -322,7 +322,9 @@ impl Receiver {
         let (_, change) = self.consumer.interpreter().operation(message).ok()?;
         Some(format!("{prefix}{}", change.pushed()?.id.as_ref()?))
     }
+}
 
+impl Receiver {
     /// Looks up a message in the consumer's tables.
     pub async fn delivery(&self, message: &Message, operation: Option<&Operation>) -> Answer<TracedDelivery> {
         query(self.inbox.clone()?.trace(self.consumer.consumer.name(), message, operation)).await

@@ -1,7 +1,14 @@
-//! Lets a replay reach the handlers of consumers with `push_to`.
+//! Lets `consign replay` reach the HTTP handlers of consumers with `push_to`.
 //!
-//! Such a consumer drops a replayed message, because its marker shows that the message is stored. The stored push is
-//! therefore replayed too. That is as safe as a retry: the push keeps its id, by which the handler deduplicates.
+//! Such a consumer does not call its handler directly. For each message it stores a *push*, an outbox event that the
+//! relay delivers over HTTP, and a *marker*, by which it recognises a duplicate of the message:
+//!
+//! ```text
+//! event ──broker──► consumer ──stores──► push ──HTTP──► handler
+//! ```
+//!
+//! A replayed event is such a duplicate, so it ends at the consumer. This module therefore replays the event's push
+//! too. That is as safe as a retry: the push keeps its id, by which the handler deduplicates.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -12,167 +19,235 @@ use consign_config::{Config, ConsumerConfig};
 use consign_core::delivery::Message;
 use consign_core::event::{Event, EventId};
 use consign_core::operation::Operation;
-use consign_store::Outbox;
 use consign_store::diagnostic::counted;
 use consign_store::record::Audit;
 use consign_store::replay::ReplayFilter;
+use consign_store::{Inbox, Outbox};
 
 use crate::effects;
-use crate::places::{self, QueryError, Receiver};
+use crate::places::{self, Receiver};
 use crate::reach::{self, Reach};
-use crate::trace::report::Reason;
 
 /// Number of events that are read together. Their payloads are held in memory.
 const EVENTS_MAX: usize = 256;
-
-/// Why a replay does not reach a handler.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Obstacle {
-    /// The push is in the database of another service, which is never written.
-    OtherService,
-    /// The destination would execute the call again.
-    Withheld,
-    Dead,
-    Discarded,
-    RowGone,
-}
 
 /// Replays the pushes of the events of one replay, and counts them.
 pub struct PushReplay {
     config: Arc<Config>,
     /// The name of the outbox whose events are replayed.
     origin: String,
-    /// The consumers with `push_to`, also those of other services.
-    receivers: Vec<Receiver>,
-    /// The outbox of this service's pushes, and its time at the start. A push that is sent later is not sent again.
-    outbox: Option<(Outbox, String)>,
+    /// The consumers with `push_to`, also those of the other services that the config names.
+    consumers: Vec<PushConsumer>,
+    /// `None` if this service stores no pushes.
+    push_outbox: Option<PushOutbox>,
     /// The number of pushes that were replayed, or that would be in a dry run.
     pub replayed: u64,
-    /// The number of pushes that are not replayed, by consumer and reason.
-    skipped: BTreeMap<(usize, Obstacle), u64>,
+}
+
+struct PushConsumer {
+    /// The consumer's name, config and inbox.
+    receiver: Receiver<InboxAccess>,
+    skipped: Skipped,
+}
+
+/// Where a consumer's *inbox* is, the tables with its markers.
+enum InboxAccess {
+    /// In this service's database.
+    Local(Inbox),
+    /// In the database of another service, which a replay never opens.
+    Remote,
+}
+
+/// The outbox that stores this service's pushes.
+struct PushOutbox {
+    outbox: Outbox,
+    /// The database's time when the replay began. A push that is sent later is not sent again.
+    replay_began: String,
+}
+
+/// A message for which a consumer stores a push.
+struct PushedMessage {
+    message: Message,
+    /// Has the business key under which the consumer stores the message's marker.
+    operation: Operation,
+}
+
+/// The pushes that a consumer should have for some events, by push id. They may not exist in the database.
+type ExpectedPushes = BTreeMap<String, PushedMessage>;
+
+/// Why a replay does not reach a handler.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Obstacle {
+    /// The push is in the database of another service.
+    OtherService,
+    /// The destination may have forgotten the push's id, and would execute the call again.
+    WouldRepeatEffect,
+    /// The push is a dead letter.
+    Dead,
+    /// An operator has discarded the push.
+    Discarded,
+    /// The marker makes the consumer drop the message, but the push cannot be found.
+    RowGone,
+}
+
+/// The number of one consumer's pushes that are not replayed, by reason.
+#[derive(Default)]
+struct Skipped(BTreeMap<Obstacle, u64>);
+
+impl Skipped {
+    fn add(&mut self, obstacle: Obstacle, pushes: usize) {
+        if pushes > 0 {
+            *self.0.entry(obstacle).or_default() += pushes as u64;
+        }
+    }
 }
 
 impl PushReplay {
+    /// Prepares for a replay of events in the outbox named `origin`.
     pub async fn open(config: &Arc<Config>, store: &Store, origin: &str) -> anyhow::Result<Self> {
-        let mut receivers = Vec::new();
-        let neighbours = places::load_other_services(config);
-        let others = neighbours.iter().filter_map(|(name, config)| Some((Some(name), config.as_ref().ok()?)));
-        for (neighbour, service) in std::iter::once((None, config)).chain(others) {
-            for consumer in service.push_consumers() {
-                let inbox = match neighbour {
-                    None => Ok(store.inbox(config)?),
-                    Some(name) => {
-                        Err(QueryError { reason: Reason::Undeclared, text: format!("{name} is not opened") })
-                    }
-                };
-                let name = places::name(neighbour, consumer.consumer.name());
-                receivers.push(Receiver {
-                    name,
-                    config: Arc::clone(service),
-                    consumer: consumer.clone(),
-                    inbox,
-                });
+        let mut consumers = Vec::new();
+        for consumer in config.push_consumers() {
+            let name = places::name(None, consumer.consumer.name());
+            consumers.push(PushConsumer::new(
+                name,
+                config,
+                consumer,
+                InboxAccess::Local(store.inbox(config)?),
+            ));
+        }
+        for (service, loaded) in &places::load_other_services(config) {
+            // Another service's consumers only get a note, so its unreadable config does not stop the replay.
+            let Ok(its_config) = loaded else { continue };
+            for consumer in its_config.push_consumers() {
+                let name = places::name(Some(service), consumer.consumer.name());
+                consumers.push(PushConsumer::new(name, its_config, consumer, InboxAccess::Remote));
             }
         }
-        let mut outbox = None;
+        let mut push_outbox = None;
         if let Some(table) = config.push_outbox() {
-            let opened = store.outbox(table)?;
-            let now = opened.moment(Duration::ZERO).await?;
-            outbox = Some((opened, now));
+            let outbox = store.outbox(table)?;
+            let replay_began = outbox.moment(Duration::ZERO).await?;
+            push_outbox = Some(PushOutbox { outbox, replay_began });
         }
-        Ok(Self {
-            config: Arc::clone(config),
-            origin: origin.into(),
-            receivers,
-            outbox,
-            replayed: 0,
-            skipped: BTreeMap::new(),
-        })
+        Ok(Self { config: Arc::clone(config), origin: origin.into(), consumers, push_outbox, replayed: 0 })
     }
 
-    /// Replays the pushes of the events `ids` in the outbox `from`. Without `audit`, only counts them.
+    /// Replays the pushes of the events `ids` in the outbox `from`. `audit` names the operator for the audit log.
+    /// A dry run passes `None`, and only counts the pushes.
     pub async fn replay(
         &mut self,
         from: &Outbox,
         ids: &[EventId],
         audit: Option<&Audit>,
     ) -> anyhow::Result<()> {
-        if self.receivers.is_empty() {
+        if self.consumers.is_empty() {
             return Ok(());
         }
         for ids in ids.chunks(EVENTS_MAX) {
             let ids: Vec<&str> = ids.iter().map(EventId::as_str).collect();
             let rows = from.revisit_rows(&ids).await?;
             let events: Vec<Event> = rows.into_iter().map(|row| row.walked.event).collect();
-            for index in 0..self.receivers.len() {
-                self.replay_for(index, &events, audit).await?;
-            }
+            self.replay_pushes_of(&events, audit).await?;
         }
         Ok(())
     }
 
-    /// Replays the pushes of one consumer.
-    async fn replay_for(
-        &mut self,
-        index: usize,
-        events: &[Event],
-        audit: Option<&Audit>,
-    ) -> anyhow::Result<()> {
-        let receiver = &self.receivers[index];
-        let mut skip = |obstacle, pushes: usize| {
-            if pushes > 0 {
-                *self.skipped.entry((index, obstacle)).or_default() += pushes as u64;
+    async fn replay_pushes_of(&mut self, events: &[Event], audit: Option<&Audit>) -> anyhow::Result<()> {
+        for PushConsumer { receiver, skipped } in &mut self.consumers {
+            let pushes = expected_pushes(&self.config, &self.origin, receiver, events);
+            if pushes.is_empty() {
+                continue;
             }
-        };
-        let mut pushes = find_pushes(&self.config, &self.origin, receiver, events);
-        let (Ok(inbox), Some((outbox, started)), false) = (&receiver.inbox, &self.outbox, pushes.is_empty())
-        else {
-            skip(Obstacle::OtherService, pushes.len());
-            return Ok(());
-        };
-        let ids: Vec<String> = pushes.keys().cloned().collect();
-        let filter = ReplayFilter {
-            ids: ids.iter().map(|id| EventId::stored(id.as_str())).collect(),
-            until: Some(started.clone()),
-            ..ReplayFilter::default()
-        };
-        let sent = outbox.replay_page(&filter, None, 1).await?.chosen;
-        let mut sent: Vec<EventId> = sent.into_iter().map(|push| push.event_id).collect();
-        let withheld = effects::withheld(&self.config, outbox, &sent).await?;
-        sent.retain(|id| !withheld.contains_key(id));
-        skip(Obstacle::Withheld, withheld.len());
-        for found in outbox.find_by_ids(&ids).await? {
-            pushes.remove(&found.event.event_id);
-            skip(Obstacle::Dead, usize::from(found.event.status == "DEAD"));
-            skip(Obstacle::Discarded, usize::from(found.event.status == "DISCARDED"));
+            let InboxAccess::Local(inbox) = &receiver.inbox else {
+                skipped.add(Obstacle::OtherService, pushes.len());
+                continue;
+            };
+            let Some(stored) = &self.push_outbox else { continue };
+            let replayable = stored.find_replayable(&self.config, &pushes, skipped).await?;
+            stored.count_undeliverable(inbox, &receiver.consumer, pushes, skipped).await?;
+            let replayed = match audit {
+                Some(audit) if !replayable.is_empty() => stored.outbox.replay(&replayable, audit).await?,
+                Some(_) | None => replayable,
+            };
+            self.replayed += replayed.len() as u64;
         }
-        // A message without a row and without a marker is new to the consumer, which then pushes it by itself.
-        let rowless: Vec<_> =
-            pushes.values().map(|(message, operation)| (message, Some(operation))).collect();
-        let traced = inbox.trace_all(receiver.consumer.consumer.name(), &rowless).await?;
-        skip(Obstacle::RowGone, traced.iter().filter(|found| found.marker.is_some()).count());
-        self.replayed += match audit {
-            Some(audit) if !sent.is_empty() => outbox.replay(&sent, audit).await?.len(),
-            Some(_) | None => sent.len(),
-        } as u64;
         Ok(())
     }
 
     /// Returns the number of pushes that the replay does not reach.
     pub fn skipped(&self) -> u64 {
-        self.skipped.values().sum()
+        self.consumers.iter().flat_map(|consumer| consumer.skipped.0.values()).sum()
     }
 
     /// Describes the skipped pushes, each kind with the way to send them.
     pub fn notes(&self) -> Vec<String> {
-        let notes = self.skipped.iter().map(|(&(index, obstacle), &pushes)| {
-            let Receiver { name, consumer, .. } = &self.receivers[index];
-            let destination = consumer.push_to().map(ToString::to_string).unwrap_or_default();
+        self.consumers.iter().flat_map(PushConsumer::notes).collect()
+    }
+}
+
+impl PushOutbox {
+    /// Returns the pushes that were sent and are safe to send again. Adds the unsafe ones to `skipped`.
+    async fn find_replayable(
+        &self,
+        config: &Config,
+        pushes: &ExpectedPushes,
+        skipped: &mut Skipped,
+    ) -> anyhow::Result<Vec<EventId>> {
+        let filter = ReplayFilter {
+            ids: pushes.keys().map(|id| EventId::stored(id.as_str())).collect(),
+            until: Some(self.replay_began.clone()),
+            ..ReplayFilter::default()
+        };
+        // A filter with ids returns all its matches in one page, whatever the page size.
+        let page = self.outbox.replay_page(&filter, None, 1).await?;
+        let mut sent: Vec<EventId> = page.chosen.into_iter().map(|push| push.event_id).collect();
+        let would_repeat = effects::withheld(config, &self.outbox, &sent).await?;
+        skipped.add(Obstacle::WouldRepeatEffect, would_repeat.len());
+        sent.retain(|id| !would_repeat.contains_key(id));
+        Ok(sent)
+    }
+
+    /// Adds the pushes that are dead, discarded or gone to `skipped`.
+    async fn count_undeliverable(
+        &self,
+        inbox: &Inbox,
+        config: &ConsumerConfig,
+        pushes: ExpectedPushes,
+        skipped: &mut Skipped,
+    ) -> anyhow::Result<()> {
+        let ids: Vec<String> = pushes.keys().cloned().collect();
+        let mut missing = pushes;
+        for found in self.outbox.find_by_ids(&ids).await? {
+            missing.remove(&found.event.event_id);
+            if found.event.status == "DEAD" {
+                skipped.add(Obstacle::Dead, 1);
+            } else if found.event.status == "DISCARDED" {
+                skipped.add(Obstacle::Discarded, 1);
+            }
+        }
+        // If the marker is missing too, the replayed message is new to the consumer, which then stores a new push.
+        let messages: Vec<_> = missing.values().map(|push| (&push.message, Some(&push.operation))).collect();
+        let records = inbox.trace_all(config.consumer.name(), &messages).await?;
+        skipped.add(Obstacle::RowGone, records.iter().filter(|record| record.marker.is_some()).count());
+        Ok(())
+    }
+}
+
+impl PushConsumer {
+    fn new(name: String, service: &Arc<Config>, consumer: &ConsumerConfig, inbox: InboxAccess) -> Self {
+        let receiver = Receiver { name, config: Arc::clone(service), consumer: consumer.clone(), inbox };
+        Self { receiver, skipped: Skipped::default() }
+    }
+
+    fn notes(&self) -> Vec<String> {
+        let Receiver { name, consumer, .. } = &self.receiver;
+        let destination = consumer.push_to().map(ToString::to_string).unwrap_or_default();
+        let notes = self.skipped.0.iter().map(|(obstacle, &pushes)| {
             let why = match obstacle {
                 Obstacle::OtherService => format!(
                     "if that service has stored them, run `consign replay --destination {destination}` with its config"
                 ),
-                Obstacle::Withheld => {
+                Obstacle::WouldRepeatEffect => {
                     format!("destination {destination} may no longer recognize their ids, and would execute them again")
                 }
                 Obstacle::Dead => format!("their pushes are dead letters; run `consign dead requeue --consumer {name}`"),
@@ -188,22 +263,26 @@ impl PushReplay {
     }
 }
 
-/// Returns the messages that a consumer makes of the events that it receives, by the ids of their pushes.
-fn find_pushes(
+/// Derives from the configs which pushes a consumer stores when it receives these events of the outbox `origin`.
+fn expected_pushes(
     config: &Config,
-    outbox: &str,
-    receiver: &Receiver,
+    origin: &str,
+    receiver: &Receiver<InboxAccess>,
     events: &[Event],
-) -> BTreeMap<String, (Message, Operation)> {
-    let is_received = |event: &&Event| {
-        event.pushed_by().is_none()
-            && reach::reaches_consumer(config, outbox, event, receiver) != Reach::Misses
-    };
-    let pushes = events.iter().filter(is_received).filter_map(|event| {
-        let (message, operation) = receiver.read(event, places::outbox_header(config, outbox));
-        Some((receiver.pushed_id(&message)?, (message, operation.ok()?)))
-    });
-    pushes.collect()
+) -> ExpectedPushes {
+    let mut pushes = ExpectedPushes::new();
+    for event in events {
+        let is_itself_a_push = event.pushed_by().is_some();
+        if is_itself_a_push || reach::reaches_consumer(config, origin, event, receiver) == Reach::Misses {
+            continue;
+        }
+        // Build and parse the message as the consumer would. A message that it cannot parse has no push.
+        let (message, parsed) = receiver.read(event, places::outbox_header(config, origin));
+        if let (Some(push_id), Ok(operation)) = (receiver.pushed_id(&message), parsed) {
+            pushes.insert(push_id, PushedMessage { message, operation });
+        }
+    }
+    pushes
 }
 
 /// Returns the commands that replay stored pushes, for a service whose events come from another.

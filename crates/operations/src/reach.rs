@@ -10,7 +10,7 @@ use consign_core::route::{DestinationName, NoRoute, Route};
 use crate::places::Receiver;
 
 /// Returns whether a consumer receives an event of `outbox` that is published with the routes of `producer`.
-pub(crate) fn reaches_consumer(producer: &Config, outbox: &str, event: &Event, to: &Receiver) -> Reach {
+pub(crate) fn reaches_consumer<I>(producer: &Config, outbox: &str, event: &Event, to: &Receiver<I>) -> Reach {
     let consumer = &to.consumer;
     if !consumer.events.is_empty() && !consumer.events.contains(&event.event_type) {
         return Reach::Misses;
@@ -28,7 +28,7 @@ pub(crate) fn reaches_consumer(producer: &Config, outbox: &str, event: &Event, t
 
 /// Returns whether a route leads to the consumer's source. Two services may use different names and addresses
 /// for one broker, so this compares the exchange or the queue file.
-pub(crate) fn is_source(producer: &Config, route: &Route, to: &Receiver) -> bool {
+pub(crate) fn is_source<I>(producer: &Config, route: &Route, to: &Receiver<I>) -> bool {
     if std::ptr::eq(producer, Arc::as_ptr(&to.config)) {
         return route.destination == to.consumer.source;
     }

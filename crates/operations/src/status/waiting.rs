@@ -1,4 +1,8 @@
-//! The part of a status that groups stuck events and parked messages by their last error.
+//! The part of `consign status` that shows what is stuck, and why.
+//!
+//! *Events* wait in an outbox until a relay publishes them. *Messages* that a consumer could not process yet wait in its
+//! database, the inbox. [`stuck`] reads up to [`SAMPLED_MAX`] rows and groups them by their last error. This file turns
+//! each group into a row of the output, and reports what those rows leave out in the [`Notes`] below the tables.
 
 use std::time::Duration;
 
@@ -10,12 +14,13 @@ use consign_store::diagnostic::counted;
 use serde::Serialize;
 
 use super::notes::Notes;
-use super::outboxes::subject;
+use super::outboxes;
 use crate::stuck::{self, Cause, Group, Groups, SAMPLED_MAX};
 
 /// Timeout for connecting to a destination.
 const CONNECT_WITHIN: Duration = Duration::from_secs(3);
 
+/// Events of one outbox and destination that wait for the same reason. The field names are the keys of `--json`.
 #[derive(Debug, Serialize)]
 pub struct WaitingEvents {
     pub outbox: String,
@@ -25,6 +30,7 @@ pub struct WaitingEvents {
     pub group: GroupRow,
 }
 
+/// Messages of one consumer that wait for the same reason.
 #[derive(Debug, Serialize)]
 pub struct WaitingMessages {
     pub consumer: Option<String>,
@@ -32,88 +38,125 @@ pub struct WaitingMessages {
     pub group: GroupRow,
 }
 
-/// Events or messages that wait for the same reason. See [`Group`].
+/// The columns that a group of events and a group of messages have in common.
 #[derive(Debug, Serialize)]
 pub struct GroupRow {
+    /// The kind of reason, such as `failed`, `no_route` or `paused`.
     pub cause: &'static str,
     pub count: u64,
+    /// The age of the oldest event or message.
     pub oldest_seconds: f64,
+    /// An id to pass to `consign trace`.
     pub example: Option<String>,
+    /// The last error of the oldest event or message, or an explanation if nothing has failed.
     pub error: String,
-    /// Whether `count` is only a lower bound.
+    /// Whether more rows wait than were read, so that `count` is only a lower bound.
     pub truncated: bool,
 }
 
-/// Describes the groups of events that wait in an outbox. For events that no relay has claimed, it tries to reach
-/// their destination, to suggest a cause.
+impl GroupRow {
+    fn new(group: &Group, truncated: bool) -> Self {
+        Self {
+            cause: group.cause.word(),
+            count: group.count,
+            oldest_seconds: group.age.as_secs_f64(),
+            example: group.example.clone(),
+            error: group.error.clone(),
+            truncated,
+        }
+    }
+}
+
+/// Returns a row for each group of events that wait in an outbox.
 pub(super) async fn events(
     config: &Config,
     store: &Store,
     outbox: &OutboxConfig,
     notes: &mut Notes,
 ) -> anyhow::Result<Vec<WaitingEvents>> {
-    let found = stuck::events(config, &store.outbox(outbox)?, SAMPLED_MAX).await;
-    let mut found = note_omissions(found, &subject(outbox), notes);
-    // A relay claims nothing while all its destinations are down, so no row records that error.
-    for group in found.groups.iter_mut().filter(|group| group.cause == Cause::Unclaimed) {
-        let name = DestinationName::new(group.target.as_deref().unwrap_or_default());
-        let why = match tokio::time::timeout(CONNECT_WITHIN, topology::unreachable(config, &name)).await {
-            Ok(Some(error)) => format!("the destination is unreachable from here: {error}"),
-            Ok(None) => "no relay is running, or the relays have a backlog".into(),
-            Err(_) => format!("the destination did not answer within {} s", CONNECT_WITHIN.as_secs()),
-        };
-        group.error = format!("{}; {why}", group.error);
+    let subject = outboxes::subject(outbox);
+    let mut sample = match stuck::events(config, &store.outbox(outbox)?, SAMPLED_MAX).await {
+        Ok(sample) => sample,
+        Err(error) => {
+            note_failed_query(notes, &subject, &error);
+            return Ok(Vec::new());
+        }
+    };
+    note_omissions(notes, &subject, &sample);
+    for group in sample.groups.iter_mut().filter(|group| group.cause == Cause::Unclaimed) {
+        let destination = DestinationName::new(group.target.as_deref().unwrap_or_default());
+        let explanation = explain_unclaimed(config, &destination).await;
+        group.error = format!("{}; {explanation}", group.error);
     }
-    let rows = found.shown().iter().map(|group| WaitingEvents {
+    let rows = sample.shown().iter().map(|group| WaitingEvents {
         outbox: outbox.name.clone(),
         destination: group.target.clone(),
-        group: group_row(group, &found),
+        group: GroupRow::new(group, sample.truncated),
     });
     Ok(rows.collect())
 }
 
-/// Describes the groups of messages that wait in the inbox.
+/// Suggests why no relay has tried to publish events that are due.
+///
+/// A relay takes no events while all its destinations are down, so no row records that outage. To detect one, this
+/// function connects to the destination itself.
+async fn explain_unclaimed(config: &Config, destination: &DestinationName) -> String {
+    let connecting = topology::unreachable(config, destination);
+    let Ok(connection_error) = tokio::time::timeout(CONNECT_WITHIN, connecting).await else {
+        return format!("the destination did not answer within {} s", CONNECT_WITHIN.as_secs());
+    };
+    match connection_error {
+        Some(error) => format!("the destination is unreachable from here: {error}"),
+        None => "no relay is running, or the relays have a backlog".into(),
+    }
+}
+
+/// Returns a row for each group of messages that wait in the inbox.
 pub(super) async fn messages(
     config: &Config,
     store: &Store,
     notes: &mut Notes,
 ) -> anyhow::Result<Vec<WaitingMessages>> {
-    let found = note_omissions(stuck::messages(&store.inbox(config)?, SAMPLED_MAX).await, "inbox", notes);
-    let row =
-        |group: &Group| WaitingMessages { consumer: group.target.clone(), group: group_row(group, &found) };
-    Ok(found.shown().iter().map(row).collect())
+    let sample = match stuck::messages(&store.inbox(config)?, SAMPLED_MAX).await {
+        Ok(sample) => sample,
+        Err(error) => {
+            note_failed_query(notes, "inbox", &error);
+            return Ok(Vec::new());
+        }
+    };
+    note_omissions(notes, "inbox", &sample);
+    let rows = sample.shown().iter().map(|group| WaitingMessages {
+        consumer: group.target.clone(),
+        group: GroupRow::new(group, sample.truncated),
+    });
+    Ok(rows.collect())
 }
 
-/// Returns the groups, or none after a failure. Adds notes about the errors and rows that they omit.
-fn note_omissions(found: Result<Groups, StoreError>, subject: &str, notes: &mut Notes) -> Groups {
-    let found = match found {
-        Err(StoreError::Contended(_)) => {
-            notes.timed_out(subject, &["the last errors"]);
-            return Groups::default();
-        }
-        found => notes.unless_failed(&format!("{subject}: the last errors"), found),
-    };
-    if let Some(failure) = &found.failure {
+/// Reports that the waiting rows of `subject`, an outbox or the inbox, could not be read. The command still prints the
+/// rest of the status, and then fails.
+fn note_failed_query(notes: &mut Notes, subject: &str, error: &StoreError) {
+    // The store reports a statement timeout as contention.
+    if matches!(error, StoreError::Contended(_)) {
+        notes.timed_out(subject, &["the last errors"]);
+    } else {
+        notes.fail(format!("{subject}: the last errors cannot be read: {error}"));
+    }
+}
+
+/// Reports each way in which the output for `subject` is incomplete.
+fn note_omissions(notes: &mut Notes, subject: &str, sample: &Groups) {
+    // The rows were read, but a further lookup failed, such as that of the paused destinations.
+    if let Some(failure) = &sample.failure {
         notes.fail(format!("{subject}: {failure}"));
     }
-    if found.truncated && !found.groups.is_empty() {
+    if sample.truncated && !sample.groups.is_empty() {
         notes.warn(format!(
             "{subject}: more than {SAMPLED_MAX} rows wait, so the counts by error are lower bounds"
         ));
     }
-    if let hidden @ 1.. = found.groups.len() - found.shown().len() {
-        notes.warn(format!("{subject}: {} not shown", counted(hidden, "further error")));
-    }
-    found
-}
-
-fn group_row(group: &Group, all: &Groups) -> GroupRow {
-    GroupRow {
-        cause: group.cause.word(),
-        count: group.count,
-        oldest_seconds: group.age.as_secs_f64(),
-        example: group.example.clone(),
-        error: group.error.clone(),
-        truncated: all.truncated,
+    // The output has room for only a limited number of groups.
+    let hidden_groups = sample.groups.len() - sample.shown().len();
+    if hidden_groups > 0 {
+        notes.warn(format!("{subject}: {} not shown", counted(hidden_groups, "further error")));
     }
 }
