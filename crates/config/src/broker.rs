@@ -19,7 +19,7 @@ use consign_core::event::Event;
 use consign_core::finding::Finding;
 use consign_core::relay::{Order, RelaySettings};
 use consign_core::route::{DestinationName, Route};
-use consign_store::AppendOnlyTable;
+use consign_store::SourceTable;
 use consign_store::introspection::Column;
 use toml::Spanned;
 use toml::de::DeValue;
@@ -321,7 +321,7 @@ pub trait BrokerConfig: Send + Sync + 'static {
     }
 
     /// Returns the columns of an append-only table for which the records would differ from Debezium's.
-    fn needed_settings(&self, _table: &AppendOnlyTable, _columns: &[Column]) -> Vec<NeededSetting> {
+    fn needed_settings(&self, _table: &SourceTable, _columns: &[Column]) -> Vec<NeededSetting> {
         Vec::new()
     }
 

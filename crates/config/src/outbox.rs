@@ -134,9 +134,9 @@ fn outbox(checker: &mut Checker<'_>, key: &str, raw: RawOutbox, store: Option<&S
     let payload_bytes_max = raw.payload_bytes_max.map(|bytes| {
         checker.within(&format!("{key}.payload_bytes_max"), bytes, RelayOptions::PAYLOAD_LIMIT_MIN..=1 << 30)
     });
-    let append_only = source::read_table(checker, key, raw.source, raw.append_only, &ids);
+    let source_table = source::read_table(checker, key, raw.source, raw.append_only, &ids);
     OutboxConfig {
-        append_only,
+        append_only: source_table,
         name: raw.name,
         database: database(checker, key, raw.url, raw.password_file, raw.aws_iam_region, store),
         table: raw.table,

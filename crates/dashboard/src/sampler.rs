@@ -135,14 +135,14 @@ pub fn poll_stores(
         of_store.push(Poll::new(oldest, vec![gauge(OLDEST_PENDING, &[own])]));
         // A source table has four more gauges: its unsent rows, those that wait for `consign adopt`, those that
         // the relay skips because it cannot read or change them, and those that another program deleted.
-        let intake = outbox.append_only.clone().map(|it| Box::new((opened.table().intake(it.clone()), it)));
+        let source = outbox.append_only.clone().map(|it| Box::new((opened.table().intake(it.clone()), it)));
         let states =
-            ["waiting", "not_adopted", "passed_by", "deleted_by_others"].iter().filter(|_| intake.is_some());
+            ["waiting", "not_adopted", "passed_by", "deleted_by_others"].iter().filter(|_| source.is_some());
         let rows = states.map(|state| gauge(APPEND_ONLY_ROWS, &[own, ("state", state)]));
         let gauges = events.into_iter().chain(rows).collect();
         let pushes =
             config.push_outbox().filter(|it| it.name == *name).map(|_| Arc::clone(&dashboard.config));
-        of_store.push(Poll::new(Query::Unsent(opened.table().clone(), intake, pushes), gauges));
+        of_store.push(Poll::new(Query::Unsent(opened.table().clone(), source, pushes), gauges));
         let failing =
             config.destinations.keys().map(|to| gauge(FAILING_EVENTS, &[("destination", to.as_str()), own]));
         let stuck = std::iter::once(gauge(UNROUTED_EVENTS, &[own])).chain(failing).collect();
@@ -400,7 +400,7 @@ impl Query {
             Self::OldestPending(outbox, _) => {
                 vec![Some(outbox.oldest_pending().await?.unwrap_or_default().as_secs_f64())]
             }
-            Self::Unsent(outbox, append_only, pushes) => {
+            Self::Unsent(outbox, source, pushes) => {
                 let UnsentRows { new, sending, mut dead } = outbox.unsent().await?;
                 if let (Some(config), 1..) = (pushes, dead) {
                     dead = push::count(config, outbox, "DEAD").await?.events;
@@ -410,10 +410,10 @@ impl Query {
                     let oldest = outbox.dead(&oldest_dead(None)).await.unwrap_or_default().pop();
                     gauges[2].explain(oldest.and_then(|event| event.last_error));
                 }
-                let Some((intake, table)) = append_only.as_deref() else {
+                let Some((source, table)) = source.as_deref() else {
                     return Ok([new, sending, dead].map(number).into());
                 };
-                let rows = intake.status(SOURCE_ROWS_MAX).await?;
+                let rows = source.status(SOURCE_ROWS_MAX).await?;
                 let deleted = outbox.deleted_by_others(table).await?;
                 let not_adopted =
                     if rows.adopted.is_none() && table.is_append_only() { rows.waiting } else { 0 };

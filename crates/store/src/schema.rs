@@ -86,7 +86,7 @@ struct Tables {
     outbox: Option<OutboxMapping>,
     ordered: bool,
     exclusive: bool,
-    append_only: bool,
+    has_source_table: bool,
     source: Option<SourceTable>,
     markers: Option<MarkerMapping>,
     comparison: Vec<ComparisonColumn>,
@@ -149,7 +149,7 @@ impl<D: Backend> Schema<D> {
     /// needs to store every event unchanged: names of 255 characters, and a payload of bytes.
     #[must_use]
     pub fn with_append_only(mut self) -> Self {
-        self.tables.append_only = true;
+        self.tables.has_source_table = true;
         self
     }
 
@@ -312,7 +312,7 @@ impl Tables {
                 statements.extend(own_table(session, "consign_partition", CREATE_CONSIGN_PARTITION).await?);
                 statements.extend(own_table(session, "consign_relay", CREATE_CONSIGN_RELAY).await?);
             }
-            if self.append_only {
+            if self.has_source_table {
                 statements.extend(self.missing_source_tables(session).await?);
             }
         }
@@ -385,11 +385,11 @@ impl Tables {
         let mut names = with_index_names(server, mapping);
         let Some(shape) = catalog::shape(session, OutboxMapping::TABLE, mapping.names()).await? else {
             let flags = [
-                (Flag::LONGBLOB, self.payload == PayloadColumn::LongBlob || self.append_only),
+                (Flag::LONGBLOB, self.payload == PayloadColumn::LongBlob || self.has_source_table),
                 (Flag::TEXT_PAYLOAD, self.text_payload),
                 (Flag::ORDERED, self.ordered),
                 (Flag::ORDER_INDEX, self.exclusive),
-                (Flag::WIDE, self.append_only),
+                (Flag::WIDE, self.has_source_table),
                 (Flag::LONG_WORDS, mapping.statuses().longest() > STATUS_LENGTH),
                 (Flag::ALL_VISIBLE, !server.invisible_columns),
             ];

@@ -53,12 +53,12 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
         });
         return Ok(Exit::Usage);
     };
-    // The intake is the store's handle on the append-only table. `status(0)` reads its state and counts no rows.
-    let intake = parts::open_store(&config).await?.outbox(outbox)?.intake(table.clone());
+    // `status(0)` reads the table's state and counts no rows.
+    let source = parts::open_store(&config).await?.outbox(outbox)?.intake(table.clone());
     let name = &table.table;
     let word = &arguments.existing_rows;
     let choice = if word == "delete" { ExistingRows::Delete } else { ExistingRows::Publish };
-    if choice == ExistingRows::Delete && !arguments.yes && intake.status(0).await?.adopted.is_none() {
+    if choice == ExistingRows::Delete && !arguments.yes && source.status(0).await?.adopted.is_none() {
         if !stdin().is_terminal() || !stderr().is_terminal() {
             output::print_error(format!(
                 "nothing was changed: add --yes to delete the rows of {name} unpublished"
@@ -71,7 +71,7 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
     let audit = arguments.actor.audit();
     let started = Instant::now();
     let mut progress = Progress::start();
-    let mut adopting = Box::pin(intake.adopt(choice, &audit));
+    let mut adopting = Box::pin(source.adopt(choice, &audit));
     // The timeout only updates the progress line. `deleted` is `None` if a choice was already recorded.
     let deleted = loop {
         match timeout(Duration::from_millis(100), &mut adopting).await {
@@ -80,7 +80,7 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
         }
     };
     ensure!(
-        deleted.is_some() || intake.status(0).await?.adopted == Some(choice),
+        deleted.is_some() || source.status(0).await?.adopted == Some(choice),
         "{name} is already adopted with the other choice, and nothing was changed: relays publish all its rows"
     );
     if arguments.json {

@@ -168,20 +168,20 @@ fn report_failure(report: &mut Report, event: &str, sender: &Sender, failure: &Q
 async fn by_waiting_row(tracer: Tracer<'_>, report: &mut Report, failures: &mut Report, id: &str) -> bool {
     for sender @ Sender { name, outbox, store, .. } in &tracer.places.senders {
         let (Ok(store), Some(table)) = (store, outbox.deleting_source()) else { continue };
-        let intake = store.intake(table.clone());
+        let source = store.intake(table.clone());
         let table = &table.table;
         let mut lines = Lines::of(id, report);
         let why = query(async {
-            if !intake.is_waiting(id).await? {
+            if !source.is_waiting(id).await? {
                 let why = "the row is not pending, so relays ignore it: give it a value of `pending` in [outbox.source]";
-                return Ok::<_, StoreError>(has_ignored_row(&intake, id).await?.then(|| why.to_owned()));
+                return Ok::<_, StoreError>(has_ignored_row(&source, id).await?.then(|| why.to_owned()));
             }
             // The relay skips a row that it cannot read, move or delete.
-            Ok(Some(match intake.passed_by(Some(id), 1).await?.pop() {
+            Ok(Some(match source.passed_by(Some(id), 1).await?.pop() {
                 Some(row) => {
                     format!("the relay passes the row by: {}", row.reason)
                 }
-                None if intake.status(1).await?.adopted.is_none() => {
+                None if source.status(1).await?.adopted.is_none() => {
                     format!("{table} waits for `consign adopt`")
                 }
                 None => "no publish is confirmed yet; the leader may be publishing the event now".into(),

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, ensure};
 use consign_store::mapping::Identifier;
 use consign_store::record::Audit;
-use consign_store::{AppendOnlyTable, ExistingRows, Intake, PayloadColumn, Schema};
+use consign_store::{ExistingRows, Intake, PayloadColumn, Schema, SourceTable};
 
 use super::measure::{DEADLINE, POLL_INTERVAL};
 use super::scratch::{APPEND_ONLY, OUTBOX, Scratch};
@@ -20,8 +20,8 @@ pub struct Postponed {
     pub seconds: f64,
 }
 
-fn intake(scratch: &Scratch) -> anyhow::Result<Intake> {
-    Ok(scratch.database.outbox(OUTBOX)?.intake(AppendOnlyTable::new(Identifier::table(APPEND_ONLY)?)))
+fn source(scratch: &Scratch) -> anyhow::Result<Intake> {
+    Ok(scratch.database.outbox(OUTBOX)?.intake(SourceTable::new(Identifier::table(APPEND_ONLY)?)))
 }
 
 /// Creates the table with the events of [`OUTBOX`], which is left empty to serve as the retry table.
@@ -40,14 +40,14 @@ pub async fn take_rows(scratch: &Scratch) -> anyhow::Result<()> {
          TRUNCATE TABLE {OUTBOX}"
     );
     database.sql(create).await?;
-    intake(scratch)?.adopt(ExistingRows::Publish, &Audit { actor: "bench".into(), detail: None }).await?;
+    source(scratch)?.adopt(ExistingRows::Publish, &Audit { actor: "bench".into(), detail: None }).await?;
     Ok(())
 }
 
 /// Like [`draining`](super::measure::draining), and then waits until the table is empty.
 pub async fn draining(scratch: &Scratch) -> anyhow::Result<((Duration, u32), Postponed)> {
     let database = &scratch.database;
-    let intake = intake(scratch)?;
+    let source = source(scratch)?;
     let outbox = scratch.database.outbox(OUTBOX)?;
     let last = database.text(&format!("SELECT id FROM {APPEND_ONLY} ORDER BY id DESC LIMIT 1")).await?;
     let asked = Instant::now();
@@ -62,12 +62,12 @@ pub async fn draining(scratch: &Scratch) -> anyhow::Result<((Duration, u32), Pos
         pause().await?;
     }
     let started = Instant::now();
-    while intake.is_waiting(last.as_deref().context("the backlog is empty")?).await? {
+    while source.is_waiting(last.as_deref().context("the backlog is empty")?).await? {
         pause().await?;
     }
     let (sent, rows) = loop {
         let at = started.elapsed();
-        let status = intake.status(1).await?;
+        let status = source.status(1).await?;
         if status.waiting == 0 && database.is_drained(OUTBOX).await? {
             break (at, f64::from(u32::try_from(status.receipted)?));
         }

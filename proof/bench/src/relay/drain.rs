@@ -107,13 +107,13 @@ pub async fn drain(shards: &[Scratch], relays: u32, mode: Mode, rows: u32) -> an
 }
 
 fn start(scratch: &Scratch, (name, mode, on_sent): Mode) -> anyhow::Result<RelayProcess> {
-    let intake = match name {
+    let source = match name {
         "append_only" => format!("append_only.table = \"{APPEND_ONLY}\"\n"),
         "source_table" => source_table::section(),
         _ => String::new(),
     };
     let sections = format!(
-        "[[outbox]]\ntable = \"{OUTBOX}\"\non_sent = \"{on_sent}\"\n{intake}[relay]\nmode = \"{mode}\"\n"
+        "[[outbox]]\ntable = \"{OUTBOX}\"\non_sent = \"{on_sent}\"\n{source}[relay]\nmode = \"{mode}\"\n"
     );
     let sections = sections + &numbers(&scratch.config) + &scratch.queue.sections();
     let (mut command, folder) = on_store("relay", &scratch.config, &sections)?;

@@ -2,7 +2,7 @@
 
 use consign_broker::kafka::{ColumnKind as Kind, ColumnType, Converter, DebeziumFormat, Part};
 use consign_core::finding::Finding;
-use consign_store::AppendOnlyTable;
+use consign_store::SourceTable;
 use consign_store::introspection::{Column, ColumnKind};
 use consign_store::mapping::Identifier;
 
@@ -99,7 +99,7 @@ fn can_hold(part: Part<'_>, column: ColumnType) -> bool {
 /// Returns the settings that the format lacks for the columns of `table`.
 pub fn needed_settings(
     format: &DebeziumFormat,
-    table: &AppendOnlyTable,
+    table: &SourceTable,
     columns: &[Column],
 ) -> Vec<NeededSetting> {
     let find =

@@ -9,7 +9,7 @@ use consign_core::event::Event;
 use consign_core::finding::{Finding, Severity};
 use consign_core::relay::Order;
 use consign_core::route::{DestinationName, Route};
-use consign_store::AppendOnlyTable;
+use consign_store::SourceTable;
 use consign_store::introspection::Column;
 
 use super::{KafkaConfig, debezium, routes};
@@ -175,7 +175,7 @@ impl BrokerConfig for KafkaConfig {
         self.options.debezium.is_some()
     }
 
-    fn needed_settings(&self, table: &AppendOnlyTable, columns: &[Column]) -> Vec<NeededSetting> {
+    fn needed_settings(&self, table: &SourceTable, columns: &[Column]) -> Vec<NeededSetting> {
         self.options
             .debezium
             .iter()

@@ -2,14 +2,14 @@
 
 use consign_core::finding::Finding;
 use consign_core::ports::StoreError;
-use consign_store::{AppendOnlyTable, Database};
+use consign_store::{Database, SourceTable};
 
 use crate::{Config, NeededSetting};
 
 pub(super) async fn findings(
     config: &Config,
     database: &Database,
-    table: &AppendOnlyTable,
+    table: &SourceTable,
 ) -> Result<Vec<Finding>, StoreError> {
     let columns = database.table_columns(table.table.clone()).await?;
     let columns: Vec<_> = columns.into_iter().map(|(column, _)| column).collect();

@@ -24,9 +24,9 @@ use crate::table::mapping::{Identifier, MarkerMapping, Names, OutboxMapping};
 
 mod statement;
 
-/// The keys under which `storage` passes a table to `check_query`. The relay deletes the sent rows of an
-/// append-only table, and updates those of a marked one.
-const APPEND_ONLY_TABLE: &str = "append_only_table";
+/// The keys under which `storage` passes a table to `check_query`. The relay deletes the sent rows of a
+/// source table, unless the table is a marked one, whose rows it updates.
+const SOURCE_TABLE: &str = "configured_source_table";
 const MARKED_TABLE: &str = "marked_table";
 
 /// The codes that the SQL files return. A finding needs a static string, so each code is looked up here.
@@ -176,7 +176,7 @@ impl Checks for Link<'_> {
     }
 
     fn storage<'a>(&'a mut self, table: &'a Identifier, is_updated: bool) -> Pending<'a, Vec<Finding>> {
-        let names = Names::from([(if is_updated { MARKED_TABLE } else { APPEND_ONLY_TABLE }, table.clone())]);
+        let names = Names::from([(if is_updated { MARKED_TABLE } else { SOURCE_TABLE }, table.clone())]);
         async move { run(&mut self.session(), check_query(CHECK_TABLE, table, &names)).await }.boxed()
     }
 
@@ -213,12 +213,12 @@ impl Checks for Link<'_> {
 fn check_query(file: File, table: &Identifier, names: &Names) -> Query {
     let flags = [
         (Flag::OUTBOX, names.get(OutboxMapping::TABLE).is_some()),
-        (Flag::APPEND_ONLY, names.get(APPEND_ONLY_TABLE).or(names.get(MARKED_TABLE)).is_some()),
+        (Flag::SOURCE, names.get(SOURCE_TABLE).or(names.get(MARKED_TABLE)).is_some()),
         (Flag::MARKED, names.get(MARKED_TABLE).is_some()),
     ];
     // Validated names need no escapes in JSON.
     let columns = names.iter().filter(|(standard, _)| {
-        ![OutboxMapping::TABLE, MarkerMapping::TABLE, APPEND_ONLY_TABLE, MARKED_TABLE].contains(standard)
+        ![OutboxMapping::TABLE, MarkerMapping::TABLE, SOURCE_TABLE, MARKED_TABLE].contains(standard)
     });
     let columns: Vec<String> =
         columns.map(|(standard, actual)| format!(r#""{standard}": "{actual}""#)).collect();

@@ -12,7 +12,7 @@ use crate::table::mapping::{Identifier, OutboxMapping};
 /// The names that statements replace, and that a column therefore cannot have.
 const RESERVED: [&str; 8] = [
     OutboxMapping::TABLE,
-    "append_only_table",
+    "configured_source_table",
     "source_table_alias",
     "key_index",
     "pending_index",

@@ -208,7 +208,7 @@ async fn read_auto_updated_columns(
 
 /// Returns the table's actual names for the placeholders in the templates. `id` is the column of the event id.
 fn template_names(table: &SourceTable, id: &Column, indexes: &[Index]) -> Names {
-    let mut names = Names::from([("append_only_table", table.table.clone())]);
+    let mut names = Names::from([("configured_source_table", table.table.clone())]);
     for (placeholder, name) in [
         ("id_character_set", id.character_set.as_ref()),
         ("id_collation", id.collation.as_ref()),

@@ -151,7 +151,7 @@ impl Database {
         let aliases: Vec<String> = (0..values.len()).map(|place| format!("value{place}")).collect();
         let aliased: Vec<String> =
             values.iter().zip(&aliases).map(|(value, alias)| format!("{value} AS {alias}")).collect();
-        let mut names = Names::from([("append_only_table", table.clone())]);
+        let mut names = Names::from([("configured_source_table", table.clone())]);
         names.define("passes_filters", condition.to_owned());
         names.define("value_aliases", aliases.join(", "));
         names.define("value_columns", aliased.join(", "));

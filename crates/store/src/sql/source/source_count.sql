@@ -4,7 +4,7 @@
 -- Index: the index of the pending rows. Counting rows in another state may read the whole table.
 SELECT COUNT(*) AS counted
 FROM (
-    SELECT 1 AS found FROM "append_only_table" AS @source WHERE @has_state
+    SELECT 1 AS found FROM "configured_source_table" AS @source WHERE @has_state
 -- ? due_only: AND @is_due_or_young
     LIMIT :limit
 ) AS found;

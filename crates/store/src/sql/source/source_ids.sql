@@ -3,7 +3,7 @@
 -- Locks: none. With `unlocked`, it returns and briefly locks only the rows that no other transaction has locked.
 -- Index: for `listed` rows, the key on the id.
 SELECT @source_id AS event_id
--- ? !listed: FROM "append_only_table" AS @source WHERE @has_state AND @usable_id(@id_value) LIMIT :limit
+-- ? !listed: FROM "configured_source_table" AS @source WHERE @has_state AND @usable_id(@id_value) LIMIT :limit
 -- ? listed: FROM @source_table WHERE @is_listed
 -- ? listed !unlocked: AND @recheck(@has_state)
 -- ? unlocked !kept: @skip_undeletable

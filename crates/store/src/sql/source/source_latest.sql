@@ -3,7 +3,7 @@
 -- Locks: none.
 -- Index: one on the sort columns, backwards. Without it the table is sorted, and after a timeout any rows are taken `unsorted`.
 SELECT @source_id AS event_id, @kind_columns
-FROM "append_only_table" AS @source
+FROM "configured_source_table" AS @source
 WHERE @usable_id(@id_value) AND @passes_filters
 -- ? !unsorted: ORDER BY @latest_first
 LIMIT :limit;

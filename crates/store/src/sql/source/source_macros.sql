@@ -27,14 +27,14 @@ CASE WHEN @skipped(1) IS NULL THEN {value} END
 FALSE
 
 -- @define source_table
-"append_only_table" AS @source
+"configured_source_table" AS @source
 -- ? key_index: @force_index("key_index")
 
 -- The table in a search for pending rows.
 
 -- @define searched_table
 -- ? !paged: @source_table
--- ? paged: "append_only_table" AS @source
+-- ? paged: "configured_source_table" AS @source
 -- ? paged pending_index: @force_index("pending_index")
 
 -- The select list of both reads, which outbox/source/row.rs decodes: the event's fields, the row's checksum, what consign's own
@@ -196,7 +196,7 @@ EXISTS (SELECT 1 FROM consign_partition AS lease
         AS status,
     @timestamp(NULL) AS locked_until,
     @kept_columns
-FROM "append_only_table" AS @source
+FROM "configured_source_table" AS @source
 WHERE @copy_failed IS NULL
 -- ? NEW !indexed: AND @is_pending
 -- ? SENT: AND @is_sent
@@ -246,4 +246,4 @@ EXPLAIN
 -- The statement that creates an index of the pending rows.
 
 -- @define create_pending_index
-CREATE INDEX "new_index" ON "append_only_table" (@index_columns) WHERE @index_condition
+CREATE INDEX "new_index" ON "configured_source_table" (@index_columns) WHERE @index_condition

@@ -7,7 +7,7 @@ SELECT @sampled_columns
     @integer(@epoch_micros(@now)) AS now_micros,
     @integer(CASE WHEN @is_pending THEN 1 ELSE 0 END) AS row_is_pending,
     @integer(CASE WHEN @is_sent AND @passes_filters THEN 1 ELSE 0 END) AS row_is_sent
-FROM "append_only_table" AS @source
+FROM "configured_source_table" AS @source
 -- ? pending: WHERE @is_pending
 -- ? impossible: WHERE @is_sent AND @passes_filters AND @has_impossible_time
 -- ? newest: ORDER BY @first_id_column DESC

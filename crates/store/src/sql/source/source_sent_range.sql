@@ -3,7 +3,7 @@
 -- Locks: none.
 -- Index: the one on @position, in order.
 SELECT @source_id AS event_id, @text(@position) AS position_text
-FROM "append_only_table" AS @source
+FROM "configured_source_table" AS @source
 WHERE @is_sent AND @is_in_position_range
 ORDER BY @position_ascending
 LIMIT :limit;

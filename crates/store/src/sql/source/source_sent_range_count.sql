@@ -3,6 +3,6 @@
 -- Locks: none.
 -- Index: the one on @position.
 SELECT COUNT(*) AS sent,
-    EXISTS (SELECT 1 FROM "append_only_table" AS @source WHERE @is_pending AND @is_in_position_range) AS has_unsent
-FROM "append_only_table" AS @source
+    EXISTS (SELECT 1 FROM "configured_source_table" AS @source WHERE @is_pending AND @is_in_position_range) AS has_unsent
+FROM "configured_source_table" AS @source
 WHERE @is_sent AND @is_in_position_range;

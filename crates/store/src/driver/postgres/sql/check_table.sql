@@ -1,13 +1,13 @@
 -- Purpose: checks the storage and privileges of an outbox (with the flag `outbox`) or a marker table, and of consign's own
---   tables that its users write; see catalog_macros.sql. With the flag `append_only`, it checks only the storage of one table,
+--   tables that its users write; see catalog_macros.sql. With the flag `source`, it checks only the storage of one table,
 --   whose rows the relay deletes, or updates if it is `marked`.
 -- Locks: none.
 -- Why: a privilege that only some modes or commands need is a warning. An identity column needs no privilege on its sequence,
 --   but a serial column does.
 WITH @checked, used (id, subject, needed, optional) AS (
 -- ? outbox: SELECT id, subject, 'SELECT UPDATE', 'DELETE' FROM target
--- ? append_only: SELECT id, subject, '', '' FROM target
--- ? !outbox !append_only: SELECT id, subject, 'SELECT INSERT', 'UPDATE DELETE' FROM target
+-- ? source: SELECT id, subject, '', '' FROM target
+-- ? !outbox !source: SELECT id, subject, 'SELECT INSERT', 'UPDATE DELETE' FROM target
     UNION ALL
     SELECT to_regclass(name), name, needed, optional FROM (VALUES
 -- ? outbox: ('consign_attempt', 'SELECT INSERT', 'DELETE'),
@@ -23,7 +23,7 @@ WITH @checked, used (id, subject, needed, optional) AS (
         ('consign_trouble', 'SELECT INSERT UPDATE', 'DELETE')
     ) AS own (name, needed, optional)
     WHERE to_regclass(name) IS NOT NULL
--- ? append_only: AND FALSE
+-- ? source: AND FALSE
 ), stored AS (
     SELECT CAST(id AS OID) AS id, subject FROM used
     UNION
@@ -49,13 +49,13 @@ SELECT 'table-row-security', 'error', subject,
     CASE WHEN restricted THEN format('ALTER ROLE %I BYPASSRLS', current_user)
         ELSE format('CREATE POLICY %I ON %s TO %I USING (true)', 'all_for_' || current_user, id, current_user) END
 FROM used, LATERAL (SELECT EXISTS (SELECT FROM policy WHERE polrelid = id AND NOT polpermissive
--- ? append_only !marked: AND polcmd IN ('*', 'r', 'd')
+-- ? source !marked: AND polcmd IN ('*', 'r', 'd')
 -- ? marked: AND polcmd IN ('*', 'r', 'w')
 ) AS restricted) AS own
 WHERE row_security_active(id) AND (restricted
--- ? !append_only: OR NOT EXISTS (SELECT FROM policy WHERE polrelid = id AND shows_all AND polcmd = '*')
--- ? append_only: OR NOT EXISTS (SELECT FROM policy WHERE polrelid = id AND shows_all AND polcmd IN ('*', 'r'))
--- ? append_only !marked: OR NOT EXISTS (SELECT FROM policy WHERE polrelid = id AND shows_all AND polcmd IN ('*', 'd'))
+-- ? !source: OR NOT EXISTS (SELECT FROM policy WHERE polrelid = id AND shows_all AND polcmd = '*')
+-- ? source: OR NOT EXISTS (SELECT FROM policy WHERE polrelid = id AND shows_all AND polcmd IN ('*', 'r'))
+-- ? source !marked: OR NOT EXISTS (SELECT FROM policy WHERE polrelid = id AND shows_all AND polcmd IN ('*', 'd'))
 -- ? marked: OR NOT EXISTS (SELECT FROM policy WHERE polrelid = id AND shows_all AND polcmd IN ('*', 'w'))
 )
 UNION ALL

@@ -46,4 +46,4 @@ CASE WHEN {json} ~ '^\s*\{.*\}\s*$' THEN CAST({json} AS JSON) #>> string_to_arra
 -- @define create_pending_index
 CREATE INDEX
 -- ? !partitioned: CONCURRENTLY
-"new_index" ON "append_only_table" (@index_columns) WHERE @index_condition
+"new_index" ON "configured_source_table" (@index_columns) WHERE @index_condition
