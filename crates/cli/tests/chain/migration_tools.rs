@@ -85,6 +85,45 @@ async fn the_script_and_its_upgrades_are_complete_on_servers() {
     }
 }
 
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and PostgreSQL"]
+async fn an_exclusive_outbox_keeps_order_after_the_script_or_migrate_or_the_statement_of_the_manual() {
+    let manual = include_str!("../../../../docs/reference/tables.md");
+    for (database, dialect, start) in [
+        (Database::MySql, "mysql", "CREATE INDEX idx_order"),
+        (Database::Postgres, "postgres", "CREATE INDEX CONCURRENTLY"),
+    ] {
+        let deployment = Deployment::new(database, Broker::Embedded).await;
+        let config = |mode: &str| {
+            let text = format!(
+                "store.url = '{}'\nrelay.mode = '{mode}'\n\
+                 destination.main = {{ type = 'embedded', path = 'queue.db', queue = [{{ name = 'q' }}] }}\n\
+                 route = [{{ event_type = '*', destination = 'main', key = 'q' }}]\n",
+                deployment.store_url()
+            );
+            deployment.write_file(&format!("{mode}.toml"), &text)
+        };
+        let exclusive = config("exclusive");
+        let assert_reported = |text: &str| {
+            let report = run_command(&["doctor", "--all"], &exclusive);
+            assert!(report.stdout.contains(text), "{dialect}: {}{}", report.stdout, report.stderr);
+        };
+
+        deployment.sql().run(&print_script(&[dialect, "--exclusive"])).await;
+        assert_reported("exclusive mode keeps the order");
+
+        deployment.sql().run("DROP TABLE outbox_event").await;
+        run_command(&["migrate"], &exclusive).assert_success();
+        assert_reported("exclusive mode keeps the order");
+
+        deployment.sql().run("DROP TABLE outbox_event").await;
+        run_command(&["migrate"], &config("competing")).assert_success();
+        assert_reported("exclusive mode does not keep the order");
+        deployment.sql().run(manual.lines().find(|line| line.starts_with(start)).unwrap()).await;
+        assert_reported("exclusive mode keeps the order");
+    }
+}
+
 #[test]
 fn the_script_names_its_version_and_rejects_an_unknown_one() {
     assert!(print_script(&["postgres"]).starts_with("-- consign schema version 4 for postgres\n"));
@@ -94,6 +133,7 @@ fn the_script_names_its_version_and_rejects_an_unknown_one() {
         (["postgres", "--from", "2"], "use 0 for a new database, or 3"),
         (["mysql", "--from", "5"], "no schema version 5"),
         (["mysql", "--schema", "own"], "applies only to --dialect postgres"),
+        (["sqlite", "--ordered", "--exclusive"], "does not apply to SQLite"),
     ] {
         run_without_config(&[&["migrate", "--print", "--dialect"], &flags[..]].concat())
             .assert_rejected(2, &[text]);

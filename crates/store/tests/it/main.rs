@@ -74,6 +74,7 @@ mod migrations;
 mod mysql;
 mod operation;
 mod operators;
+mod order_index;
 mod ordered;
 mod oversize;
 mod partitions;

@@ -39,6 +39,8 @@ suites! {
         mysql_deleting MYSQL DELETING "needs MySQL (--full)",
         mapped_mysql_enum MYSQL ENUM "needs MySQL (--full)",
         mapped_mysql_numbers MYSQL NUMBERS "needs MySQL (--full)",
+        mysql_order_index MYSQL ORDER_INDEX "needs MySQL (--full)",
+        mariadb_order_index MARIADB ORDER_INDEX "needs MariaDB (--full)",
         mariadb_bytes MARIADB BYTES "needs MariaDB",
         mariadb_contract MARIADB CONTRACT "needs MariaDB (--full)",
         mariadb_json MARIADB JSON "needs MariaDB (--full)",
@@ -46,6 +48,7 @@ suites! {
         postgres_contract_pooled POSTGRES POOLED "needs PgBouncer",
         postgres_json POSTGRES JSON "needs PostgreSQL",
         mapped_postgres_enum POSTGRES ENUM "needs PostgreSQL",
+        postgres_order_index POSTGRES ORDER_INDEX "needs PostgreSQL",
         postgres_bytes POSTGRES BYTES "needs PostgreSQL (--full)",
         postgres_deleting POSTGRES DELETING "needs PostgreSQL (--full)";
     inbox_suite:
@@ -64,11 +67,14 @@ suites! {
         mysql_ordered MYSQL ORDERED "needs MySQL",
         mysql_ordered_contract MYSQL CONTRACT "needs MySQL (--full)",
         mapped_mysql_ordered_numbers MYSQL NUMBERS "needs MySQL (--full)",
+        mysql_ordered_order_index MYSQL BOTH_INDEXES "needs MySQL",
+        mariadb_ordered_order_index MARIADB BOTH_INDEXES "needs MariaDB (--full)",
         mariadb_ordered_contract MARIADB CONTRACT "needs MariaDB",
         mariadb_ordered MARIADB ORDERED "needs MariaDB (--full)",
         mapped_mariadb_ordered_enum MARIADB ENUM "needs MariaDB (--full)",
         postgres_ordered POSTGRES ORDERED "needs PostgreSQL",
         mapped_postgres_ordered_numbers POSTGRES NUMBERS "needs PostgreSQL (--full)",
+        postgres_ordered_order_index POSTGRES BOTH_INDEXES "needs PostgreSQL (--full)",
         postgres_ordered_contract POSTGRES CONTRACT "needs PostgreSQL (--full)";
 }
 
@@ -78,6 +84,8 @@ struct Tables {
     /// `None` for the minimal tables.
     payload: Option<PayloadColumn>,
     order: bool,
+    /// Whether the outbox was created for exclusive mode, and so has the order index.
+    exclusive: bool,
     on_sent: OnSent,
     words: Words,
     /// Whether the stores connect through PgBouncer.
@@ -89,6 +97,7 @@ impl Tables {
         place: Place::File,
         payload: None,
         order: false,
+        exclusive: false,
         on_sent: OnSent::Keep,
         words: Words::Contract,
         pooled: false,
@@ -98,6 +107,8 @@ impl Tables {
     const BYTES: Self = Self { payload: Some(PayloadColumn::LongBlob), ..Self::CONTRACT };
     const DELETING: Self = Self { on_sent: OnSent::Delete, ..Self::JSON };
     const ORDERED: Self = Self { order: true, ..Self::JSON };
+    const ORDER_INDEX: Self = Self { exclusive: true, ..Self::JSON };
+    const BOTH_INDEXES: Self = Self { exclusive: true, ..Self::ORDERED };
     const TEXTS: Self = Self { words: Words::Texts, ..Self::ORDERED };
     const ENUM: Self = Self { words: Words::Enum, ..Self::ORDERED };
     const NUMBERS: Self = Self { words: Words::Numbers, ..Self::ORDERED };
@@ -113,6 +124,7 @@ impl Tables {
         if let Some(payload) = self.payload {
             let schema = schema.with_outbox(self.words.mapping(), payload);
             let schema = if self.order { schema.with_order() } else { schema };
+            let schema = if self.exclusive { schema.with_exclusive() } else { schema };
             schema.apply().await.expect("the migration succeeds");
             if let Some(alter) = self.words.alter(self.place) {
                 site.run(&alter).await;
@@ -200,7 +212,7 @@ struct Fixture {
 
 impl Fixture {
     async fn make(tables: Tables) -> Self {
-        let layout = format!("{:?} {} {:?}", tables.payload, tables.order, tables.words);
+        let layout = format!("{:?} {} {} {:?}", tables.payload, tables.order, tables.exclusive, tables.words);
         let site = match tables.place {
             Place::Server(server) => {
                 let create = async {

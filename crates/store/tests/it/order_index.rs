@@ -1,0 +1,116 @@
+//! The order index: which tables get it, how it is recognised, and which statements read it.
+
+use consign_core::finding::Severity;
+use consign_store::internal::exclusive_order_finding;
+use consign_store::mapping::{Identifier, MarkerMapping, OutboxMapping, Statuses};
+use consign_store::{Outbox, PayloadColumn, Schema};
+
+use crate::site::{Place, Site};
+
+on_every_server!(
+    an_existing_table_gets_the_index_only_from_the_suggested_statement,
+    a_similar_index_does_not_count,
+    the_index_is_not_enough_without_a_unique_sequence_from_the_database,
+);
+on!(postgres: the_statistics_do_not_change_which_index_a_statement_reads);
+
+const KEEPS_ORDER: &str = "keeps the order";
+const LACKS_INDEX: &str = "lacks the order index";
+const UNSUPPORTED: &str = "that needs a table with";
+
+async fn new_exclusive_outbox(place: Place) -> (Site, Outbox) {
+    let site = Site::empty(place).await;
+    let schema = Schema::new(site.database().await).with_exclusive();
+    schema.with_outbox(OutboxMapping::default(), PayloadColumn::Json).apply().await.unwrap();
+    let outbox = site.outbox().await;
+    assert_reported(&outbox, KEEPS_ORDER).await;
+    (site, outbox)
+}
+
+/// Asserts that `doctor` reports `part` without a warning, and returns the whole text.
+async fn assert_reported(outbox: &Outbox, part: &str) -> String {
+    let finding = exclusive_order_finding(outbox).await.unwrap().expect("the table exists");
+    assert!(finding.severity == Severity::Fine && finding.text.contains(part), "{finding:?}");
+    finding.text
+}
+
+async fn an_existing_table_gets_the_index_only_from_the_suggested_statement(place: Place) {
+    let site = Site::empty(place).await;
+    let mut mapping = OutboxMapping::new(Identifier::table("events").unwrap())
+        .with_statuses(Statuses::new([("NEW", "not sent (yet)")]).unwrap());
+    for (standard, actual) in [("sequence", "Position"), ("status", "State")] {
+        mapping = mapping.with_column(standard, Identifier::column(actual).unwrap()).unwrap();
+    }
+    let database = site.database().await;
+    let schema = Schema::new(database.clone()).with_outbox(mapping.clone(), PayloadColumn::Json);
+    schema.apply().await.unwrap();
+    let outbox = Outbox::new(database, mapping, "relay-test");
+
+    assert_eq!(schema.with_exclusive().plan().await.unwrap(), Vec::<String>::new());
+    let text = assert_reported(&outbox, LACKS_INDEX).await;
+    site.run(&text[text.find("CREATE INDEX").unwrap()..]).await;
+
+    assert_reported(&outbox, KEEPS_ORDER).await;
+}
+
+async fn a_similar_index_does_not_count(place: Place) {
+    let (site, outbox) = new_exclusive_outbox(place).await;
+    let changes = if place == Place::POSTGRES {
+        [
+            "DROP INDEX outbox_event_expr_available_at_idx;
+             CREATE INDEX ON outbox_event (sequence) WHERE (status = 'NEW') IS TRUE",
+            "CREATE INDEX ON outbox_event ((sequence + 0)) WHERE (status = 'DEAD') IS TRUE",
+            "CREATE INDEX ON outbox_event (available_at, (sequence + 0)) WHERE (status = 'NEW') IS TRUE",
+        ]
+    } else {
+        [
+            "ALTER TABLE outbox_event ALTER INDEX idx_order /*M! IGNORED */ /*!80000 INVISIBLE */",
+            "ALTER TABLE outbox_event DROP KEY idx_order, ADD KEY idx_order (sequence, status)",
+            "ALTER TABLE outbox_event DROP KEY idx_order, ADD KEY idx_order (status(2), sequence)",
+        ]
+    };
+
+    for change in changes {
+        site.run(change).await;
+        assert_reported(&outbox, LACKS_INDEX).await;
+    }
+}
+
+async fn the_index_is_not_enough_without_a_unique_sequence_from_the_database(place: Place) {
+    let changes = if place == Place::POSTGRES {
+        ["ALTER sequence DROP IDENTITY", "DROP CONSTRAINT outbox_event_sequence_key"]
+    } else {
+        ["MODIFY sequence BIGINT NOT NULL", "DROP KEY idx_sequence, ADD KEY (sequence)"]
+    };
+    for change in changes {
+        let (site, outbox) = new_exclusive_outbox(place).await;
+
+        site.run(&format!("ALTER TABLE outbox_event {change}")).await;
+
+        assert_reported(&outbox, UNSUPPORTED).await;
+    }
+}
+
+async fn the_statistics_do_not_change_which_index_a_statement_reads(place: Place) {
+    const BACKLOG: &str = "INSERT INTO outbox_event (event_id, event_type, payload)
+        SELECT gen_random_uuid(), 'T', '{}' FROM generate_series(1, 3000)";
+    const ORDER_INDEX: &str = "outbox_event_expr_available_at_idx";
+    const PENDING_INDEX: &str = "outbox_event_status_available_at_event_id_idx";
+    let (site, outbox) = new_exclusive_outbox(place).await;
+    site.run("ALTER TABLE outbox_event SET (autovacuum_enabled = off)").await;
+    let statements = outbox.statements(&MarkerMapping::default(), &[]).await.unwrap();
+    let analyze = "ANALYZE outbox_event";
+
+    for change in [BACKLOG, analyze, "UPDATE outbox_event SET status = 'SENT'", analyze, BACKLOG, analyze] {
+        site.run(change).await;
+        for (name, index) in [("sequence_horizon", ORDER_INDEX), ("claim_select", PENDING_INDEX)] {
+            // These are the settings of a relay's transactions.
+            let explain = format!(
+                "SET LOCAL enable_seqscan = off; SET LOCAL enable_bitmapscan = off; EXPLAIN {}",
+                statements[name].sql.replace("$1", "100")
+            );
+            let plan = site.lines(&explain).await.join("\n");
+            assert!(plan.contains(index) && !plan.contains("Sort"), "{name} after {change}: {plan}");
+        }
+    }
+}
