@@ -330,7 +330,7 @@ sections! {
         /// Maximum rows per sweep.
         pub sweep_rows: u64 = RelaySettings::default().sweep_rows.into(),
         /// How long a recovered row waits before it can be claimed again. Default: 10 (0 in ordered mode,
-        /// where later events wait for the row).
+        /// where later events wait for the row). It is always 0 where exclusive mode keeps the order.
         pub sweep_delay_seconds: Option<u64>,
         /// How long a shutdown waits for outstanding confirmations.
         pub drain_seconds: u64 = RelaySettings::default().drain.as_secs(),

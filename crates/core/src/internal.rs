@@ -26,6 +26,11 @@ pub mod source {
     pub use crate::source::*;
 }
 
+/// The leader of an outbox table with the order index.
+pub mod sequence {
+    pub use crate::leader::sequence::*;
+}
+
 /// Continuous verification.
 pub mod verification {
     pub use crate::verification::*;

@@ -6,7 +6,12 @@
 //! publish. The next leader therefore *inherits* as many rows as its predecessor can have held, and publishes
 //! them as possible duplicates.
 //!
+//! On a table with the order index, `sequence` plans the reads.
+//!
 //! `is_enabled(Safeguard::..)` is always true in production. Mutation tests switch such checks off.
+
+mod obstacles;
+pub(crate) mod sequence;
 
 use std::collections::{BTreeSet, HashMap};
 use std::time::Duration;
@@ -37,9 +42,26 @@ pub struct Leader {
     /// Until then, rows are claimed, because another writer was detected.
     fallback_until: Monotonic,
     /// The rows that were fetched and are not settled yet, by id.
-    held: HashMap<String, Held>,
+    held: HashMap<String, Tracked>,
     /// The rows that another transaction had locked, and until when to skip each.
     locked: HashMap<String, Monotonic>,
+    /// Set once the leader reads by sequence.
+    reading: Option<sequence::Reading>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Tracked {
+    held: Held,
+    /// Set if the row was read by sequence.
+    sequence: Option<i64>,
+    /// Whether it was then flagged as a possible duplicate, which the table does not show.
+    may_repeat: bool,
+}
+
+impl Tracked {
+    const fn is_claimed(&self) -> bool {
+        self.held.checksum.is_none()
+    }
 }
 
 /// A row that the relay engine currently holds.
@@ -72,7 +94,15 @@ impl Leader {
     pub fn new(held_max: usize) -> Self {
         let held = HashMap::new();
         let locked = HashMap::new();
-        Self { held_max, tenure: None, inherited: 0, fallback_until: Monotonic::default(), held, locked }
+        Self {
+            held_max,
+            tenure: None,
+            inherited: 0,
+            fallback_until: Monotonic::default(),
+            held,
+            locked,
+            reading: None,
+        }
     }
 
     /// Returns the leader lease's token while the lease is certainly valid.
@@ -83,7 +113,8 @@ impl Leader {
     /// Becomes the leader. `expired` is true if the previous leader did not resign. Rows that were read under
     /// an earlier lease can no longer be settled.
     pub fn begin(&mut self, token: u128, until: Monotonic, expired: bool) {
-        self.held.retain(|_, held| held.checksum.is_none());
+        self.held.retain(|_, row| row.is_claimed());
+        self.reading = None;
         self.tenure = Some((token, until));
         self.inherited = if expired { self.held_max } else { 0 };
     }
@@ -109,12 +140,15 @@ impl Leader {
 
     /// Drops expired entries. Returns the number of due rows that the next query may have to skip.
     pub fn sweep(&mut self, now: Monotonic) -> usize {
-        let lost =
-            self.held.extract_if(|_, held| held.until <= now).filter(|(_, held)| held.checksum.is_some());
-        if lost.count() > 0 {
-            // An unclaimed row expired without a result, so it may have been published. Other rows may become
-            // due before it, so inherit the full number.
-            self.inherited = self.held_max;
+        for (_, expired) in self.held.extract_if(|_, row| row.held.until <= now) {
+            if !expired.is_claimed() {
+                // The row has no result, so it may have been published. Other rows may become due before it, so
+                // inherit the full number.
+                self.inherited = self.held_max;
+            }
+            if let Some(reading) = &mut self.reading {
+                reading.record_expiry();
+            }
         }
         self.locked.retain(|_, until| now < *until);
         self.held.len() + self.locked.len()
@@ -154,9 +188,27 @@ impl Leader {
 
     /// Registers rows fetched under the leader lease `tenure`, and returns those that the engine may publish.
     /// If that lease has expired, unclaimed rows are dropped, because another relay may have them.
-    pub fn receive(&mut self, now: Monotonic, tenure: u128, (mut claimed, mut rows): Taken) -> Claimed {
+    pub fn receive(&mut self, now: Monotonic, tenure: u128, (claimed, rows): Taken) -> Claimed {
+        let rows =
+            rows.into_iter().map(|(id, held)| (id, Tracked { held, sequence: None, may_repeat: false }));
+        self.receive_tracked(now, tenure, claimed, rows.collect())
+    }
+
+    fn receive_tracked(
+        &mut self,
+        now: Monotonic,
+        tenure: u128,
+        mut claimed: Claimed,
+        mut rows: Vec<(String, Tracked)>,
+    ) -> Claimed {
         if self.token(now) != Some(tenure) {
-            rows.retain(|(_, held)| held.checksum.is_none());
+            if let Some(reading) = &mut self.reading {
+                // A late renewal may yet extend the lease.
+                reading.record_expiry();
+                // A claimed row must not overtake a dropped one, so it is left to the sweep.
+                rows.truncate(rows.iter().take_while(|(_, row)| row.is_claimed()).count());
+            }
+            rows.retain(|(_, row)| row.is_claimed());
             let kept: BTreeSet<&str> = rows.iter().map(|(id, _)| id.as_str()).collect();
             claimed.claims.retain(|claim| kept.contains(claim.event().id.as_str()));
             claimed.malformed.retain(|settlement| kept.contains(settlement.id().as_str()));
@@ -167,7 +219,7 @@ impl Leader {
 
     /// Starts to track fetched rows, and counts them off the inherited ones. `more` says whether further rows
     /// are due. If none is, only locked rows can still be inherited.
-    fn track_rows(&mut self, rows: Vec<(String, Held)>, more: bool) {
+    fn track_rows(&mut self, rows: Vec<(String, Tracked)>, more: bool) {
         // A suspended leader may keep its rows locked, no matter how many later rows are fetched.
         let locked = self.locked.len().min(self.inherited);
         self.inherited = if more { self.inherited.saturating_sub(rows.len()).max(locked) } else { locked };
@@ -176,19 +228,31 @@ impl Leader {
 
     /// Returns the checksum of a row that this request read without claiming.
     pub fn checksum(&self, id: &str, token: u128) -> Option<i64> {
-        self.held.get(id).filter(|held| held.token == token)?.checksum
+        self.tracked(id, token)?.held.checksum
+    }
+
+    fn tracked(&self, id: &str, token: u128) -> Option<&Tracked> {
+        self.held.get(id).filter(|row| row.held.token == token)
     }
 
     /// Returns the tokens of this relay's claims.
     pub fn claims(&self) -> BTreeSet<u128> {
-        self.held.values().filter(|held| held.checksum.is_none()).map(|held| held.token).collect()
+        self.held.values().filter(|row| row.is_claimed()).map(|row| row.held.token).collect()
     }
 
     /// Stops tracking a row after its result was recorded.
     pub fn settled(&mut self, id: &str, token: u128) {
-        if self.held.get(id).is_some_and(|held| held.token == token) {
-            self.held.remove(id);
+        self.untrack(id, token);
+    }
+
+    /// After its lease has ended, a row may be held again under another token, and then stays.
+    fn untrack(&mut self, id: &str, token: u128) -> Option<Tracked> {
+        let (id, row) = self.held.remove_entry(id)?;
+        if row.held.token != token {
+            self.held.insert(id, row);
+            return None;
         }
+        Some(row)
     }
 
     /// Returns true if the engine holds no rows.
@@ -212,6 +276,10 @@ mod tests {
         ids.iter().map(|&id| (id.to_owned(), Held { token: 1, until: at(30), checksum })).collect()
     }
 
+    fn fetch(leader: &mut Leader, rows: Vec<(String, Held)>, more: bool) {
+        leader.receive(at(0), 7, (Claimed { more, ..Claimed::default() }, rows));
+    }
+
     fn leader(expired: bool) -> Leader {
         let mut leader = Leader::new(3);
         leader.begin(7, at(10), expired);
@@ -231,7 +299,7 @@ mod tests {
     #[test]
     fn a_row_is_held_until_its_own_request_has_settled_it() {
         let mut leader = leader(false);
-        leader.track_rows(rows(&["a"], Some(5)), false);
+        fetch(&mut leader, rows(&["a"], Some(5)), false);
         leader.settled("a", 2);
         assert!(!leader.is_free("a") && leader.is_free("b") && !leader.is_idle());
         assert_eq!((leader.checksum("a", 1), leader.checksum("a", 2)), (Some(5), None));
@@ -243,7 +311,7 @@ mod tests {
     #[test]
     fn a_new_lease_keeps_what_was_claimed_and_nothing_that_was_read() {
         let mut leader = leader(false);
-        leader.track_rows([rows(&["read"], Some(5)), rows(&["claimed"], None)].concat(), false);
+        fetch(&mut leader, [rows(&["read"], Some(5)), rows(&["claimed"], None)].concat(), false);
 
         leader.begin(8, at(20), false);
 
@@ -270,18 +338,18 @@ mod tests {
     #[test]
     fn takeover_claims_end_with_the_inherited_rows_but_wait_for_locked_ones() {
         let mut counted = leader(true);
-        counted.track_rows(rows(&["a", "b"], None), true);
+        fetch(&mut counted, rows(&["a", "b"], None), true);
         assert_eq!(counted.fetch_mode(at(0)), FetchMode::Inherit);
-        counted.track_rows(rows(&["c"], None), true);
+        fetch(&mut counted, rows(&["c"], None), true);
         assert_eq!(counted.fetch_mode(at(0)), FetchMode::Read);
 
         let mut short = leader(true);
         short.pass_by("locked".into(), at(0));
-        short.track_rows(rows(&["a"], None), false);
+        fetch(&mut short, rows(&["a"], None), false);
         assert_eq!((short.sweep(at(0)), short.fetch_mode(at(0))), (2, FetchMode::Inherit));
         assert!(!short.is_free("locked"));
         assert_eq!(short.sweep(at(1)), 1);
-        short.track_rows(rows(&["locked"], None), false);
+        fetch(&mut short, rows(&["locked"], None), false);
         assert_eq!(short.fetch_mode(at(1)), FetchMode::Read);
     }
 
@@ -289,7 +357,7 @@ mod tests {
     fn a_row_that_was_read_and_never_settled_is_inherited() {
         for (checksum, taking) in [(Some(5), FetchMode::Inherit), (None, FetchMode::Read)] {
             let mut leader = leader(false);
-            leader.track_rows(rows(&["a"], checksum), false);
+            fetch(&mut leader, rows(&["a"], checksum), false);
 
             assert_eq!((leader.sweep(at(29)), leader.sweep(at(30))), (1, 0));
             assert_eq!(leader.fetch_mode(at(30)), taking);

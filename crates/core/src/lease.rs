@@ -25,7 +25,7 @@ pub struct ClaimRequest {
     pub length: Duration,
     token: Arc<LeaseToken>,
     asked_at: Monotonic,
-    /// How often the engine has rewound. After each time, the leader of a source table reads from the first row again.
+    /// How often the engine has rewound. After each time, a leader reads from the first row again.
     pub(crate) rewinds: u64,
     /// The event types that the engine would only return to a source table.
     pub(crate) stalled_types: Vec<String>,
@@ -139,7 +139,7 @@ impl Claim {
         self
     }
 
-    /// Marks a row of a source table that was read in its order.
+    /// Marks a row that a leader has read in the order of its table.
     pub(crate) const fn in_sequence(mut self) -> Self {
         self.lease.is_in_sequence = true;
         self

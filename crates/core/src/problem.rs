@@ -19,7 +19,7 @@ pub enum ProblemKind {
     UnboundQueue,
     /// A message keeps failing, and the later messages of its FIFO group wait behind it.
     BlockedGroup,
-    /// Rows of a source table wait in their order, because their destination keeps failing.
+    /// A leader's rows wait in their order, because their destination keeps failing.
     WaitingRows,
     /// A relay's claims or settles keep failing.
     StalledRelay,
@@ -143,7 +143,7 @@ impl Problem {
             ProblemKind::WaitingRows => Finding::error(
                 kind.code(),
                 subject,
-                format!("rows wait in the source table because their destination keeps failing: {detail}"),
+                format!("rows wait in their table because their destination keeps failing: {detail}"),
                 "fix the cause that the error names; the relay tries again by itself, and keeps the rows' order",
             ),
             ProblemKind::StalledRelay => Finding::error(

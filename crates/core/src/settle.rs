@@ -50,9 +50,9 @@ pub struct Settlement {
     tries: Tries,
     to: Transition,
     ending: Option<Arc<Ending>>,
-    /// The event of a row that the engine may return to its source table, until it has decided.
+    /// The event of a row that the engine may return to its table, until it has decided.
     pub(crate) released_event: Option<Arc<Event>>,
-    /// Whether the row stays in its source table without a write.
+    /// Whether the row keeps its place in the order of its table.
     pub(crate) is_returned: bool,
 }
 
@@ -93,6 +93,14 @@ impl Settlement {
 
     pub(crate) const fn is_in_sequence(&self) -> bool {
         self.lease.is_in_sequence
+    }
+
+    /// Makes a released row keep its place. It stays due, because the engine decides when to read it again.
+    pub(crate) const fn mark_returned(&mut self) {
+        self.is_returned = true;
+        if let Transition::Release { delay, .. } = &mut self.to {
+            *delay = Duration::ZERO;
+        }
     }
 
     pub(crate) fn declined(self, ending: Arc<Ending>) -> Self {

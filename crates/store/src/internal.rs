@@ -24,7 +24,7 @@ pub use crate::operators::source::sequence::{exact_sequence, sequence_finding};
 pub use crate::operators::source::spellings::{
     PENDING_VALUES, SENT_VALUES, TRUTHS, is_boolean, is_version, truth,
 };
-pub use crate::outbox::exclusive::{is_leader, yield_leadership};
+pub use crate::outbox::exclusive::{is_leader, reads_in_sequence, yield_leadership};
 pub use crate::outbox::idle::{WatchedTable, quiet_since, record_activity, watch_idle_tables};
 pub use crate::outbox::order_index::{exclusive_order_finding, has_order_index};
 pub use crate::outbox::ordered::scheduled::{ScheduledBlocker, find_scheduled_blockers};

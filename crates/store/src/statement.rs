@@ -16,7 +16,7 @@
 //!
 //! Names and statuses are replaced token by token in one pass. Other strings are never changed, and a
 //! substituted name is never replaced again. `consign sql` prints the results, except where a header line
-//! `-- Needs: name` names a table or an outbox column that does not exist. `source_table` stands for the
+//! `-- Needs: name` names a table, an outbox column or the `order_index` that does not exist. `source_table` stands for the
 //! application's own outbox table.
 
 use std::collections::{BTreeMap, BTreeSet};

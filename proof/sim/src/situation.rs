@@ -18,10 +18,11 @@ pub struct Entry {
 pub const GROUPS: [&[Entry]; 2] = [world::situations::SITUATIONS, inbox::situations::SITUATIONS];
 
 /// The length of [`GROUPS`] is part of its public type, so further lists are added here.
-const ALL_GROUPS: [&[Entry]; 3] = [GROUPS[0], GROUPS[1], source::situations::SITUATIONS];
+const ALL_GROUPS: [&[Entry]; 4] =
+    [GROUPS[0], GROUPS[1], source::situations::SITUATIONS, world::order::SITUATIONS];
 
 /// Maximum number of situations.
-const SITUATIONS_MAX: usize = 176;
+const SITUATIONS_MAX: usize = 192;
 
 pub trait Situation: Copy {
     /// Returns the index of the situation across all groups.

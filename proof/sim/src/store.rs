@@ -6,6 +6,7 @@ mod exclusive;
 mod operate;
 mod ordered;
 mod row;
+pub(crate) mod sequence;
 mod settle;
 mod systemic_failure;
 

@@ -4,6 +4,7 @@ mod chaos;
 mod check;
 mod exclusive;
 mod operate;
+pub(crate) mod order;
 mod relay;
 pub mod situations;
 mod work;
@@ -27,6 +28,7 @@ use crate::source;
 use crate::store::{Row, RowKind, SimStore, Status};
 use crate::trace::Actor;
 use crate::transactions;
+use order::OrderFacts;
 use relay::Slot;
 pub(crate) use relay::routes;
 use situations::Met;
@@ -122,6 +124,8 @@ pub struct World {
     broker: SimBroker,
     slots: Vec<Slot>,
     consumers: Option<Consumers>,
+    /// Set if the relays run in exclusive mode on a table with the order index.
+    order: Option<OrderFacts>,
     successes: Vec<Success>,
     /// For each destination, whether a relay saw enough consecutive failures to open the route circuit.
     paused: [bool; DESTINATIONS.len()],
@@ -164,6 +168,7 @@ impl World {
             broker: SimBroker::new(options.destinations),
             slots: (0..options.relays).map(|_| Slot::new(&options.settings)).collect(),
             consumers: None,
+            order: OrderFacts::of(&options),
             successes: Vec::new(),
             paused: [false; DESTINATIONS.len()],
             // Start above zero, so that subtracting a duration does not saturate.
@@ -244,7 +249,7 @@ impl World {
         let mut row = Row::new(number, kind, destination, padding);
         let aggregate = self.draw.index(self.options.aggregates);
         let none = self.draw.chance(10);
-        if self.options.settings.order != Order::Competing && !none {
+        if (self.options.settings.order != Order::Competing || self.order.is_some()) && !none {
             row.aggregate = Some(if hot && self.draw.chance(80) { 0 } else { aggregate });
         }
         row
@@ -382,8 +387,10 @@ impl World {
     /// Returns true if the row or an earlier row of its aggregate is stuck: its destination is permanently
     /// down, or it is faulty and no other event was sent since it failed.
     fn is_stuck(&self, number: usize) -> bool {
-        // A malformed row is marked DEAD even if its destination is down.
-        let gone = |row: &Row| self.gone == Some(row.destination) && row.kind != RowKind::Malformed;
+        // A malformed row is marked DEAD even if its destination is down, unless reads leave out its type.
+        let gone = |row: &Row| {
+            self.gone == Some(row.destination) && (row.kind != RowKind::Malformed || self.order.is_some())
+        };
         let unjudged =
             |row: &Row| row.is_at_fault() && (self.paused[row.destination] || self.fails_alone(row));
         let waits = |row: &Row| gone(row) || unjudged(row) || self.is_unreadable(row);
@@ -523,8 +530,11 @@ impl World {
             self.log.note(Actor::Producer, "rolls back", Some(number), 0);
             self.log.met.meet(Met::RolledBack);
             self.rows_to_come -= 1;
-        } else if self.store.row(number).aggregate.is_none() && self.draw.chance(20) {
-            // Only rows without an aggregate commit late, because an aggregate's transactions are serial.
+            return;
+        }
+        self.lock_aggregate(number);
+        // An aggregate's transactions are serial, so its rows commit late only in a run that tracks them.
+        if (self.store.row(number).aggregate.is_none() || self.order.is_some()) && self.draw.chance(20) {
             let delay = self.span(1_500);
             self.schedule(delay, Event::Commit(number));
         } else {
@@ -533,6 +543,9 @@ impl World {
     }
 
     fn commit(&mut self, number: usize) {
+        if self.order.as_mut().is_some_and(|facts| !facts.uncommitted.remove(&number)) {
+            return;
+        }
         self.rows_to_come -= 1;
         self.store.commit(&mut self.log, number);
         if self.draw.chance(50) {

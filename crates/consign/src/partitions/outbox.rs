@@ -10,7 +10,7 @@ use consign_core::relay::{Order, RelaySettings};
 use consign_core::settle::{SettleBatch, Settled, SweepRequest, Swept};
 use consign_core::systemic::{SystemicFailure, SystemicFailureNote};
 use consign_core::time::RandomSource;
-use consign_store::internal::{foreign_marks, waiting_rows};
+use consign_store::internal::{foreign_marks, reads_in_sequence, waiting_rows};
 use consign_store::order::OrderSettings;
 use consign_store::{
     Backend, Database, DeleteWatch, ExclusiveOutbox, OrderedOutbox, Outbox, SourceOutbox, SourceTable,
@@ -30,7 +30,7 @@ pub enum RelayOutbox<D = Database> {
     Competing(Outbox<D>),
     /// Events are published in order per aggregate. The string names this relay in the partition leases.
     Ordered(OrderedOutbox<D>, String),
-    /// One relay at a time publishes. Only the events of a source table can have an order in this mode.
+    /// One relay at a time publishes. It keeps the order of a source table, or of an outbox with the order index.
     Exclusive(ExclusiveOutbox<D>),
 }
 
@@ -60,8 +60,8 @@ impl<D: Backend> RelayOutbox<D> {
     /// Selects exclusive mode, for a database server: one leader publishes while the other relays wait for
     /// its `lease` to expire. A sent row needs only one write if successful attempts are not logged.
     ///
-    /// [`keep`](super::keep) must run alongside the relay. Exclusive mode does not preserve order, so this
-    /// falls back to [`new`](Self::new) if `settings` require ordering.
+    /// [`keep`](super::keep) must run alongside the relay. In exclusive mode, a failed event holds back no other,
+    /// so this falls back to [`new`](Self::new) if `settings` select ordered mode.
     pub fn exclusive(outbox: Outbox<D>, settings: &RelaySettings, lease: Duration, relay: &str) -> Self {
         if settings.order != Order::Competing {
             return Self::new(outbox, settings.order, PARTITIONS, relay);
@@ -216,6 +216,11 @@ impl<D: Backend> RelayOutbox<D> {
         if let Self::Exclusive(exclusive) = self { exclusive.append_only() } else { None }
     }
 
+    /// Returns whether this is an outbox in exclusive mode whose leader keeps the order.
+    pub(crate) fn reads_in_sequence(&self) -> bool {
+        matches!(self, Self::Exclusive(exclusive) if reads_in_sequence(exclusive))
+    }
+
     /// Returns the underlying outbox table.
     pub fn table(&self) -> &Outbox<D> {
         match self {
@@ -250,6 +255,10 @@ impl<D: Backend> OutboxStore for RelayOutbox<D> {
     async fn sweep(&self, request: SweepRequest) -> Result<Swept, StoreError> {
         match self.ordered_claims() {
             Some(ordered) => ordered.sweep(request).await,
+            // Later rows would overtake a swept row that is not due.
+            None if self.reads_in_sequence() => {
+                self.table().sweep(SweepRequest { delay: Duration::ZERO, ..request }).await
+            }
             None => self.table().sweep(request).await,
         }
     }
@@ -267,8 +276,9 @@ impl<D: Backend> OutboxStore for RelayOutbox<D> {
     }
 
     fn suits_large_batches(&self) -> bool {
-        // Without a source table, each read of a leader lists all rows that it holds.
-        let has_cheap_claims = matches!(self, Self::Competing(_)) || self.source_outbox().is_some();
+        // Without a cursor, each read of a leader lists all rows that it holds.
+        let has_cheap_claims =
+            matches!(self, Self::Competing(_)) || self.source_outbox().is_some() || self.reads_in_sequence();
         has_cheap_claims && self.table().suits_large_batches()
     }
 }

@@ -1,6 +1,6 @@
-//! Keeps the order of a source table's rows when a publish fails.
+//! Keeps the order of a leader's rows when a publish fails: in a source table, and in exclusive mode.
 //!
-//! The leader (`source.rs`) reads such rows in their order, and writes nothing before their settle. So the engine can
+//! The leader (`source.rs` or `leader/sequence.rs`) reads such rows in their order, whatever their due times. So the engine can
 //! *return* a row: it stays pending in its place, at no cost. The engine must then also return the later rows that
 //! would overtake it, including those of a claim that is under way. Once they are all settled, it *rewinds*: its next
 //! claim tells the leader to read from the first pending row again.
@@ -10,7 +10,7 @@
 //! ```
 //!
 //! - In the default mode, a row is returned if its broker failed, and `stall.rs` says which rows wait behind it. A row
-//!   that fails by itself goes to the retry table and is overtaken, and so does a failed HTTP call.
+//!   that fails by itself is retried later and is overtaken, and so is a failed HTTP call.
 //! - In ordered mode, the failed row always goes to the retry table, where it blocks its aggregate. The rest of its
 //!   chain is returned (`chains.rs`).
 
@@ -71,7 +71,7 @@ impl DestinationState {
 }
 
 impl<D: RandomSource> Relay<D> {
-    /// Returns whether a row that fails because of this destination keeps its place in the source table.
+    /// Returns whether a row that fails because of this destination keeps its place in the table.
     pub(super) fn keeps_place(&self, now: Monotonic, name: &DestinationName) -> bool {
         self.settings.order == Order::Competing
             && !self.is_provider(name)
@@ -79,7 +79,7 @@ impl<D: RandomSource> Relay<D> {
             && SourceSafeguard::OutageKeepsRows.is_enabled()
     }
 
-    /// Decides whether a released row is returned to its source table, and stalls the rows behind it.
+    /// Decides whether a released row is returned to its table, and stalls the rows behind it.
     pub(super) fn return_if_in_sequence(&mut self, now: Monotonic, settlement: &mut Settlement) {
         let Some(event) = settlement.released_event.take() else { return };
         let Transition::Release { delay, why } = settlement.to() else { return };
@@ -89,7 +89,7 @@ impl<D: RandomSource> Relay<D> {
         let route = self.routes.resolve(&event).ok();
         let stalls =
             |route: &Route| self.settings.order == Order::Competing && !self.is_provider(&route.destination);
-        settlement.is_returned = match route.filter(stalls) {
+        let is_returned = match route.filter(stalls) {
             _ if matches!(reason, FailureReason::RouteOpen(_)) => false,
             Some(route) if is_unstarted || self.keeps_place(now, &route.destination) => {
                 self.stall_behind(now, &event, &route, settlement.trial(), reason);
@@ -104,10 +104,19 @@ impl<D: RandomSource> Relay<D> {
                 is_unstarted
             }
         };
+        if is_returned {
+            settlement.mark_returned();
+        }
     }
 
     /// Returns the rows that wait for a quarantine behind a returned row, which they would overtake.
     pub(super) fn return_stalled_suspects(&mut self, now: Monotonic, name: &DestinationName) {
+        let is_held_back = |(claim, route): &mut (Claim, Route)| {
+            route.destination == *name && self.destinations[name].holds_back(claim, route)
+        };
+        if let Some((claim, _)) = self.alone.take_if(is_held_back) {
+            self.push_settlement(now, behind(claim));
+        }
         let DestinationState { suspects, stall, .. } = self.destination(name);
         if suspects.is_empty() || !stall.is_active() {
             return;

@@ -1,10 +1,10 @@
-//! The rows of a source table that wait for one destination, in the default mode. `rewind.rs` has the overview.
+//! The rows that wait in their table for one destination, outside ordered mode. `rewind.rs` has the overview.
 //!
 //! A failed publish stalls its *lane*: the events with its aggregate id, or without one, those with its route key. An
 //! unavailable or paused destination stalls all lanes. A row of a route that `throttle.rs` has paused stalls its lane too.
 //!
 //! An event that keeps failing while others succeed is the cause of its own failure, and must not hold its lane for
-//! ever. The stall then *yields*: failed rows go to the retry table, as those of a table without an order do.
+//! ever. The stall then *yields*: failed rows lose their place and are retried later, as those of a table without an order do.
 
 use std::collections::{BTreeSet, HashSet};
 use std::time::Duration;
@@ -107,6 +107,8 @@ impl Stall {
     /// Records a row that waits behind others.
     pub(super) fn record_waiting(&mut self, now: Monotonic, event: &Event) {
         if let Some(types) = &mut self.types
+            // Otherwise the type may be routed to another destination.
+            && event.destination.is_none()
             && types.len() < TYPES_MAX
             && !types.contains(&event.event_type)
         {

@@ -20,12 +20,12 @@ const IDLE_PAUSE_FACTOR: u32 = 30;
 const IDLE_PAUSE_MAX: Duration = Duration::from_mins(1);
 
 #[derive(Debug)]
-pub(super) struct Pacing {
+pub(crate) struct Pacing {
     /// Lower than the request's limit while rows are large, because the server works on every row that it returns.
     limit: u32,
     pub(super) expects_medium_rows: bool,
     /// The earliest time for the next read.
-    pub(super) next_read: Monotonic,
+    pub(crate) next_read: Monotonic,
     /// The number of passes in a row that found nothing.
     empty_passes: u8,
     last_first_read: Duration,
@@ -66,9 +66,7 @@ impl Pacing {
         let is_empty = is_first && page.rows.is_empty() && !page.is_cut_short;
         self.empty_passes = if is_empty { self.empty_passes.saturating_add(1) } else { 0 };
         if is_first && !read.is_filled_by(page) {
-            // Slow passes get at most about a fifth of the time. One slow read may be a coincidence.
-            let took = page.took.min(std::mem::replace(&mut self.last_first_read, page.took));
-            self.next_read = now.plus((4 * took.saturating_sub(QUICK_READ)).min(PAUSE_MAX));
+            self.pause_after_pass(now, page.took);
         }
         // Several slow polls in a row are no coincidence, and no aftermath of a backlog.
         self.recent_reads.rotate_left(1);
@@ -77,6 +75,12 @@ impl Pacing {
         if may_lack_index && self.is_idle() && took > QUICK_READ {
             self.next_read = now.plus((IDLE_PAUSE_FACTOR * took).min(IDLE_PAUSE_MAX));
         }
+    }
+
+    /// Gives slow passes that find few rows at most about a fifth of the time. One slow pass may be a coincidence.
+    pub(crate) fn pause_after_pass(&mut self, now: Monotonic, took: Duration) {
+        let took = took.min(std::mem::replace(&mut self.last_first_read, took));
+        self.next_read = now.plus((4 * took.saturating_sub(QUICK_READ)).min(PAUSE_MAX));
     }
 
     /// Expects the next rows to be as large as those of `page`.

@@ -161,12 +161,7 @@ impl Scan<'_> {
     /// Moves the cursor behind the page, or ends the pass if reading on could break the order (see `pass.rs`).
     fn advance_pass(&mut self) {
         let pass = &mut self.term.pass;
-        let cursor_keeps_order = match self.table.sequence {
-            Sequence::Absent => true,
-            Sequence::Serial => pass.horizon.is_some(),
-            Sequence::PerAggregate => self.is_ordered,
-        };
-        let may_use_cursor = cursor_keeps_order || !SourceSafeguard::Horizon.is_enabled();
+        let may_use_cursor = pass.keeps_order(self.table.sequence, self.is_ordered);
         pass.rows += self.page.rows.len();
         pass.advance(self.page.last.take(), self.page.is_full, may_use_cursor);
         let has_order = self.table.sequence != Sequence::Absent;

@@ -17,6 +17,7 @@ use std::time::Duration;
 use crate::time::Monotonic;
 
 use super::row::{Cursor, OrderKey, Page};
+use super::{Sequence, SourceSafeguard};
 
 /// A pass ends after this time or number of events, which bounds the wait of a row that committed behind its cursor.
 const DURATION_MAX: Duration = Duration::from_secs(30);
@@ -61,7 +62,7 @@ impl Read {
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) enum Phase {
+pub(crate) enum Phase {
     /// No read has succeeded yet.
     #[default]
     Beginning,
@@ -73,41 +74,57 @@ pub(super) enum Phase {
     Complete,
 }
 
+/// `C` is a position, and `H` a value of the sequence. In exclusive mode, both are numbers.
 #[derive(Debug, Default)]
-pub(super) struct Pass {
-    pub(super) number: u64,
-    pub(super) phase: Phase,
+pub(crate) struct Pass<C = Cursor, H = String> {
+    pub(crate) number: u64,
+    pub(crate) phase: Phase,
     began: Monotonic,
     /// The last row that was read.
-    pub(super) cursor: Option<Cursor>,
-    pub(super) horizon: Option<String>,
+    pub(crate) cursor: Option<C>,
+    pub(crate) horizon: Option<H>,
     /// The number of rows that the relay engine has got.
-    pub(super) rows: usize,
+    pub(crate) rows: usize,
     /// Whether any read was full.
-    pub(super) has_seen_backlog: bool,
+    pub(crate) has_seen_backlog: bool,
 }
 
-impl Pass {
-    pub(super) fn before_the_first() -> Self {
+impl<C: Default, H: Default> Pass<C, H> {
+    pub(crate) fn before_the_first() -> Self {
         Self { phase: Phase::Interrupted, ..Self::default() }
     }
 
-    pub(super) fn next(&self, now: Monotonic) -> Self {
+    pub(crate) fn next(&self, now: Monotonic) -> Self {
         Self { number: self.number + 1, began: now, ..Self::default() }
     }
 
-    pub(super) const fn is_over(&self) -> bool {
+    pub(crate) const fn is_over(&self) -> bool {
         matches!(self.phase, Phase::Interrupted | Phase::Complete)
     }
 
     /// Ends the pass, so that nothing more is read before the rows behind its cursor.
-    pub(super) fn rewind(&mut self) {
+    pub(crate) fn rewind(&mut self) {
         self.phase = Phase::Interrupted;
         self.cursor = None;
     }
 
+    /// Returns whether a further read at the cursor would keep the order.
+    pub(crate) fn keeps_order(&self, sequence: Sequence, is_ordered_mode: bool) -> bool {
+        let keeps_order = match sequence {
+            Sequence::Absent => true,
+            Sequence::Serial => self.horizon.is_some(),
+            Sequence::PerAggregate => is_ordered_mode,
+        };
+        keeps_order || !SourceSafeguard::Horizon.is_enabled()
+    }
+
+    /// [`Self::keeps_order`] for a sequence that the database assigns, in any mode.
+    pub(crate) fn keeps_serial_order(&self) -> bool {
+        self.keeps_order(Sequence::Serial, false)
+    }
+
     /// Moves the cursor behind a page. `may_use_cursor` says whether a further read would keep the order.
-    pub(super) fn advance(&mut self, last: Option<Cursor>, is_full: bool, may_use_cursor: bool) {
+    pub(crate) fn advance(&mut self, last: Option<C>, is_full: bool, may_use_cursor: bool) {
         self.cursor = last.or(self.cursor.take()).filter(|_| may_use_cursor);
         self.has_seen_backlog |= is_full;
         self.phase = match self.phase {
@@ -119,7 +136,7 @@ impl Pass {
     }
 
     /// Ends a pass that has reached its limit of time or rows.
-    pub(super) fn end_if_long(&mut self, now: Monotonic, has_receipts: bool) {
+    pub(crate) fn end_if_long(&mut self, now: Monotonic, has_receipts: bool) {
         let rows_max = if has_receipts { RECEIPT_ROWS_MAX } else { ROWS_MAX };
         if self.phase == Phase::InBacklog && (self.rows >= rows_max || now.since(self.began) >= DURATION_MAX)
         {

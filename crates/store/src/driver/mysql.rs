@@ -48,6 +48,7 @@ static DEFINITION: Definition = Definition {
     rejects_unstorable: false,
     returns_ids: false,
     autocommits: true,
+    shows_row_locks: false,
     // A DELETE is slower than a publish, so in a backlog the relay lists sent rows and deletes them later.
     receipts: true,
 

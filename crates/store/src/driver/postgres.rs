@@ -50,6 +50,7 @@ static DEFINITION: Definition = Definition {
     rejects_unstorable: true,
     returns_ids: true,
     autocommits: false,
+    shows_row_locks: true,
     receipts: false,
 
     // Consumers.

@@ -54,6 +54,7 @@ static DEFINITION: Definition = Definition {
     rejects_unstorable: false,
     returns_ids: false,
     autocommits: false,
+    shows_row_locks: false,
     receipts: false,
 
     // Consumers.

@@ -94,11 +94,15 @@ async fn claim_in(
 }
 
 /// Returns how many of the due rows fit the request's byte limit.
-pub(super) fn rows_that_fit(due: &[Due], prepared: &Prepared, request: &ClaimRequest) -> usize {
+pub(super) fn rows_that_fit<'d>(
+    due: impl IntoIterator<Item = &'d Due>,
+    prepared: &Prepared,
+    request: &ClaimRequest,
+) -> usize {
     // An oversized payload is never read, so it does not count.
     let weight =
         |row: &Due| if row.payload_bytes > prepared.payload_bytes_max { 0 } else { row.payload_bytes };
-    cut(&due.iter().map(|row| (weight(row), row.suspect)).collect::<Vec<_>>(), request.bytes_max)
+    cut(&due.into_iter().map(|row| (weight(row), row.suspect)).collect::<Vec<_>>(), request.bytes_max)
 }
 
 /// Converts rows into claims, fetching those that were not read in full, which must already be marked
@@ -114,7 +118,7 @@ pub(super) async fn into_claims(
     let payload_bytes_max = prepared.payload_bytes_max;
     let unread = due.iter().filter(|row| row.stored.is_none() && row.payload_bytes <= payload_bytes_max);
     let unread = unread.map(|row| row.id.as_str()).collect::<Vec<_>>();
-    let mut read = fetch(session, prepared, &token, &unread).await?;
+    let mut read = fetch(session, prepared, query(&prepared.claim_read).set("token", token), &unread).await?;
     let mut claimed = Claimed::default();
     for Due { id, stored, suspect, payload_bytes, history, .. } in due {
         let too_long = (payload_bytes > payload_bytes_max)
@@ -253,21 +257,37 @@ impl Change for MarkSending<'_> {
     }
 }
 
-/// Reads the full rows that were claimed with `token`, by event id.
+/// Reads the payloads that are missing from locked rows, so that a leader need not claim them.
+pub(super) async fn read_unclaimed(
+    session: &mut Session<'_>,
+    prepared: &Prepared,
+    select: &Sql,
+    mut rows: Vec<&mut Due>,
+) -> Result<(), UnitError> {
+    rows.retain(|row| row.stored.is_none() && row.payload_bytes <= prepared.payload_bytes_max);
+    let ids: Vec<&str> = rows.iter().map(|row| row.id.as_str()).collect();
+    let mut read = fetch(session, prepared, query(select), &ids).await?;
+    for row in rows {
+        row.stored = read.remove(&row.id);
+    }
+    Ok(())
+}
+
+/// Runs `claim_read.sql`, and returns the full rows by event id.
 async fn fetch(
     session: &mut Session<'_>,
     prepared: &Prepared,
-    token: &str,
+    select: Query,
     ids: &[&str],
 ) -> Result<HashMap<String, StoredRow>, UnitError> {
     let mut rows = HashMap::with_capacity(ids.len());
-    let select = query(&prepared.claim_read).list("ids", prepared.ids.bind_all(ids.iter().copied()));
+    let select = select.list("ids", prepared.ids.bind_all(ids.iter().copied()));
     let add = &mut |row| {
         let row = decode_row(&row, prepared)?;
         rows.insert(row.event_id.clone(), row);
         Ok(())
     };
-    select.set("token", token).each(session, add).await?;
+    select.each(session, add).await?;
     Ok(rows)
 }
 

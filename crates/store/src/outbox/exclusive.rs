@@ -1,15 +1,17 @@
 //! Exclusive mode: one relay, the leader, reads rows without claiming them and writes each row once, after
 //! the publish.
 //!
-//! The relay engine still sees ordinary claims and settles. `take` reads the rows, and `unclaimed` settles
-//! them. `leadership.rs` elects the leader.
+//! The relay engine still sees ordinary claims and settles. `sequence` reads the rows of a table with the order index,
+//! `take` those of any other table, and `unclaimed` settles them. `leadership.rs` elects the leader.
 
+mod sequence;
 mod take;
 pub(super) mod unclaimed;
 
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use consign_core::internal::sequence::InSequence;
 use consign_core::lease::ClaimRequest;
 use consign_core::ports::{Claimed, OutboxStore, StoreError};
 use consign_core::settle::{SettleBatch, Settled};
@@ -41,6 +43,8 @@ pub struct ExclusiveOutbox<D = Database> {
     schedule: Arc<tokio::sync::Mutex<Schedule>>,
     /// The source outbox, if this outbox is its retry table.
     source: Option<Arc<SourceOutbox<D>>>,
+    /// A retry table is never read by sequence, because the source table's leader handles the returned rows.
+    is_retry_table: bool,
 }
 
 /// When claims take their occasional extra steps.
@@ -71,15 +75,18 @@ pub(super) struct Table {
     mark: Sql,
     /// Marks unclaimed rows SENT, or deletes them.
     sent: Sql,
+    /// Set if the leader keeps the order of this table.
+    in_sequence: Option<Arc<sequence::Statements>>,
 }
 
 impl<D: Backend> Outbox<D> {
     /// Switches to exclusive mode with a leader `lease`. No relay holds more than `held_max` rows in memory.
     pub fn exclusive(self, relay: String, lease: Duration, held_max: usize) -> ExclusiveOutbox<D> {
         let leadership = Leadership::new(self.without_backend_type(), relay, lease, held_max);
-        self.led_by(Arc::new(leadership))
+        ExclusiveOutbox { is_retry_table: false, ..self.led_by(Arc::new(leadership)) }
     }
 
+    /// Makes this outbox the retry table of a source table's leader.
     pub(super) fn led_by(self, leadership: Arc<Leadership>) -> ExclusiveOutbox<D> {
         ExclusiveOutbox {
             outbox: self,
@@ -87,6 +94,7 @@ impl<D: Backend> Outbox<D> {
             table: Arc::default(),
             schedule: Arc::default(),
             source: None,
+            is_retry_table: true,
         }
     }
 
@@ -149,8 +157,17 @@ impl<D: Backend> ExclusiveOutbox<D> {
         }
         let taking = async {
             let Some(token) = self.leadership.acquire().await? else { return Ok(Claimed::default()) };
-            self.outbox
-                .reset_if_stale(take::take(self, Arc::clone(&table), request, token, &mut schedule).await)
+            let table = Arc::clone(&table);
+            let taken = if let Some(statements) = table.in_sequence.clone() {
+                let leadership = Arc::clone(&self.leadership);
+                sequence::Fetch { leadership, table, statements, request, leader_token: token }
+                    .run(self.outbox.store())
+                    .boxed()
+                    .await
+            } else {
+                take::take(self, table, request, token, &mut schedule).await
+            };
+            self.outbox.reset_if_stale(taken)
         };
         // `unless_idle` skips the work while no event is due, so the periodic check of the lease bypasses it.
         if checks_lease {
@@ -166,6 +183,21 @@ impl<D: Backend> ExclusiveOutbox<D> {
     }
 
     pub(super) async fn settle_selection(&self, batch: &Selection<'_>) -> Result<Vec<Settled>, StoreError> {
+        let needs_write: Vec<bool> = {
+            let mut leader = self.leadership.leader();
+            batch.settlements.iter().map(|one| InSequence(&mut leader).needs_write(one)).collect()
+        };
+        let to_write =
+            batch.settlements.iter().zip(&needs_write).filter_map(|(one, needed)| needed.then_some(*one));
+        let to_write = Selection { settlements: to_write.collect(), repeat: batch.repeat };
+        let mut written = self.write_results(&to_write).await?.into_iter();
+        let mut leader = self.leadership.leader();
+        batch.settlements.iter().for_each(|one| InSequence(&mut leader).settled(one));
+        let answer = |needed| if needed { written.next() } else { Some(Settled::Applied) };
+        Ok(needs_write.into_iter().filter_map(answer).collect())
+    }
+
+    async fn write_results(&self, batch: &Selection<'_>) -> Result<Vec<Settled>, StoreError> {
         let table = self.table().await?;
         let unclaimed =
             Unclaimed::of(batch, &self.leadership, Arc::clone(&table), self.outbox.shared.keeping.lease);
@@ -181,8 +213,6 @@ impl<D: Backend> ExclusiveOutbox<D> {
         if unclaimed.is_some() && answers.contains(&Settled::Fenced) {
             self.leadership.fall_back_to_claims("another process changed a row after the leader had read it");
         }
-        let mut leader = self.leadership.leader();
-        batch.settlements.iter().for_each(|one| leader.settled(one.id().as_str(), one.token().bits()));
         Ok(answers)
     }
 
@@ -215,27 +245,28 @@ impl<D: Backend> ExclusiveOutbox<D> {
         let dialect = self.outbox.dialect();
         let names = &prepared.names;
         let shape = &prepared.shape;
-        let flags = || prepared.table_flags().chain([(Flag::UNCLAIMED, true)]);
-        let text = |file| Sql::with_flags(dialect, file, names, shape, flags());
+        let keeps_order = prepared.has_order_index && !self.is_retry_table;
+        let render = |file, further: &[(Flag, bool)]| {
+            let flags =
+                prepared.table_flags().chain([(Flag::UNCLAIMED, true), (Flag::IN_SEQUENCE, keeps_order)]);
+            Sql::with_flags(dialect, file, names, shape, flags.chain(further.iter().copied()))
+        };
+        let text = |file| render(file, &[]);
         let table = Table {
             leader_lease,
             ids: [sql::LEADER_SELECT, sql::LEADER_RESUME].map(text),
             rows: text(sql::LEADER_LOCK),
-            read: [false, true].map(|resumes| {
-                Sql::with_flags(
-                    dialect,
-                    sql::LEADER_READ,
-                    names,
-                    shape,
-                    flags().chain([(Flag::RESUMES, resumes)]),
-                )
-            }),
+            read: [false, true].map(|resumes| render(sql::LEADER_READ, &[(Flag::RESUMES, resumes)])),
             other_claims: text(sql::OWNER_RIVALS),
             mark: text(sql::CLAIM_MARK),
             sent: text(if prepared.deletes_sent { sql::LEADER_DELETE } else { sql::LEADER_SENT }),
+            in_sequence: keeps_order.then(|| Arc::new(sequence::Statements::new(render))),
             prepared: Arc::clone(&prepared),
         };
-        if !prepared.claims_whole && !dialect.locks_all {
+        if !keeps_order && !self.is_retry_table {
+            tracing::info!(table = %self.outbox.mapping().table(), "events are published in no order, because the table lacks the order index: see `consign doctor --all`");
+        }
+        if !prepared.claims_whole && !keeps_order && !dialect.locks_all {
             tracing::warn!(
                 relay = self.leadership.relay,
                 "the leader claims every row, because the table does not allow reading rows in one query: \
@@ -254,4 +285,10 @@ pub fn is_leader<D: Backend>(outbox: &ExclusiveOutbox<D>) -> bool {
 /// Makes the leader finish its events and resign. It tries to become the leader again after `duration`.
 pub fn yield_leadership<D: Backend>(outbox: &ExclusiveOutbox<D>, duration: Duration) {
     outbox.leadership.yield_for(duration);
+}
+
+/// Returns whether the leader publishes this outbox by sequence. That is known after [`ExclusiveOutbox::check`].
+pub fn reads_in_sequence<D: Backend>(outbox: &ExclusiveOutbox<D>) -> bool {
+    let table = outbox.table.lock().unwrap_or_else(PoisonError::into_inner);
+    table.as_ref().is_some_and(|table| table.in_sequence.is_some())
 }

@@ -20,7 +20,7 @@ pub(super) enum OrderIndex {
     Present,
     /// The table lacks only the index.
     Missing,
-    /// The index would not be enough: the table is a view or on SQLite, or it lacks unique ids or a suitable
+    /// The index would not be enough: the table is a view or on SQLite, or it lacks unique ids, precise due times or a suitable
     /// `sequence`.
     Unsupported,
 }
@@ -35,7 +35,11 @@ impl OrderIndex {
             return Ok(Self::Unsupported);
         };
         let is_counter = sequence.kind == ColumnKind::Integer && sequence.numbered && !sequence.nullable;
+        // A due time that is rounded up would let later rows overtake a released one.
+        let rounds_due_time =
+            shape.column("available_at").and_then(|column| column.fraction).is_some_and(|digits| digits < 3);
         if session.dialect().locks_all
+            || rounds_due_time
             || !shape.is_complete()
             || !is_counter
             || !catalog::is_unique(session, mapping.table(), sequence).await?
@@ -83,7 +87,8 @@ async fn finding(session: &mut Session<'_>, mapping: &OutboxMapping) -> Result<O
         ),
         OrderIndex::Unsupported => {
             "exclusive mode does not keep the order of events: that needs a table with a NOT NULL \
-             auto-increment or identity column sequence, a unique key on it and on event_id, and the order index"
+             auto-increment or identity column sequence, a unique key on it and on event_id, milliseconds in \
+             available_at, and the order index"
                 .to_owned()
         }
     };

@@ -123,6 +123,10 @@ impl RejectedRows {
         Err(error)
     }
 
+    pub(crate) fn skipped(&self) -> Skipped {
+        self.snapshot().0
+    }
+
     /// Describes the skipped rows by their number and one example.
     pub(crate) fn summary(&self) -> Option<String> {
         let state = self.state();

@@ -62,7 +62,10 @@ impl<D: Backend> Outbox<D> {
             if tables[OutboxMapping::TABLE].is_some() { Some(self.prepared().await?) } else { None };
         let exists = |name: &str| {
             tables.get(name).is_some_and(Option::is_some)
-                || prepared.as_ref().is_some_and(|prepared| prepared.shape.others.contains_key(name))
+                || prepared.as_ref().is_some_and(|prepared| {
+                    prepared.shape.others.contains_key(name)
+                        || name == "order_index" && prepared.has_order_index
+                })
         };
         // Renders one file. Returns `None` for DDL, and if the statement needs a table or column that is
         // missing.

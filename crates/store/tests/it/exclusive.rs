@@ -12,7 +12,7 @@ use consign_core::settle::Settled::{AlreadyApplied, Applied, Fenced};
 use consign_core::time::Monotonic;
 use consign_store::mapping::{Identifier, OutboxMapping};
 use consign_store::retention::{AttemptLog, Keeping, OnSent};
-use consign_store::{ExclusiveOutbox, Outbox};
+use consign_store::{ExclusiveOutbox, Outbox, PayloadColumn, Schema};
 
 use crate::site::{Place, Site};
 
@@ -25,6 +25,9 @@ on_every_server!(
     a_leader_claims_alongside_a_relay_that_ignores_the_leader_lease,
     every_spelling_of_a_table_has_the_same_lease,
     a_lease_under_the_configs_spelling_is_respected_and_kept,
+    the_order_index_gives_due_rows_of_any_size_by_sequence_without_a_write,
+    later_rows_wait_for_a_locked_row,
+    later_rows_wait_for_a_claim_of_another_relay,
 );
 
 const HOUR: Duration = Duration::from_hours(1);
@@ -222,4 +225,76 @@ async fn a_lease_under_the_configs_spelling_is_respected_and_kept(place: Place) 
     assert_eq!(owner.settle(&held).await.unwrap(), [Applied]);
     owner.release().await.unwrap();
     assert!(site.lines(&live).await.is_empty());
+}
+
+/// Creates an outbox with the order index. One statement inserts an event for each letter of `ids`.
+async fn site_with_order(place: Place, ids: &str) -> Site {
+    let site = Site::empty(place).await;
+    Schema::new(site.database().await)
+        .with_outbox(OutboxMapping::default(), PayloadColumn::Json)
+        .with_exclusive()
+        .apply()
+        .await
+        .unwrap();
+    let rows: Vec<String> = ids.chars().map(|id| format!("('{id}', 'T', '1')")).collect();
+    site.run(&format!("INSERT INTO outbox_event (event_id, event_type, payload) VALUES {}", rows.join(", ")))
+        .await;
+    site
+}
+
+/// Claims pages of two rows until the leader has handed out `count` rows.
+async fn take_pages(leader: &ExclusiveOutbox, count: usize) -> Vec<Claim> {
+    let claims = tokio::sync::Mutex::new(Vec::new());
+    let has_all = || async {
+        let mut claims = claims.lock().await;
+        claims.extend(take(leader, 2).await);
+        claims.len() >= count
+    };
+    eventually(HOUR / 60, has_all).await;
+    claims.into_inner()
+}
+
+async fn the_order_index_gives_due_rows_of_any_size_by_sequence_without_a_write(place: Place) {
+    for (on_sent, after) in [(OnSent::Keep, "SENT1 SENT1 NEW0 SENT1 SENT1"), (OnSent::Delete, "NEW0")] {
+        let site = site_with_order(place, "edcba").await;
+        let large = format!("payload = '\"{}\"'", "x".repeat(9000));
+        for (id, change) in
+            [("a", "available_at = '2020-01-01'"), ("c", "available_at = '2037-01-01'"), ("d", &large)]
+        {
+            site.run(&format!("UPDATE outbox_event SET {change} WHERE event_id = '{id}'")).await;
+        }
+        let leader = relay(&site, on_sent).await;
+
+        let claims = take_pages(&leader, 4).await;
+
+        assert_eq!(names(&claims), "edba");
+        assert_eq!(claims[1].event().payload.as_ref().unwrap().len(), 9002);
+        assert_eq!(rows(&site).await, "NEW0 NEW0 NEW0 NEW0 NEW0");
+        assert_eq!(leader.settle(&all_sent(claims)).await.unwrap(), [Applied; 4]);
+        assert_eq!(rows(&site).await, after);
+    }
+}
+
+async fn later_rows_wait_for_a_locked_row(place: Place) {
+    let site = site_with_order(place, "cba").await;
+    let application = site.hold("UPDATE outbox_event SET payload = '2' WHERE event_id = 'b'").await;
+    let leader = relay(&site, OnSent::Keep).await;
+
+    assert_eq!(names(&take(&leader, 9).await), "c");
+
+    application.commit().await;
+    assert_eq!(names(&take_pages(&leader, 2).await), "ba");
+}
+
+async fn later_rows_wait_for_a_claim_of_another_relay(place: Place) {
+    let site = site_with_order(place, "abc").await;
+    let competing = site.outbox().await;
+    let [claim] = competing.claim(request(1)).await.unwrap().claims.try_into().unwrap();
+    let leader = relay(&site, OnSent::Keep).await;
+
+    assert_eq!(names(&take(&leader, 9).await), "");
+
+    let release = SettleBatch { settlements: vec![claim.release(Duration::ZERO, "")], repeat: false };
+    assert_eq!(competing.settle(&release).await.unwrap(), [Applied]);
+    assert_eq!(names(&take_pages(&leader, 3).await), "a*bc");
 }

@@ -80,8 +80,6 @@ impl SimStore {
         leader_token: u128,
     ) -> Option<Taken> {
         let now = self.clock(log.now);
-        let token = request.token().bits();
-        let by = Claimer::Leader(leader_token);
         owner.sweep(log.now);
         for row in self.rows.iter().filter(|row| row.locked && self.is_due(row, now)) {
             if owner.is_free(&row.number.to_string()) {
@@ -90,13 +88,28 @@ impl SimStore {
         }
         let plan = self.plan_freely(log, now, request, |row| owner.is_free(&row.number.to_string()));
         let taking = owner.fetch_mode(log.now);
-        let is_read = |row: &Row| taking == FetchMode::Read && row.outcome != SWEPT;
-        if !self.admits(log.now, by) && plan.rows.iter().any(|&number| !is_read(&self.rows[number])) {
+        let held = self.hold(log, request, &plan.rows, taking, leader_token)?;
+        Some((self.build_claims(log, request, plan, taking == FetchMode::Inherit), held))
+    }
+
+    /// Reads or claims these rows. Returns `None` if a row needs a claim and another relay is now the leader.
+    pub(super) fn hold(
+        &mut self,
+        log: &mut RunLog,
+        request: &ClaimRequest,
+        rows: &[usize],
+        mode: FetchMode,
+        leader_token: u128,
+    ) -> Option<Vec<(String, Held)>> {
+        let token = request.token().bits();
+        let by = Claimer::Leader(leader_token);
+        let is_read = |row: &Row| mode == FetchMode::Read && row.outcome != SWEPT;
+        if !self.admits(log.now, by) && rows.iter().any(|&number| !is_read(&self.rows[number])) {
             return None;
         }
         let mut held = Vec::new();
         let until = log.now.plus(request.length);
-        for &number in &plan.rows {
+        for &number in rows {
             let row = &mut self.rows[number];
             let checksum = is_read(row).then(|| checksum(row));
             if checksum.is_some() {
@@ -108,7 +121,7 @@ impl SimStore {
             }
             held.push((number.to_string(), Held { token, until, checksum }));
         }
-        Some((self.build_claims(log, request, plan, taking == FetchMode::Inherit), held))
+        Some(held)
     }
 
     /// Claims a row that the leader only read, within its settle, if the lease and the checksum still match.

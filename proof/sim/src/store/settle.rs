@@ -22,7 +22,7 @@ impl SimStore {
         answers
     }
 
-    fn settle_one(&mut self, log: &mut RunLog, settlement: &Settlement, repeat: bool) -> Settled {
+    pub(crate) fn settle_one(&mut self, log: &mut RunLog, settlement: &Settlement, repeat: bool) -> Settled {
         let now = self.clock(log.now);
         let by_token = self.guards(StoreGuard::SettleToken);
         let Some(number) = self.find(settlement.id()) else { return Settled::Fenced };

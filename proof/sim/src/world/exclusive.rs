@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use consign_core::leader::{FetchMode, Held, Leader};
+use consign_core::internal::sequence::{Fetched, InSequence};
+use consign_core::leader::{Held, Leader};
 use consign_core::lease::ClaimRequest;
 use consign_core::ports::{Claimed, StoreError};
 use consign_core::relay::Input;
@@ -12,6 +13,7 @@ use consign_core::time::Monotonic;
 use crate::draw::Seeded;
 use crate::options::Fault;
 use crate::store::Claimer;
+use crate::store::sequence::Fetch;
 use crate::trace::Actor;
 
 use super::situations::Met;
@@ -30,9 +32,15 @@ enum Kind {
 pub(super) struct LeaderState {
     owner: Leader,
     /// For the claim reply in transit, the leader token and the rows that were taken.
-    taken: Option<(u128, Vec<(String, Held)>)>,
+    taken: Option<(u128, TakenRows)>,
     /// Whether the pending settle contains rows that were read without a claim.
     settles_read: bool,
+}
+
+#[derive(Debug)]
+enum TakenRows {
+    ByDueTime(Vec<(String, Held)>),
+    BySequence(Fetched),
 }
 
 impl LeaderState {
@@ -51,8 +59,17 @@ impl LeaderState {
     }
 }
 
-/// For each settlement of an unclaimed row, the leader token and the row's checksum.
-pub(super) type Unclaimed = Vec<Option<(u128, i64)>>;
+/// How the store settles one row.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum RowWrite {
+    Claimed,
+    Unclaimed {
+        leader_token: u128,
+        checksum: i64,
+    },
+    /// The engine has returned the row, which needs no write.
+    None,
+}
 
 impl World {
     /// Derives the mode from the seed, so that it is also known for a process that has crashed.
@@ -116,31 +133,58 @@ impl World {
             self.log.note(Actor::Relay(relay), "becomes the leader", None, 0);
         }
         let Some(leader_token) = owner.token(now) else { return Some(Claimed::default()) };
+        if let Some(facts) = &mut self.order {
+            return match self.store.fetch_in_sequence(&mut self.log, request, InSequence(owner), leader_token)
+            {
+                Fetch::Wait(claimed) => Some(claimed),
+                Fetch::Fenced => None,
+                Fetch::Rows(mut fetched, skipped) => {
+                    facts.long_locked.extend(skipped);
+                    let claimed = std::mem::take(&mut fetched.taken.0);
+                    *taken = Some((leader_token, TakenRows::BySequence(fetched)));
+                    Some(claimed)
+                }
+            };
+        }
         if self.store.has_competing_claims(now, owner) && owner.record_foreign_writer(now) {
             self.log.met.meet(Met::OwnerMetRival);
         }
         let (claimed, held) = self.store.fetch(&mut self.log, request, owner, leader_token)?;
-        *taken = Some((leader_token, held));
+        *taken = Some((leader_token, TakenRows::ByDueTime(held)));
         Some(claimed)
     }
 
-    pub(super) fn unclaimed(&mut self, relay: usize, batch: &SettleBatch) -> Unclaimed {
+    pub(super) fn plan_writes(&mut self, relay: usize, batch: &SettleBatch) -> Vec<RowWrite> {
         let LeaderState { owner, settles_read, .. } = &mut self.slots[relay].leader;
         let leader_token = owner.token(self.log.now);
-        let read = |one: &Settlement| leader_token.zip(owner.checksum(one.id().as_str(), one.token().bits()));
-        let unclaimed: Unclaimed = batch.settlements.iter().map(read).collect();
-        *settles_read = unclaimed.iter().any(Option::is_some);
-        unclaimed
+        let leader = InSequence(owner);
+        let write = |one: &Settlement| match leader_token.zip(leader.unclaimed(one)) {
+            _ if !leader.needs_write(one) => RowWrite::None,
+            Some((leader_token, (checksum, _))) => RowWrite::Unclaimed { leader_token, checksum },
+            None => RowWrite::Claimed,
+        };
+        let writes: Vec<RowWrite> = batch.settlements.iter().map(write).collect();
+        *settles_read = writes.iter().any(|write| matches!(write, RowWrite::Unclaimed { .. }));
+        writes
     }
 
     /// Runs a settle for a relay in any mode.
-    pub(super) fn settle(&mut self, batch: &SettleBatch, unclaimed: Unclaimed) -> Vec<Settled> {
-        for (settlement, read) in batch.settlements.iter().zip(unclaimed) {
-            if let Some(read) = read {
-                self.store.claim_in_settle(&mut self.log, settlement, read);
+    pub(super) fn settle(&mut self, batch: &SettleBatch, writes: &[RowWrite]) -> Vec<Settled> {
+        for (settlement, write) in batch.settlements.iter().zip(writes) {
+            if let RowWrite::Unclaimed { leader_token, checksum } = *write {
+                self.store.claim_in_settle(&mut self.log, settlement, (leader_token, checksum));
             }
         }
-        self.store.settle(&mut self.log, batch)
+        if !writes.contains(&RowWrite::None) {
+            return self.store.settle(&mut self.log, batch);
+        }
+        let settle = |(settlement, write): (_, &RowWrite)| match write {
+            RowWrite::None => Settled::Applied,
+            RowWrite::Claimed | RowWrite::Unclaimed { .. } => {
+                self.store.settle_one(&mut self.log, settlement, batch.repeat)
+            }
+        };
+        batch.settlements.iter().zip(writes).map(settle).collect()
     }
 
     /// Updates the leader's state from a store reply before the engine receives the reply.
@@ -148,17 +192,22 @@ impl World {
         let now = self.log.now;
         let LeaderState { owner, taken, settles_read } = &mut self.slots[relay].leader;
         match input {
-            Input::Claimed(claimed) => {
-                if let Some((leader_token, held)) = taken.take() {
+            Input::Claimed(claimed) => match taken.take() {
+                Some((leader_token, TakenRows::ByDueTime(held))) => {
                     *claimed = owner.receive(now, leader_token, (std::mem::take(claimed), held));
                 }
-            }
+                Some((leader_token, TakenRows::BySequence(mut fetched))) => {
+                    fetched.taken.0 = std::mem::take(claimed);
+                    *claimed = InSequence(owner).receive(now, leader_token, fetched);
+                }
+                None => {}
+            },
             Input::ClaimFailed(_) => *taken = None,
             Input::Settled(batch, answers) => {
                 if *settles_read && answers.contains(&Settled::Fenced) {
                     owner.record_foreign_writer(now);
                 }
-                batch.settlements.iter().for_each(|one| owner.settled(one.id().as_str(), one.token().bits()));
+                batch.settlements.iter().for_each(|one| InSequence(owner).settled(one));
             }
             Input::SettleFailed(_, StoreError::Data(_) | StoreError::Mismatch(_)) => {
                 owner.record_foreign_writer(now);
@@ -170,9 +219,9 @@ impl World {
     /// Releases the leader's lease after its engine has stopped, unless the leader still holds rows.
     pub(super) fn leave(&mut self, relay: usize) {
         let now = self.log.now;
-        let LeaderState { owner, .. } = &self.slots[relay].leader;
+        let LeaderState { owner, .. } = &mut self.slots[relay].leader;
         if let Some(token) = owner.token(now).filter(|_| owner.is_idle()) {
-            let unfinished = owner.fetch_mode(now) == FetchMode::Inherit;
+            let unfinished = InSequence(owner).leaves_duplicates(now);
             self.store.prolong(now, token, Duration::ZERO, unfinished);
             self.log.met.meet(Met::OwnerLeft);
         }

@@ -444,8 +444,8 @@ impl World {
                     require!(self.log, "B3", None, !open, "two settles are pending at the same time");
                     self.slots[relay].settle_open = true;
                     self.slots[relay].refused_batch.take_if(|rows| batch.settlements.len() < *rows);
-                    let unclaimed = self.unclaimed(relay, &batch);
-                    self.send_to_store(relay, Work::Settle(batch, unclaimed));
+                    let writes = self.plan_writes(relay, &batch);
+                    self.send_to_store(relay, Work::Settle(batch, writes));
                 }
                 Command::Sweep(request) => self.send_to_store(relay, Work::Sweep(request)),
                 Command::ShareTrouble(notes) => {
@@ -554,6 +554,7 @@ impl World {
             Report::Unavailable(..) => self.log.met.meet(Met::UnavailableDestination),
             Report::Paused(route, why) if !crate::broker::is_queue_full(why) => {
                 self.log.met.meet(Met::RouteCircuitOpened);
+                self.order.iter_mut().for_each(|facts| facts.has_opened_route = true);
                 self.log.note(Actor::Relay(relay), "opens a route circuit", None, route.len() as u64);
             }
             Report::Resumed(_) => self.log.met.meet(Met::RouteCircuitClosed),

@@ -13,7 +13,7 @@ use crate::options::Fault;
 use crate::store::number;
 use crate::trace::Actor;
 
-use super::exclusive::Unclaimed;
+use super::exclusive::RowWrite;
 use super::situations::Met;
 use super::{Event, World};
 
@@ -21,7 +21,7 @@ use super::{Event, World};
 #[derive(Debug)]
 pub(super) enum Work {
     Claim(ClaimRequest),
-    Settle(SettleBatch, Unclaimed),
+    Settle(SettleBatch, Vec<RowWrite>),
     Sweep(SweepRequest),
     /// Notes about systemic failures, with the time that their ages are relative to.
     ShareFailures(Monotonic, Vec<SystemicFailureNote>),
@@ -133,12 +133,15 @@ impl World {
                 self.log.met.meet_if(!alive && took, Met::ClaimAfterCrash);
                 answer
             }
-            Work::Settle(batch, unclaimed) => {
+            Work::Settle(batch, writes) => {
                 self.log.met.meet_if(!alive, Met::SettleAfterCrash);
-                let answers = self.settle(&batch, unclaimed);
+                let answers = self.settle(&batch, &writes);
                 Input::Settled(batch, answers)
             }
-            Work::Sweep(request) => {
+            Work::Sweep(mut request) => {
+                if self.order.is_some() {
+                    request.delay = Duration::ZERO;
+                }
                 self.jump_before_a_sweep();
                 self.check_sweep();
                 Input::Swept(self.store.sweep(&mut self.log, request))

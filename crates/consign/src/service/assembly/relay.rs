@@ -180,7 +180,9 @@ impl<B: Backend> RelaySpec<B> {
             };
             let outage = Outage::default();
             let current = || {
-                let outage = source.as_ref().and_then(|_| outage.check(&destinations));
+                // Such rows wait without a write, so no table shows their error.
+                let keeps_rows_in_place = source.is_some() || outbox.reads_in_sequence();
+                let outage = if keeps_rows_in_place { outage.check(&destinations) } else { None };
                 let outage = outage.map(|detail| Problem::new(ProblemKind::WaitingRows, table, detail));
                 let stall =
                     stalls.current().map(|detail| Problem::new(ProblemKind::StalledRelay, table, detail));

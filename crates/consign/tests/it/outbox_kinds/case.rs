@@ -160,7 +160,13 @@ impl Case {
         let case =
             Self { kind, site, table, outbox_table, options, broker: Broker::new(), second_broker: None };
         let database = &case.site.database;
-        case.options.schema(database.clone(), case.mapping(), false).apply().await.unwrap();
+        // A table of another mode has no order index, like those that earlier releases created for exclusive mode.
+        let lacks_index = kind == Kind { mode: Mode::Exclusive, sequence: None };
+        let creator = relay_options(
+            if lacks_index { Kind { mode: Mode::Competing, ..kind } } else { kind },
+            &case.table,
+        );
+        creator.schema(database.clone(), case.mapping(), false).apply().await.unwrap();
         if kind.deletes_rows() {
             case.options.open_outbox(database.clone(), case.mapping()).check_schema().await.unwrap();
         }

@@ -16,7 +16,7 @@ pub enum Mode {
     OrderedDeleted,
 }
 
-/// The column by which a source table is read.
+/// The column by which a source table is read. In exclusive mode, it stands for the order index.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Sequence {
     /// A number that the database assigns to each row of the table.
@@ -64,7 +64,7 @@ impl Kind {
 /// One kind for each mode.
 pub fn each_mode() -> Vec<Kind> {
     let plain = [Mode::Competing, Mode::Ordered, Mode::Exclusive, Mode::AppendOnly];
-    let serial = [Mode::Marker, Mode::OrderedMarker, Mode::OrderedDeleted];
+    let serial = [Mode::Exclusive, Mode::Marker, Mode::OrderedMarker, Mode::OrderedDeleted];
     let plain = plain.map(|mode| Kind { mode, sequence: None });
     plain.into_iter().chain(serial.map(|mode| Kind { mode, sequence: Some(Sequence::Serial) })).collect()
 }
@@ -76,7 +76,8 @@ pub fn modes_that_keep_rows() -> Vec<Kind> {
 
 /// Each mode, and each kind of source table with each sequence.
 pub fn each_mode_and_sequence() -> Vec<Kind> {
-    let mut kinds: Vec<Kind> = each_mode().into_iter().filter(|kind| kind.sequence.is_none()).collect();
+    let mut kinds: Vec<Kind> =
+        each_mode().into_iter().filter(|kind| kind.sequence.is_none() || !kind.is_source_table()).collect();
     for mode in [Mode::AppendOnly, Mode::Marker, Mode::OrderedMarker, Mode::OrderedDeleted] {
         kinds.extend(
             [Sequence::Serial, Sequence::Version].map(|sequence| Kind { mode, sequence: Some(sequence) }),

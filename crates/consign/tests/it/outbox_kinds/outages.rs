@@ -8,6 +8,7 @@ behaviours! { on [postgres, mysql, mariadb_in_full, sqlite]:
     an_outage_of_one_destination_does_not_stop_the_other for each_mode_and_sequence,
     a_full_queue_does_not_stop_the_other_routes for each_mode,
     a_successor_finishes_the_work_of_a_crashed_relay for each_mode_and_sequence,
+    a_crash_during_a_takeover_keeps_the_order for kinds_that_keep_order,
     a_clean_handover_causes_no_duplicate for each_mode_and_sequence,
 }
 
@@ -83,9 +84,8 @@ async fn a_full_queue_does_not_stop_the_other_routes(case: Case) {
     case.assert_order();
 }
 
-async fn a_successor_finishes_the_work_of_a_crashed_relay(case: Case) {
-    case.insert(&events("a b c", 1..=11)).await;
-    case.broker.stall_after(5);
+async fn crash_a_relay_after(case: &Case, confirms: usize) {
+    case.broker.stall_after(confirms);
     let connections = case.site.connect(None).await;
     let crashing = case.start_relay_on(connections.clone(), "crashing").await;
     case.until_in_flight(&case.broker, 1).await;
@@ -95,6 +95,11 @@ async fn a_successor_finishes_the_work_of_a_crashed_relay(case: Case) {
     connections.close().await;
     case.broker.disconnect();
     case.broker.resume();
+}
+
+async fn a_successor_finishes_the_work_of_a_crashed_relay(case: Case) {
+    case.insert(&events("a b c", 1..=11)).await;
+    crash_a_relay_after(&case, 5).await;
     case.insert(&events("a b c", 12..=12)).await;
     expire_leases(&case).await;
     let successor = case.start_relay().await;
@@ -103,6 +108,22 @@ async fn a_successor_finishes_the_work_of_a_crashed_relay(case: Case) {
     successor.drain().await;
     case.assert_arrived_at_least_once(&events("a b c", 1..=12));
     assert!(case.arrivals().len() > 36, "{}: the unconfirmed message must be published again", case.table);
+    case.assert_order();
+}
+
+async fn a_crash_during_a_takeover_keeps_the_order(case: Case) {
+    let backlog = events("a b c", 1..=16);
+    case.insert(&backlog).await;
+    for _ in 0..2 {
+        crash_a_relay_after(&case, 2).await;
+        expire_leases(&case).await;
+    }
+
+    let successor = case.start_relay().await;
+
+    case.until_pending(&[]).await;
+    successor.drain().await;
+    case.assert_arrived_at_least_once(&backlog);
     case.assert_order();
 }
 

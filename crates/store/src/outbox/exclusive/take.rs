@@ -1,4 +1,4 @@
-//! Fetches due rows for the leader in exclusive mode. This replaces the claim.
+//! Fetches due rows for the leader of a table without the order index, oldest first. This replaces the claim.
 //!
 //! No other relay publishes, so most rows can stay NEW. The leader only remembers that it *holds* them, with
 //! a checksum that shows at the settle whether a row has changed. There are two ways to fetch:
@@ -227,20 +227,31 @@ impl Fetch {
         session: &mut Session<'_>,
         ids: &[String],
     ) -> Result<(Vec<Due>, Vec<i64>), UnitError> {
-        let prepared = &*self.table.prepared;
-        let mut rows = HashMap::with_capacity(ids.len());
-        let select =
-            query(&self.table.rows).list("ids", prepared.ids.bind_all(ids.iter().map(String::as_str)));
-        for row in select.fetch_all(session).await? {
-            if let Some(due) = Due::read(&row, prepared)?
-                && rows.insert(due.id.clone(), (due, row.get::<i64>("checksum")?)).is_some()
-            {
-                self.leadership.fall_back_to_claims("two rows have the same event id");
-            }
-        }
+        let listed: Vec<&str> = ids.iter().map(String::as_str).collect();
+        let mut rows = lock_due_rows(session, &self.table, &self.leadership, &listed).await?;
         for id in ids.iter().filter(|id| !rows.contains_key(*id)) {
             self.leadership.leader().pass_by(id.clone(), self.leadership.now());
         }
         Ok(ids.iter().filter_map(|id| rows.remove(id)).unzip())
     }
+}
+
+/// Locks the listed rows that are still due and unlocked. Returns them by id, with their checksums.
+pub(super) async fn lock_due_rows(
+    session: &mut Session<'_>,
+    table: &Table,
+    leadership: &Leadership,
+    ids: &[&str],
+) -> Result<HashMap<String, (Due, i64)>, UnitError> {
+    let prepared = &*table.prepared;
+    let mut rows = HashMap::with_capacity(ids.len());
+    let select = query(&table.rows).list("ids", prepared.ids.bind_all(ids.iter().copied()));
+    for row in select.fetch_all(session).await? {
+        if let Some(due) = Due::read(&row, prepared)?
+            && rows.insert(due.id.clone(), (due, row.get::<i64>("checksum")?)).is_some()
+        {
+            leadership.fall_back_to_claims("two rows have the same event id");
+        }
+    }
+    Ok(rows)
 }

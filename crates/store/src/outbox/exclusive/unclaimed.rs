@@ -5,10 +5,11 @@
 //! checksum that the leader read, and the leader lease must still be valid. An [`Order`] is one requested
 //! change of a row.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use consign_core::internal::sequence::InSequence;
 use consign_core::ports::StoreError;
 
 use super::Table;
@@ -18,14 +19,52 @@ use crate::outbox::leader_lease::hex;
 use crate::outbox::leadership::Leadership;
 use crate::outbox::rejected_rows::{NO_ROW, caused_by_rows};
 use crate::outbox::settling::{Change, Order, Selection, micros};
+use crate::statement::padded;
+
+/// The most rows that one statement lists, if each needs its own parameter.
+const LISTED_ROWS_MAX: usize = 512;
+
+/// Identifies a row and the content that the leader has read.
+#[derive(Clone, Copy)]
+pub(super) struct RowKey<'r> {
+    pub(super) sequence: Option<i64>,
+    pub(super) id: &'r str,
+    pub(super) checksum: i64,
+}
+
+impl Table {
+    /// Returns the runs of a statement with `@is_leaders_row` that cover these rows.
+    pub(super) fn bind_rows(&self, statement: impl Fn() -> Query, mut rows: Vec<RowKey<'_>>) -> Vec<Query> {
+        if self.in_sequence.is_some() && self.sent.dialect().arrays {
+            let statement = statement().list("sequences", rows.iter().map(|row| row.sequence));
+            return vec![statement.list("checksums", rows.iter().map(|row| row.checksum))];
+        }
+        rows.sort_unstable_by_key(|row| row.id);
+        if self.in_sequence.is_none() {
+            return vec![self.bind_ids(statement(), &rows)];
+        }
+        // `Query::list` would split a large batch into many more statements.
+        let bind = |rows: &[RowKey<'_>]| {
+            statement()
+                .cases("ids", self.prepared.ids.bind_all(padded(rows).map(|row| row.id)))
+                .cases("checksums", padded(rows).map(|row| row.checksum))
+        };
+        rows.chunks(LISTED_ROWS_MAX).map(bind).collect()
+    }
+
+    fn bind_ids(&self, statement: Query, rows: &[RowKey<'_>]) -> Query {
+        let statement = statement.list("ids", self.prepared.ids.bind_all(rows.iter().map(|row| row.id)));
+        statement.list("checksums", rows.iter().map(|row| row.checksum))
+    }
+}
 
 /// The unclaimed rows in one batch of settlements.
 pub(crate) struct Unclaimed {
     table: Arc<Table>,
     leader_token: u128,
     lease: Duration,
-    /// The checksum of each unclaimed row, by its index in the batch.
-    checksums: HashMap<usize, i64>,
+    /// For each settlement of the batch, its row's checksum and sequence, unless the row is claimed.
+    rows: Vec<Option<(i64, Option<i64>)>>,
 }
 
 impl Unclaimed {
@@ -37,13 +76,11 @@ impl Unclaimed {
         table: Arc<Table>,
         lease: Duration,
     ) -> Option<Arc<Self>> {
-        let leader = leadership.leader();
+        let mut leader = leadership.leader();
         let leader_token = leader.token(leadership.now())?;
-        let read = batch.settlements.iter().enumerate().filter_map(|(index, settlement)| {
-            Some((index, leader.checksum(settlement.id().as_str(), settlement.token().bits())?))
-        });
-        let checksums: HashMap<usize, i64> = read.collect();
-        (!checksums.is_empty()).then(|| Arc::new(Self { table, leader_token, lease, checksums }))
+        let leader = InSequence(&mut leader);
+        let rows: Vec<_> = batch.settlements.iter().map(|settlement| leader.unclaimed(settlement)).collect();
+        rows.iter().any(Option::is_some).then(|| Arc::new(Self { table, leader_token, lease, rows }))
     }
 
     /// Marks the published rows SENT and claims the others. Returns the changes that the ordinary settle must
@@ -56,16 +93,16 @@ impl Unclaimed {
         // The attempt log copies from claimed rows, so a logged success needs a claim.
         let logged = self.table.prepared.log.logs(&Change::Sent);
         let is_direct = |(index, order): &(usize, &Order)| {
-            !logged && order.change == Change::Sent && self.checksums.contains_key(index)
+            !logged && order.change == Change::Sent && self.rows[*index].is_some()
         };
         let (direct, rest): (Vec<_>, Vec<_>) = orders.iter().enumerate().partition(is_direct);
-        let mut sent: Vec<(&str, i64)> =
-            direct.iter().map(|(index, order)| (&*order.id, self.checksums[index])).collect();
-        sent.sort_unstable();
-        let update = self.table.prepared.log.attempt_query(&self.table.sent);
-        let changed = self.bind(update, &sent).execute(session).await?;
+        let sent: Vec<_> = direct.iter().filter_map(|(index, order)| self.key(*index, order)).collect();
+        let mut changed = 0;
+        for update in self.table.bind_rows(|| self.table.prepared.log.attempt_query(&self.table.sent), sent) {
+            changed += update.execute(session).await?;
+        }
         self.claim(session, &rest, false).await?;
-        if changed != sent.len() as u64 || !self.is_leader(session).await? {
+        if changed != direct.len() as u64 || !self.is_leader(session).await? {
             return Err(StoreError::Mismatch(
                 "a row or the leader lease has changed since it was read".into(),
             )
@@ -88,27 +125,25 @@ impl Unclaimed {
         orders: &[(usize, &Order)],
         probe: bool,
     ) -> Result<(), UnitError> {
-        let mut by_token: BTreeMap<&str, Vec<(&str, i64)>> = BTreeMap::new();
+        let mut by_token: BTreeMap<&str, Vec<RowKey<'_>>> = BTreeMap::new();
         for (index, order) in orders {
-            by_token
-                .entry(&order.token)
-                .or_default()
-                .extend(self.checksums.get(index).map(|checksum| (&*order.id, *checksum)));
+            by_token.entry(&order.token).or_default().extend(self.key(*index, order));
         }
         for (token, rows) in by_token {
             let mark = || query(&self.table.mark).set("token", token).set("lease", micros(self.lease));
             if probe {
-                self.bind(mark(), &[(NO_ROW, 0)]).execute(session).await?;
+                self.table
+                    .bind_ids(mark(), &[RowKey { sequence: None, id: NO_ROW, checksum: 0 }])
+                    .execute(session)
+                    .await?;
             }
-            let marked = self.bind(mark(), &rows).execute(session).await;
+            let marked = self.table.bind_ids(mark(), &rows).execute(session).await;
             marked.map_err(|error| if probe { caused_by_rows(error.into()) } else { error.into() })?;
         }
         Ok(())
     }
 
-    fn bind(&self, statement: Query, list: &[(&str, i64)]) -> Query {
-        let statement =
-            statement.list("ids", self.table.prepared.ids.bind_all(list.iter().map(|(id, _)| *id)));
-        statement.list("checksums", list.iter().map(|(_, checksum)| checksum))
+    fn key<'o>(&self, index: usize, order: &'o Order) -> Option<RowKey<'o>> {
+        self.rows[index].map(|(checksum, sequence)| RowKey { sequence, id: &order.id, checksum })
     }
 }

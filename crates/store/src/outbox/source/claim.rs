@@ -57,7 +57,7 @@ impl<D: Backend> SourceOutbox<D> {
         loop {
             match self.run_step(&table, step).await? {
                 ControlFlow::Continue(answer) => {
-                    step = self.shared.leader().resume(self.now(), request, answer)
+                    step = self.shared.leader().resume(self.now(), request, answer);
                 }
                 ControlFlow::Break(outcome) => return Ok(outcome),
             }

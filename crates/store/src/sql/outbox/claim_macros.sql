@@ -22,7 +22,8 @@ due."status" = 'NEW'
 -- @define claim_columns
 due."event_id" AS event_id,
     @next_attempt AS attempts,
-    @place AS place,
+-- ? !in_sequence: @place AS place,
+-- ? in_sequence: NULL AS place,
 -- ? last_outcome: COALESCE("last_outcome" = 'swept', FALSE) AS swept,
 -- ? !last_outcome: "locked_until" IS NOT NULL AS swept,
 -- ? delay: @delay AS delay_micros,
@@ -73,6 +74,14 @@ due."event_id" AS event_id,
 -- @define is_unchanged
 @recheck("status" = 'NEW')
     AND @recheck(@checksum IN (:checksums))
+
+-- The rows that the leader lists, in statements that also test the status. MySQL would otherwise take the order index for a
+-- list of most NEW rows, and touch the locks of other rows.
+
+-- @define use_id_key
+-- ? keyed order_index: @force_index(PRIMARY)
+-- @define is_leaders_row
+"event_id" IN (:ids)
 
 -- The leader's read must either skip the rows that another transaction has locked, or flag them.
 

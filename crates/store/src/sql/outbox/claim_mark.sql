@@ -5,7 +5,7 @@
 --   leader read the rows in an earlier transaction, so their checksums must be unchanged too.
 -- Why: without a `sent_at`, the retry of a row that was reset by hand would have the label of its first publication, and a FIFO
 --   queue would drop it. That assignment precedes `attempts`, because MySQL assigns from left to right.
-UPDATE "outbox_event"
+UPDATE "outbox_event" @use_id_key
 SET "status" = 'SENDING',
 -- ? room: consign_room = NULL,
 -- ? labelled: "sent_at" = CASE WHEN @lost_sent_at THEN @now ELSE "sent_at" END,

@@ -1,9 +1,9 @@
 -- Purpose: like leader_sent.sql, in an outbox that keeps no sent rows.
 -- Needs: consign_partition
--- Locks: rows by id ascending, then their index entries.
--- Index: the key on the id.
+-- Locks: rows by key ascending, then their index entries.
+-- Index: the key on the id or on `sequence`.
 -- Guards: the rows must still be NEW and have unchanged checksums.
 -- ? keyed: @delete_listed("outbox_event")
 -- ? !keyed: DELETE FROM "outbox_event"
-WHERE "event_id" IN (:ids)
+WHERE @is_leaders_row
     AND @is_unchanged;

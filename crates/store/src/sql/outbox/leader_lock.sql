@@ -5,7 +5,7 @@
 -- Guards: SKIP LOCKED, since the previous leader may be settling a locked row; see owner_select.sql.
 SELECT @integer(@checksum) AS checksum,
     @claim_columns
-FROM "outbox_event" AS due
+FROM "outbox_event" AS due @use_id_key
 WHERE due."event_id" IN (:ids)
     AND @recheck(@is_due)
 @skip_locked;

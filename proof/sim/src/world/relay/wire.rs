@@ -22,6 +22,7 @@ impl World {
     pub(super) fn publish(&mut self, relay: usize, id: PublishId, lane: PublishMode, publish: &Publish) {
         let row = number(&publish.event.id);
         let destination = destination(&publish.route.destination);
+        self.check_sequence(relay, row);
         let Some(token) = self.check_publish(relay, lane, publish) else { return };
         self.check_order(row);
         self.store.row_mut(row).publishes += 1;

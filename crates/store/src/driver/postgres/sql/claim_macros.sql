@@ -31,6 +31,12 @@ hash_record_extended(ROW("event_id", "available_at", "attempts", "created_at",
 -- @define exact_text(value)
 CAST({value} AS TEXT) COLLATE "C"
 
+-- Consecutive numbers are found faster than random ids.
+
+-- @define is_leaders_row
+-- ? !in_sequence: "event_id" IN (:ids)
+-- ? in_sequence: "sequence" IN (:sequences)
+
 -- A row lock is a write, and its COMMIT waits for the disk. But every lock, update and delete sets xmax (manual, System
 -- Columns), so a row whose xmax is 0 has no lock. A view has no system columns.
 

@@ -1,0 +1,288 @@
+//! Plans the reads of a leader that publishes an outbox table in the order of its column `sequence`.
+//!
+//! The leader reads in *passes*, each of which begins at the first due row. If few rows are due, one query returns them
+//! all. In a backlog, a pass first fixes its *horizon*, the highest sequence so far, and reads up to that value in
+//! pages. `source/pass.rs` explains why that keeps the order. A pass has no time limit, because failed rows become due
+//! again at the start of the table, and could starve the later rows.
+//!
+//! If a broker fails, the relay engine *returns* its rows unsent, and later *rewinds*: it asks for a new pass
+//! (`relay/rewind.rs`). `obstacles.rs` decides how long the leader waits for a row that it cannot take.
+//!
+//! For each request of the engine, the store calls these methods of [`InSequence`]:
+//!
+//! ```text
+//! plan_read ─► (query) ─► review_page ─► (look for locked rows) ─► awaited_lock ─► receive
+//! ```
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use super::obstacles::{Locks, StrayClaims};
+use super::{FetchMode, Leader, Taken, Tracked};
+use crate::lease::{Claim, ClaimRequest};
+use crate::ports::Claimed;
+use crate::settle::{Settlement, Trial};
+use crate::source::LISTED_MAX;
+use crate::source::pacing::Pacing;
+use crate::source::pass::{Pass, Phase};
+use crate::time::Monotonic;
+
+/// The pause between two reads while the leader waits for stray claims.
+const STRAY_CLAIM_POLL: Duration = Duration::from_millis(200);
+
+/// What the store does next.
+#[derive(Debug)]
+pub enum Plan {
+    /// Read nothing, and give this to the engine.
+    Wait(Claimed),
+    /// Pass the highest sequence of the NEW rows to [`InSequence::set_horizon`], and plan again.
+    FindHorizon,
+    /// Run this query.
+    Read(Read),
+}
+
+/// A query for due rows. It must see one snapshot.
+#[derive(Clone, Debug)]
+pub struct Read {
+    /// In a backlog, the query returns the first rows by sequence, up to this value. Otherwise it returns any due rows,
+    /// so that it need not step over scheduled ones, and the store sorts them.
+    pub horizon: Option<i64>,
+    /// Only rows with a higher sequence.
+    pub after: Option<i64>,
+    /// The sequences to leave out. They are listed before the query, because their settles may commit at any time.
+    pub excluded: Vec<i64>,
+    /// Event types to leave out, unless the row names its destination.
+    pub excluded_types: Vec<String>,
+    /// The tokens under which this leader has marked rows SENDING.
+    pub own_claims: BTreeSet<u128>,
+    /// Whether the rows must be marked SENDING.
+    pub mode: FetchMode,
+    /// Whether the events must be flagged as possible duplicates.
+    pub may_repeat: bool,
+}
+
+/// What a [`Read`] has found.
+#[derive(Clone, Copy, Debug)]
+pub struct Page {
+    /// Whether the query has reached its limit of rows.
+    pub is_full: bool,
+    /// Whether a row is SENDING under a token that is not in [`Read::own_claims`].
+    pub has_stray_claims: bool,
+    /// The duration of the query.
+    pub took: Duration,
+}
+
+/// What the store does with a [`Page`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Verdict {
+    /// Take its rows.
+    Take,
+    /// Plan again, because an earlier row may be missing from the page.
+    Discard,
+}
+
+/// The leading rows of a page that the store has dealt with.
+#[derive(Debug, Default)]
+pub struct Fetched {
+    /// The rows for the engine.
+    pub taken: Taken,
+    /// The sequence of each taken row.
+    pub sequences: Vec<i64>,
+    /// The sequence of the last row that was taken or skipped.
+    pub last: Option<i64>,
+    /// The number of rows that were skipped, because they are locked or cannot be updated.
+    pub skipped: usize,
+    /// Whether the page was full or cut short.
+    pub more: bool,
+}
+
+/// What the leader remembers about its reads under one leader lease.
+#[derive(Debug, Default)]
+pub(super) struct Reading {
+    pass: Pass<i64, i64>,
+    /// The time that the queries of this pass have taken.
+    query_time: Duration,
+    /// Whether this pass has left a due row behind.
+    has_skipped_rows: bool,
+    pacing: Pacing,
+    /// The rows that the engine has returned. They are not read again until it rewinds.
+    returned: BTreeSet<i64>,
+    /// The engine's count of its rewinds, as of its last request.
+    rewinds: u64,
+    /// Whether a row that looks untried may have been published. That lasts until a pass has taken every due row.
+    may_repeat: bool,
+    stray_claims: StrayClaims,
+    locks: Locks,
+}
+
+impl Reading {
+    /// Starts over, because the lease of a row has ended without a result.
+    pub(super) fn record_expiry(&mut self) {
+        self.may_repeat = true;
+        self.pass.rewind();
+    }
+
+    /// Moves the cursor behind the fetched rows.
+    fn advance(&mut self, now: Monotonic, fetched: &Fetched) {
+        let rows = fetched.sequences.len();
+        let is_past_locks = rows > 0 && fetched.skipped == 0;
+        if is_past_locks || !fetched.more {
+            self.locks.end_wait();
+        }
+        self.has_skipped_rows |= fetched.skipped > 0;
+        self.pass.rows += rows;
+        self.pass.advance(fetched.last, fetched.more, self.pass.keeps_serial_order());
+        if self.pass.phase == Phase::Complete {
+            self.complete_pass(now);
+        }
+    }
+
+    fn complete_pass(&mut self, now: Monotonic) {
+        let has_drained_backlog = self.pass.horizon.is_some() && self.pass.rows > 0;
+        if !has_drained_backlog {
+            self.pacing.pause_after_pass(now, self.query_time);
+        }
+        if !self.has_skipped_rows && self.returned.is_empty() {
+            self.may_repeat = false;
+            self.locks = Locks::default();
+        }
+    }
+}
+
+/// The methods of a [`Leader`] that concern the order. They are separate, because `Leader` is part of the API.
+#[derive(Debug)]
+pub struct InSequence<'l>(pub &'l mut Leader);
+
+impl InSequence<'_> {
+    fn reading(&mut self) -> &mut Reading {
+        let may_repeat = self.0.inherited > 0;
+        self.0.reading.get_or_insert_with(|| Reading { may_repeat, ..Reading::default() })
+    }
+
+    /// Decides what to read for the engine's request.
+    pub fn plan_read(&mut self, now: Monotonic, request: &ClaimRequest) -> Plan {
+        self.0.sweep(now);
+        let reading = self.reading();
+        if std::mem::replace(&mut reading.rewinds, request.rewinds) != request.rewinds {
+            reading.returned.clear();
+            reading.pass.rewind();
+            reading.pacing.next_read = now;
+        }
+        if now < reading.pacing.next_read {
+            return Plan::Wait(Claimed::default());
+        }
+        if reading.pass.is_over() {
+            let wants_horizon = reading.pass.has_seen_backlog;
+            reading.pass = reading.pass.next(now);
+            reading.query_time = Duration::ZERO;
+            reading.has_skipped_rows = false;
+            if wants_horizon {
+                return Plan::FindHorizon;
+            }
+        }
+        reading.has_skipped_rows |= !request.stalled_types.is_empty();
+        let Pass { cursor: after, horizon, .. } = reading.pass;
+        let may_repeat = reading.may_repeat;
+        let mut excluded: Vec<i64> = reading.returned.iter().copied().collect();
+        excluded.extend(self.0.held.values().filter_map(|row| row.sequence.filter(|_| row.sequence > after)));
+        if excluded.len() > LISTED_MAX {
+            return Plan::Wait(Claimed { more: true, ..Claimed::default() });
+        }
+        Plan::Read(Read {
+            horizon,
+            after,
+            excluded,
+            excluded_types: request.stalled_types.clone(),
+            own_claims: self.0.claims(),
+            mode: self.0.fetch_mode(now),
+            may_repeat,
+        })
+    }
+
+    /// Takes the answer to [`Plan::FindHorizon`].
+    pub fn set_horizon(&mut self, horizon: Option<i64>) {
+        self.reading().pass.horizon = horizon;
+    }
+
+    /// Judges the result of [`Plan::Read`]. A discarded page ends its pass.
+    pub fn review_page(&mut self, now: Monotonic, request: &ClaimRequest, page: Page) -> Verdict {
+        let reading = self.reading();
+        reading.query_time += page.took;
+        reading.stray_claims.record(now, page.has_stray_claims);
+        if reading.stray_claims.are_awaited(now, request.length) {
+            reading.pacing.next_read = now.plus(STRAY_CLAIM_POLL);
+        } else if page.is_full && reading.pass.horizon.is_none() {
+            // This query has returned some of the due rows, which need not be the first. The next pass gets a horizon.
+            reading.pass.has_seen_backlog = true;
+        } else {
+            return Verdict::Take;
+        }
+        reading.pass.rewind();
+        Verdict::Discard
+    }
+
+    /// Returns whether the last page had stray claims.
+    pub fn has_seen_stray_claims(&mut self) -> bool {
+        self.reading().stray_claims.exist()
+    }
+
+    /// Takes the sequences of the page's locked rows, in order. Returns the one at which the page must end, if any. The
+    /// store skips the locked rows before it.
+    pub fn awaited_lock(&mut self, now: Monotonic, locked: &[i64]) -> Option<i64> {
+        self.reading().locks.awaited(now, locked)
+    }
+
+    /// Tracks the fetched rows, and returns the engine's answer. Only this call moves the cursor, so a failed fetch
+    /// leaves no row behind.
+    pub fn receive(&mut self, now: Monotonic, leader_token: u128, fetched: Fetched) -> Claimed {
+        let reading = self.reading();
+        let may_repeat = reading.may_repeat;
+        reading.advance(now, &fetched);
+        let Fetched { taken: (mut claimed, rows), sequences, skipped, more, .. } = fetched;
+        // The engine asks again at once if `more` is set, and it has got or `deferred` a row.
+        if more {
+            claimed.more = true;
+            claimed.deferred = skipped;
+        } else if reading.pass.horizon.is_some() {
+            // Further rows may lie beyond the horizon.
+            claimed.more = true;
+            claimed.deferred = 1;
+        }
+        claimed.claims = claimed.claims.into_iter().map(Claim::in_sequence).collect();
+        let tracked = rows
+            .into_iter()
+            .zip(sequences)
+            .map(|((id, held), sequence)| (id, Tracked { held, sequence: Some(sequence), may_repeat }));
+        self.0.receive_tracked(now, leader_token, claimed, tracked.collect())
+    }
+
+    /// Returns the checksum and sequence of a row that was read without a claim.
+    pub fn unclaimed(&self, settlement: &Settlement) -> Option<(i64, Option<i64>)> {
+        let row = self.0.tracked(settlement.id().as_str(), settlement.token().bits())?;
+        Some((row.held.checksum?, row.sequence))
+    }
+
+    /// Returns false for a row that is still NEW, and that the engine returns unpublished. A returned row that was
+    /// published is written, so that its error and its next duplicate flag survive this process.
+    pub fn needs_write(&self, settlement: &Settlement) -> bool {
+        !(settlement.is_returned
+            && settlement.trial() == Trial::Untried
+            && self.unclaimed(settlement).is_some())
+    }
+
+    /// Like [`Leader::settled`], and keeps a returned row from being read before the next rewind.
+    pub fn settled(&mut self, settlement: &Settlement) {
+        let row = self.0.untrack(settlement.id().as_str(), settlement.token().bits());
+        if let Some(row) = row.filter(|_| settlement.is_returned) {
+            let reading = self.reading();
+            reading.returned.extend(row.sequence);
+            reading.may_repeat |= row.may_repeat;
+        }
+    }
+
+    /// Returns whether a successor must expect rows that were published without a trace in the table.
+    pub fn leaves_duplicates(&self, now: Monotonic) -> bool {
+        self.0.fetch_mode(now) == FetchMode::Inherit
+            || self.0.reading.as_ref().is_some_and(|reading| reading.may_repeat)
+    }
+}

@@ -1,0 +1,298 @@
+//! Fetches the leader's rows by `sequence`, in a table with the order index. `core/src/leader/sequence.rs` decides.
+//!
+//! A claim reads one page without locks. Usually the engine gets that page as it is. If a row may be locked, has a
+//! large payload or needs a claim, a transaction locks the page's rows and reads them again.
+
+use std::sync::Arc;
+use std::time::Instant;
+
+use consign_core::internal::sequence::{Fetched, InSequence, Page, Plan, Read, Verdict};
+use consign_core::leader::{FetchMode, Held};
+use consign_core::lease::ClaimRequest;
+use consign_core::ports::{Claimed, StoreError};
+use consign_failpoint as failpoint;
+use futures_util::FutureExt;
+
+use super::Table;
+use super::take::lock_due_rows;
+use super::unclaimed::RowKey;
+use crate::driver::database::{Database, Purpose};
+use crate::driver::session::{Session, query};
+use crate::driver::unit::UnitError;
+use crate::outbox::claim::{Due, into_claims, mark, read_unclaimed, rows_that_fit};
+use crate::outbox::leader_lease::hex;
+use crate::outbox::leadership::Leadership;
+use crate::outbox::rejected_rows::Skipped;
+use crate::sql;
+use crate::statement::flag::Flag;
+use crate::statement::padded;
+use crate::statement::rendered::Sql;
+
+/// Lower than every sequence. It also keeps a list from being empty.
+const NO_SEQUENCE: i64 = i64::MIN;
+
+/// The statements that read by sequence.
+#[derive(Debug)]
+pub(super) struct Statements {
+    horizon: Sql,
+    /// Indexed by whether the read has a horizon, and whether it leaves out event types.
+    read: [[Sql; 2]; 2],
+    unlocked: Sql,
+    /// Reads the listed rows with payloads of any size.
+    large_rows: Sql,
+}
+
+impl Statements {
+    pub(super) fn new(render: impl Fn(sql::File, &[(Flag, bool)]) -> Sql) -> Self {
+        let read = |has_horizon| {
+            [false, true].map(|excludes_types| {
+                render(
+                    sql::SEQUENCE_READ,
+                    &[(Flag::HORIZON, has_horizon), (Flag::EXCLUDING_TYPES, excludes_types)],
+                )
+            })
+        };
+        Self {
+            horizon: render(sql::SEQUENCE_HORIZON, &[]),
+            read: [false, true].map(read),
+            unlocked: render(sql::SEQUENCE_UNLOCKED, &[]),
+            large_rows: render(sql::CLAIM_READ, &[]),
+        }
+    }
+}
+
+/// The inputs of one claim.
+pub(super) struct Fetch {
+    pub(super) leadership: Arc<Leadership>,
+    pub(super) table: Arc<Table>,
+    pub(super) statements: Arc<Statements>,
+    pub(super) request: ClaimRequest,
+    pub(super) leader_token: u128,
+}
+
+/// A due row of a page.
+struct Candidate {
+    due: Due,
+    sequence: i64,
+    checksum: i64,
+    may_be_locked: bool,
+}
+
+/// The next rows, in their order.
+struct Candidates {
+    read: Read,
+    rows: Vec<Candidate>,
+    /// Whether further rows may follow.
+    more: bool,
+}
+
+/// The result of the part of a claim that needs no transaction.
+enum Found {
+    Nothing(Claimed),
+    Rows(Fetched),
+    RowsToLock(Candidates),
+}
+
+impl Fetch {
+    /// Fetches the rows for the request, and registers them with the leader's state.
+    pub(super) async fn run(self, store: &Database) -> Result<Claimed, StoreError> {
+        let this = Arc::new(self);
+        let rejected_rows = &this.table.prepared.rejected_rows;
+        let purpose = if store.dialect().autocommits { Purpose::Autocommit } else { Purpose::Claim };
+        let plan = match this.plan() {
+            Plan::Wait(claimed) => return Ok(claimed),
+            plan @ (Plan::FindHorizon | Plan::Read(_)) => plan,
+        };
+        let fetch = Arc::clone(&this);
+        let found = store.transact(purpose, move |session| {
+            async move { fetch.without_locks(session, plan).await }.boxed()
+        });
+        let fetched = match found.await? {
+            Found::Nothing(claimed) => return Ok(claimed),
+            Found::Rows(fetched) => fetched,
+            Found::RowsToLock(page) => {
+                let page = Arc::new(page);
+                let attempt = |rejected| {
+                    let fetch = Arc::clone(&this);
+                    let page = Arc::clone(&page);
+                    store.transact(Purpose::Claim, move |session| {
+                        async move { fetch.with_locks(session, &page, &rejected).await }.boxed()
+                    })
+                };
+                rejected_rows.run_without_rejected(attempt).await?
+            }
+        };
+        let now = this.leadership.now();
+        Ok(InSequence(&mut this.leadership.leader()).receive(now, this.leader_token, fetched))
+    }
+
+    fn plan(&self) -> Plan {
+        InSequence(&mut self.leadership.leader()).plan_read(self.leadership.now(), &self.request)
+    }
+
+    async fn without_locks(&self, session: &mut Session<'_>, mut plan: Plan) -> Result<Found, UnitError> {
+        let page = loop {
+            match plan {
+                Plan::Wait(claimed) => return Ok(Found::Nothing(claimed)),
+                Plan::FindHorizon => {
+                    let row = query(&self.statements.horizon).fetch_optional(session).await?;
+                    let horizon = row.map(|row| row.get("position")).transpose()?;
+                    InSequence(&mut self.leadership.leader()).set_horizon(horizon);
+                }
+                Plan::Read(read) => {
+                    if let Some(page) = self.read_page(session, read).await? {
+                        break page;
+                    }
+                }
+            }
+            plan = self.plan();
+        };
+        if !page.rows.is_empty() && self.needs_locks(session, &page).await? {
+            return Ok(Found::RowsToLock(page));
+        }
+        let last = page.rows.last().map(|row| row.sequence);
+        let fetched = self.hand_over(session, &page.read, page.rows, page.more).await?;
+        Ok(Found::Rows(Fetched { last, ..fetched }))
+    }
+
+    /// Returns the rows that fit the request, or `None` if the page is discarded.
+    async fn read_page(
+        &self,
+        session: &mut Session<'_>,
+        read: Read,
+    ) -> Result<Option<Candidates>, UnitError> {
+        let Self { leadership, request, .. } = self;
+        let prepared = &*self.table.prepared;
+        let excluded = [&read.excluded[..], &[NO_SEQUENCE]].concat();
+        let tokens: Vec<String> = read.own_claims.iter().chain([&0]).map(|token| hex(*token)).collect();
+        let text = &self.statements.read[usize::from(read.horizon.is_some())]
+            [usize::from(!read.excluded_types.is_empty())];
+        let select = query(text)
+            .cases("sequences", padded(&excluded))
+            .cases("tokens", padded(&tokens))
+            .cases("types", padded(&read.excluded_types).map(|name| name.clone().into_bytes()))
+            .set("first", read.after.unwrap_or(NO_SEQUENCE))
+            .set("last", read.horizon)
+            .set("limit", request.limit);
+        let began = Instant::now();
+        let found = select.fetch_all(session).await?;
+        let page = Page {
+            is_full: found.len() >= request.limit as usize,
+            has_stray_claims: found.first().map_or(Ok(false), |row| row.get("has_stray_claims"))?,
+            took: began.elapsed(),
+        };
+        if page.has_stray_claims && !InSequence(&mut leadership.leader()).has_seen_stray_claims() {
+            tracing::warn!(
+                relay = leadership.relay,
+                "to keep the order, the leader waits until the events of an earlier claim are settled or their lease expires"
+            );
+        }
+        if InSequence(&mut leadership.leader()).review_page(leadership.now(), request, page)
+            == Verdict::Discard
+        {
+            return Ok(None);
+        }
+        let mut rows = Vec::with_capacity(found.len());
+        for row in found {
+            let Some(due) = Due::read(&row, prepared)? else { continue };
+            rows.push(Candidate {
+                due,
+                sequence: row.get("position")?,
+                checksum: row.get("checksum")?,
+                may_be_locked: row.get("may_be_locked")?,
+            });
+        }
+        rows.sort_unstable_by_key(|row| row.sequence);
+        let fitting = rows_that_fit(rows.iter().map(|row| &row.due), prepared, request);
+        let more = page.is_full || fitting < rows.len();
+        rows.truncate(fitting);
+        Ok(Some(Candidates { read, rows, more }))
+    }
+
+    async fn needs_locks(&self, session: &mut Session<'_>, page: &Candidates) -> Result<bool, UnitError> {
+        let rejected = self.table.prepared.rejected_rows.skipped();
+        let is_plain =
+            |row: &Candidate| !row.may_be_locked && !row.due.needs_claim() && !self.must_skip(row, &rejected);
+        if page.read.mode != FetchMode::Read || !page.rows.iter().all(is_plain) {
+            return Ok(true);
+        }
+        if session.dialect().shows_row_locks {
+            return Ok(false);
+        }
+        let keys: Vec<_> = page
+            .rows
+            .iter()
+            .map(|row| RowKey { id: &row.due.id, sequence: Some(row.sequence), checksum: row.checksum })
+            .collect();
+        let mut unlocked = 0;
+        for count in self.table.bind_rows(|| query(&self.statements.unlocked), keys) {
+            for row in count.fetch_all(session).await? {
+                unlocked += row.get::<i64>("unlocked")?;
+            }
+        }
+        Ok(usize::try_from(unlocked) != Ok(page.rows.len()))
+    }
+
+    /// Returns whether the database rejects updates of the row, or the engine holds an earlier row with its id.
+    fn must_skip(&self, row: &Candidate, rejected: &Skipped) -> bool {
+        rejected.contains(&row.due.id) || !self.leadership.leader().is_free(&row.due.id)
+    }
+
+    /// Locks the page's rows, and takes them as they are now. A row that is no longer due counts as locked, and the next
+    /// read does not return it.
+    async fn with_locks(
+        &self,
+        session: &mut Session<'_>,
+        page: &Candidates,
+        rejected: &Skipped,
+    ) -> Result<Fetched, UnitError> {
+        let wanted: Vec<&Candidate> = page.rows.iter().filter(|row| !self.must_skip(row, rejected)).collect();
+        let ids: Vec<&str> = wanted.iter().map(|row| row.due.id.as_str()).collect();
+        let mut current = lock_due_rows(session, &self.table, &self.leadership, &ids).await?;
+        let locked: Vec<i64> =
+            wanted.iter().filter(|row| !current.contains_key(&row.due.id)).map(|row| row.sequence).collect();
+        let end = InSequence(&mut self.leadership.leader()).awaited_lock(self.leadership.now(), &locked);
+        let passed = &page.rows[..page.rows.partition_point(|row| end.is_none_or(|end| row.sequence < end))];
+        let reread = |row: &Candidate| {
+            let (due, checksum) = current.remove(&row.due.id)?;
+            Some(Candidate { due, checksum, ..*row })
+        };
+        let mut rows: Vec<Candidate> = passed.iter().filter_map(reread).collect();
+        let skipped = passed.len() - rows.len();
+        let unread = rows.iter_mut().map(|row| &mut row.due).collect();
+        read_unclaimed(session, &self.table.prepared, &self.statements.large_rows, unread).await?;
+        let fetched = self.hand_over(session, &page.read, rows, page.more || end.is_some()).await?;
+        Ok(Fetched { last: passed.last().map(|row| row.sequence), skipped, ..fetched })
+    }
+
+    /// Claims the rows that need it, and converts all of them for the engine.
+    async fn hand_over(
+        &self,
+        session: &mut Session<'_>,
+        read: &Read,
+        rows: Vec<Candidate>,
+        more: bool,
+    ) -> Result<Fetched, UnitError> {
+        let Self { leadership, request, .. } = self;
+        let prepared = &*self.table.prepared;
+        if rows.is_empty() {
+            return Ok(Fetched { more, ..Fetched::default() });
+        }
+        failpoint::pass("claim.after_select");
+        let token = request.token().bits();
+        let until = leadership.now().plus(request.length);
+        let is_claimed = |row: &Candidate| read.mode != FetchMode::Read || row.due.needs_claim();
+        let hold = |row: &Candidate| {
+            let checksum = (!is_claimed(row)).then_some(row.checksum);
+            (row.due.id.clone(), Held { token, until, checksum })
+        };
+        let held = rows.iter().map(hold).collect();
+        let sequences = rows.iter().map(|row| row.sequence).collect();
+        let claimed_ids: Vec<String> =
+            rows.iter().filter(|row| is_claimed(row)).map(|row| row.due.id.clone()).collect();
+        mark(session, prepared, request, &claimed_ids, Some(self.leader_token)).await?;
+        let due = rows.into_iter().map(|row| row.due).collect();
+        let claimed = into_claims(session, prepared, request, due, read.may_repeat).await?;
+        Ok(Fetched { taken: (claimed, held), sequences, more, ..Fetched::default() })
+    }
+}
