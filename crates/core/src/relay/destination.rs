@@ -31,7 +31,7 @@ pub(super) struct DestinationState {
     pub(super) waiting: VecDeque<(Claim, Route)>,
     waiting_weight: usize,
     /// Rows whose channel closed during their publish. They are retried one by one under the same lease.
-    pub(super) suspects: VecDeque<(Pending, Route)>,
+    pub(super) suspects: VecDeque<InFlight>,
     pub(super) in_flight: BTreeMap<PublishId, InFlight>,
     pub(super) in_flight_weight: usize,
     /// Set while an operator has paused the destination, to the delay of its rows.
@@ -83,7 +83,7 @@ impl DestinationState {
     }
 
     pub(super) fn held_weight(&self) -> usize {
-        let suspects: usize = self.suspects.iter().map(|(pending, _)| pending.event.weight()).sum();
+        let suspects: usize = self.suspects.iter().map(|suspect| suspect.weight).sum();
         self.in_flight_weight + self.waiting_weight + suspects
     }
 
@@ -282,7 +282,7 @@ mod tests {
 
         let publish = destination.finish_publish(PublishId(1)).unwrap();
         assert_eq!((destination.held_rows(), destination.held_weight()), (2, 2 * bare + 23));
-        destination.suspects.push_back((publish.pending, publish.route));
+        destination.suspects.push_back(publish);
         assert_eq!((destination.held_rows(), destination.held_weight()), (3, 3 * bare + 1_023));
         assert!(destination.finish_publish(PublishId(1)).is_none(), "the publish has already completed");
     }

@@ -8,6 +8,7 @@ use crate::safeguard::{Safeguard, is_enabled};
 use crate::settle::Transition;
 use crate::time::{Monotonic, RandomSource};
 
+use super::destination::InFlight;
 use super::{Phase, Relay};
 
 impl<D: RandomSource> Relay<D> {
@@ -27,7 +28,7 @@ impl<D: RandomSource> Relay<D> {
                 released.push(claim.release(Duration::ZERO, ""));
             }
             // These rows wait for a retry because their channel closed during the publish.
-            let suspects = destination.suspects.drain(..).map(|(pending, _)| {
+            let suspects = destination.suspects.drain(..).map(|InFlight { pending, .. }| {
                 pending.settle(Transition::Release { delay: Duration::ZERO, why: String::new() })
             });
             released.extend(suspects);

@@ -274,7 +274,7 @@ impl<D: RandomSource> Relay<D> {
         let destination = self.destination(name);
         destination.circuit.probe_withdrawn(now);
         let first = destination.suspects.is_empty() && !destination.is_quarantining();
-        destination.suspects.push_back((publish.pending, publish.route));
+        destination.suspects.push_back(publish);
         if first {
             self.report(Report::Quarantined(name.clone(), reason.into()));
         }

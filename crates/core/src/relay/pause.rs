@@ -12,6 +12,7 @@ use crate::settle::Transition;
 use crate::time::{Monotonic, RandomSource};
 
 use super::Relay;
+use super::destination::InFlight;
 
 /// The start of every [`pause_reason`]. It is stored in tables, so do not change it.
 pub const PAUSE_PREFIX: &str = FailureReason::PAUSED_PREFIX;
@@ -52,7 +53,7 @@ impl<D: RandomSource> Relay<D> {
             let (delay, why) = wait(self);
             self.push_settlement(now, claim.release(delay, why));
         }
-        for (pending, _) in suspects {
+        for InFlight { pending, .. } in suspects {
             let (delay, why) = wait(self);
             self.push_settlement(now, pending.settle(Transition::Release { delay, why }));
         }

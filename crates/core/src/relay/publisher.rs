@@ -18,6 +18,7 @@ use crate::settle::{Settlement, Transition};
 use crate::time::{Monotonic, RandomSource};
 
 use super::circuit::Admission;
+use super::destination::InFlight;
 use super::provider_state::{Call, Group};
 use super::rewind::behind;
 use super::route_circuit::ROW_WAIT;
@@ -46,7 +47,7 @@ impl<D: RandomSource> Relay<D> {
             if destination.is_quarantining() && is_enabled(Safeguard::QuarantineOneByOne) {
                 return;
             }
-            let Some((pending, route)) = destination.suspects.pop_front() else { return };
+            let Some(InFlight { pending, route, .. }) = destination.suspects.pop_front() else { return };
             match destination.circuit.admission(now) {
                 Admission::Wait(delay) => {
                     let delay = destination.return_delay(now, delay);

@@ -26,7 +26,7 @@ use crate::source::{LISTED_MAX, SourceSafeguard};
 use crate::time::{Monotonic, RandomSource};
 
 use super::circuit::Admission;
-use super::destination::DestinationState;
+use super::destination::{DestinationState, InFlight};
 use super::{Order, Relay};
 
 #[derive(Debug, Default)]
@@ -121,12 +121,15 @@ impl<D: RandomSource> Relay<D> {
         if suspects.is_empty() || !stall.is_active() {
             return;
         }
-        let (held_back, free): (VecDeque<_>, _) =
-            std::mem::take(suspects).into_iter().partition(|(pending, route)| {
-                pending.lease.is_in_sequence && stall.holds_back(&pending.event, route)
-            });
+        let (held_back, free): (VecDeque<_>, _) = std::mem::take(suspects).into_iter().partition(
+            |InFlight { pending, route, overlapped, .. }| {
+                // Only later rows are returned beside a lone publish. Without its quarantine, a poison message would be
+                // the probe of an open circuit for ever.
+                *overlapped && pending.lease.is_in_sequence && stall.holds_back(&pending.event, route)
+            },
+        );
         *suspects = free;
-        for (pending, _) in held_back {
+        for InFlight { pending, .. } in held_back {
             let why = FailureReason::BehindEarlierEvent.into();
             self.push_settlement(now, pending.settle(Transition::Release { delay: Duration::ZERO, why }));
         }

@@ -184,6 +184,23 @@ fn a_quarantined_row_does_not_overtake_a_returned_one() {
 }
 
 #[test]
+fn a_poison_message_that_probes_an_open_circuit_is_quarantined() {
+    let settings = RelaySettings { window: 1, ..RelaySettings::default() };
+    let mut source = Source::new(settings.clone(), Sequence::Serial, "1a 2a");
+    // With a second destination, the claim for a probe has several rows.
+    source.relay = Harness::new(settings, &["a", "b"]);
+    source.work();
+    source.relay.complete("1a", Outcome::Refused { reason: "busy".into(), retry_after: Some(seconds(1)) });
+    (0..5).for_each(|_| source.work());
+
+    source.relay.complete("1a", channel_closed());
+
+    assert_eq!(source.relay.in_flight_ids(), ["1a"]);
+    source.relay.complete("1a", rejected("too large"));
+    assert_eq!(source.confirm_all(), "2a");
+}
+
+#[test]
 fn a_stall_yields_only_if_others_succeed_for_a_minute() {
     let reason = FailureReason::PartitionUnavailable("no leader").to_string();
     for (others_succeed_for, transferred) in [(5, ""), (90, "1a")] {
