@@ -27,6 +27,7 @@ mod rebinding;
 mod requeue;
 pub(crate) mod resend;
 mod server;
+pub(crate) mod single_active;
 mod topology;
 
 pub use administration::Administration;

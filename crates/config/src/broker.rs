@@ -172,6 +172,11 @@ brokers! {
 }
 
 impl DestinationConfig {
+    /// Returns a separate broker for reading `queue`, if that needs settings that [`AnyBroker`] has no field for.
+    pub(crate) fn broker_of_queue(&self, queue: &str) -> anyhow::Result<Option<AnyBroker>> {
+        if let Self::RabbitMq(config) = self { config.single_active_broker(queue) } else { Ok(None) }
+    }
+
     /// Gives a started destination the settings that [`AnyBroker`] has no field for.
     pub(crate) fn configure(&self, destination: &mut AnyDestination) {
         if let (Self::RabbitMq(config), AnyDestination::RabbitMq(destination)) = (self, destination) {

@@ -100,8 +100,8 @@ impl Broker {
     }
 
     /// Opens the queue or group that `consumer` reads.
-    pub async fn source(&self, _config: &Config, consumer: &ConsumerConfig) -> anyhow::Result<AnySource> {
-        let reader = self.reader(consumer)?;
+    pub async fn source(&self, config: &Config, consumer: &ConsumerConfig) -> anyhow::Result<AnySource> {
+        let reader = self.reader(config, consumer)?;
         Ok(reader.open(reader.prefetch).await?)
     }
 
@@ -113,20 +113,20 @@ impl Broker {
         (store, pauses): (&Inbox, &Pauses),
         shutdown: &Shutdown,
     ) -> anyhow::Result<Vec<Consuming>> {
-        let readers = config.own_consumers().map(|it| self.reader(it)).collect::<anyhow::Result<Vec<_>>>()?;
+        let readers =
+            config.own_consumers().map(|it| self.reader(config, it)).collect::<anyhow::Result<Vec<_>>>()?;
         let consumers = readers.into_iter().zip(starts).collect();
         Ok(consume(consumers, (store, config.inbox.stray_patience), self.clock, pauses, shutdown).await?)
     }
 
     /// Describes the queue that `consumer` reads. Fails for an external consumer.
-    fn reader(&self, consumer: &ConsumerConfig) -> anyhow::Result<Reader> {
+    fn reader(&self, config: &Config, consumer: &ConsumerConfig) -> anyhow::Result<Reader> {
         consumer.require_own()?;
+        let broker = self.brokers.get(&consumer.source).context("the consumer's source is not a broker")?;
+        let destination = config.destinations.get(&consumer.source);
+        let of_queue = destination.map_or(Ok(None), |it| it.broker_of_queue(&consumer.queue))?;
         Ok(Reader {
-            broker: self
-                .brokers
-                .get(&consumer.source)
-                .context("the consumer's source is not a broker")?
-                .clone(),
+            broker: of_queue.unwrap_or_else(|| broker.clone()),
             broker_name: consumer.source.to_string(),
             consumer: consumer.consumer.name().into(),
             queue: consumer.queue.clone(),

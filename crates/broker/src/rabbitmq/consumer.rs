@@ -57,6 +57,10 @@ pub struct RabbitMqSource {
     failure: SourceFailure,
     /// Whether `failure` has been cleared since the consumer was opened.
     has_recovered: bool,
+    /// Whether the queue has a single active consumer, which must never be cancelled. The broker would give later
+    /// messages to the next consumer, while this one still holds earlier ones. Closing the connection instead
+    /// requeues those and activates the next consumer in one step.
+    is_single_active: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -108,6 +112,7 @@ impl RabbitMqSource {
             bytes_max: usize::MAX,
             failure,
             has_recovered: false,
+            is_single_active: false,
         }
     }
 
@@ -116,6 +121,11 @@ impl RabbitMqSource {
     #[must_use]
     pub fn holding(mut self, bytes_max: usize) -> Self {
         self.bytes_max = bytes_max;
+        self
+    }
+
+    pub(super) fn single_active(mut self) -> Self {
+        self.is_single_active = true;
         self
     }
 
@@ -315,7 +325,9 @@ impl Source for RabbitMqSource {
         self.state = State::Stopped(consumer);
         if let State::Stopped(Some(consumer)) = &mut self.state {
             consumer.keep_no_more();
-            if let Err(error) = consumer.cancel().await {
+            if !self.is_single_active
+                && let Err(error) = consumer.cancel().await
+            {
                 // The channel is closed, so the broker has already requeued its deliveries.
                 tracing::debug!(queue = %self.options.queue, %error, "cannot cancel the consumer");
             }
@@ -328,7 +340,8 @@ impl Source for RabbitMqSource {
     async fn close(mut self) {
         self.stop().await;
         let server = self.supervisor.server();
-        if let State::Stopped(Some(consumer)) = self.take_state()
+        if !self.is_single_active
+            && let State::Stopped(Some(consumer)) = self.take_state()
             && server.is_some_and(|server| server.nack_leaves_no_trace())
         {
             consumer.give_back();

@@ -2,12 +2,14 @@
 
 use std::time::Duration;
 
-use consign_amqp::{Channel, FieldTable, Properties, QueueDeclaration, Verdict};
+use consign_amqp::{Channel, Connection, ConsumeOptions, FieldTable, Properties, QueueDeclaration, Verdict};
+use consign_broker::custom::Connector;
+use consign_broker::internal::SingleActiveConnector;
 use consign_broker::rabbitmq::{Queue, QueueKind, Topology};
 use consign_core::ports::Source;
 
 use super::fixture::{Fixture, Server, errors, finding, publish_raw, topology_of, unique, with_id};
-use crate::events::{ack, eventually, next, retry};
+use crate::events::{ack, eventually, next, retry, within};
 
 fn topology(name: &str, delivery_limit: Option<i64>) -> Topology {
     topology_of(Queue { delivery_limit, ..Queue::durable(name, QueueKind::Quorum) })
@@ -183,6 +185,33 @@ async fn a_graceful_stop_leaves_the_backlog_in_its_order() {
         eventually("the other nine messages", || async { fixture.ready().await == 9 }).await;
         let left = empty(&fixture.side, &fixture.queue).await;
         assert_eq!(left, ["1", "2", "3", "4", "5", "6", "7", "8", "9"], "{server:?} {arguments:?}");
+    }
+}
+
+#[tokio::test]
+#[ignore = "needs RabbitMQ"]
+async fn a_single_active_consumer_that_stops_hands_over_its_messages_in_order() {
+    let classic = Server::all().map(|server| (server, FieldTable::new().with("x-queue-type", "classic")));
+    for (server, arguments) in quorum_queues().into_iter().chain(classic) {
+        let fixture = with_backlog(server, arguments.clone().with("x-single-active-consumer", true)).await;
+        let connector = SingleActiveConnector(fixture.connect());
+        let mut active =
+            connector.open_source(&fixture.queue, 4.try_into().unwrap(), usize::MAX).await.unwrap();
+        let held = next(&mut active).await;
+        let connection = Connection::open(&server.connect()).await.unwrap();
+        let options = ConsumeOptions::new(10.try_into().unwrap());
+        let mut standby = connection.open_consumer(&fixture.queue, options).await.unwrap();
+
+        active.stop().await;
+        retry(held, Duration::ZERO).await.unwrap();
+        active.close().await;
+
+        let mut ids = Vec::new();
+        for _ in 0..10 {
+            let delivery = within("a delivery", standby.next()).await.unwrap();
+            ids.push(delivery.properties.unwrap().message_id.unwrap());
+        }
+        assert_eq!(ids, ["0", "1", "2", "3", "4", "5", "6", "7", "8", "9"], "{server:?} {arguments:?}");
     }
 }
 

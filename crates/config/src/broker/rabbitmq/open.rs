@@ -2,7 +2,10 @@
 
 use consign::adapters::AnyBroker;
 use consign_broker::admin::{BrokerAdmin, Inspector};
-use consign_broker::internal::{ResendFailure, WireMessage, preview_rabbitmq, resend_to_rabbitmq};
+use consign_broker::custom::CustomBroker;
+use consign_broker::internal::{
+    ResendFailure, SingleActiveConnector, WireMessage, preview_rabbitmq, resend_to_rabbitmq,
+};
 use consign_broker::rabbitmq::{
     Administration, ConnectOptions, DestinationOptions, Queue, QueueKind, Topology,
 };
@@ -19,6 +22,14 @@ use crate::scratch::description::Scratch;
 impl RabbitMqConfig {
     fn connect(&self) -> anyhow::Result<ConnectOptions> {
         connect_options(&self.url, &self.tls)
+    }
+
+    /// Returns the broker through which to read `queue`, if that queue has a single active consumer.
+    pub(crate) fn single_active_broker(&self, queue: &str) -> anyhow::Result<Option<AnyBroker>> {
+        if !self.topology.queues.iter().any(|it| it.name == queue && it.single_active_consumer) {
+            return Ok(None);
+        }
+        Ok(Some(AnyBroker::Custom(CustomBroker::new(SingleActiveConnector(self.connect()?)))))
     }
 
     fn destination_options(&self, at: At<'_>) -> anyhow::Result<DestinationOptions> {
