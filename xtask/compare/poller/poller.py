@@ -18,8 +18,8 @@ from confluent_kafka import KafkaError, KafkaException, Message, Producer
 
 IDLE_SECONDS = 0.1
 
-# A row starts with its serial number, and ends with the event's id, key, type and payload. In the plain
-# table, the number is also the id.
+# A row ends with the event's id, key, type and payload. The UPDATE finds the row by its first column, which
+# may be that id.
 Row = tuple[Any, ...]
 
 
@@ -29,21 +29,22 @@ class Statements(NamedTuple):
 
 
 READ_PLAIN = "SELECT id, aggregate_id, type, payload FROM outbox WHERE sent_at IS NULL ORDER BY id LIMIT 1000"
+# consign's table is read through its order index, and updated by the key that costs the database least.
 POSTGRES = {
     "outbox": Statements(READ_PLAIN, "UPDATE outbox SET sent_at = now() WHERE id = ANY(%s::bigint[])"),
     "outbox_event": Statements(
         "SELECT sequence, event_id, aggregate_id, event_type, payload::text FROM outbox_event"
-        " WHERE status = 'NEW' ORDER BY sequence LIMIT 1000",
+        " WHERE (status = 'NEW') IS TRUE ORDER BY sequence + 0 LIMIT 1000",
         "UPDATE outbox_event SET status = 'SENT', sent_at = now() WHERE sequence = ANY(%s::bigint[])",
     ),
 }
 MYSQL = {
     "outbox": Statements(READ_PLAIN, "UPDATE outbox SET sent_at = NOW(6) WHERE id IN %s"),
     "outbox_event": Statements(
-        "SELECT sequence, event_id, aggregate_id, event_type, payload FROM outbox_event"
+        "SELECT event_id, aggregate_id, event_type, payload FROM outbox_event FORCE INDEX (idx_order)"
         " WHERE status = 'NEW' ORDER BY sequence LIMIT 1000",
         # Like consign, free the row's padding, so that the row does not grow.
-        "UPDATE outbox_event SET status = 'SENT', sent_at = NOW(6), consign_room = NULL WHERE sequence IN %s",
+        "UPDATE outbox_event SET status = 'SENT', sent_at = NOW(6), consign_room = NULL WHERE event_id IN %s",
     ),
 }
 
@@ -51,7 +52,7 @@ MYSQL = {
 class Outbox(Protocol):
     def read_pending(self) -> Sequence[Row]: ...
 
-    def mark_sent(self, ids: list[int]) -> None: ...
+    def mark_sent(self, ids: list[int | str]) -> None: ...
 
 
 class PostgresOutbox:
@@ -62,7 +63,7 @@ class PostgresOutbox:
     def read_pending(self) -> Sequence[Row]:
         return self.connection.execute(self.statements.read_pending).fetchall()
 
-    def mark_sent(self, ids: list[int]) -> None:
+    def mark_sent(self, ids: list[int | str]) -> None:
         self.connection.execute(self.statements.mark_sent, [ids])
 
 
@@ -83,7 +84,7 @@ class MysqlOutbox:
         self.cursor.execute(self.statements.read_pending)
         return self.cursor.fetchall()
 
-    def mark_sent(self, ids: list[int]) -> None:
+    def mark_sent(self, ids: list[int | str]) -> None:
         self.cursor.execute(self.statements.mark_sent, [ids])
 
 
