@@ -13,14 +13,15 @@ use consign_core::outcome::Outcome;
 use consign_core::ports::{PublishMode, Readiness, ReportOutcome};
 use consign_failpoint as failpoint;
 use rdkafka::error::RDKafkaErrorCode as Code;
+use rdkafka::message::OwnedHeaders;
 use tokio::sync::{mpsc, watch};
 use tokio::time::{Instant, sleep_until};
 
-use super::KafkaDestination;
 use super::holds::Place;
 use super::outcome::{self, Stage, refused};
 use super::producers::{Delivery, DeliveryTicket};
-use super::record::Record;
+use super::record::{Record, cloud_event_headers};
+use super::{DestinationOptions, KafkaDestination};
 
 /// How often the records that wait for their result are checked for a partition without a leader.
 const LEADER_CHECK_INTERVAL: Duration = Duration::from_millis(500);
@@ -32,6 +33,18 @@ struct Open {
     publish: Publish,
     mode: PublishMode,
     stage: Stage,
+    /// The CloudEvents headers, until the first try to send the record takes them.
+    headers: Option<OwnedHeaders>,
+}
+
+impl Open {
+    /// Builds the headers ahead, which is most of the work, so that the records of a batch reach the producer together.
+    /// A record that misses its partition's request waits for the response, and librdkafka polls without a pause
+    /// meanwhile. Debezium's format has few headers, which come from the conversion of the whole record.
+    fn new(publish: Publish, mode: PublishMode, options: &DestinationOptions) -> Self {
+        let headers = options.debezium.is_none().then(|| cloud_event_headers(&publish.event, options));
+        Self { publish, mode, stage: Stage::Unsent, headers }
+    }
 }
 
 /// The result of one try to pass a record to the producer.
@@ -71,8 +84,9 @@ impl<'a, 'r> Batch<'a, 'r> {
         report: &'a mut ReportOutcome<'r>,
     ) -> Self {
         let deadline = publishes.iter().map(|publish| publish.deadline).min().unwrap_or_default();
+        let options = &destination.shared.options;
         let open: Vec<_> =
-            publishes.into_iter().map(|publish| Some(Open { publish, mode, stage: Stage::Unsent })).collect();
+            publishes.into_iter().map(|publish| Some(Open::new(publish, mode, options))).collect();
         let (sender, deliveries) = mpsc::unbounded_channel();
         Self {
             destination,
@@ -198,7 +212,9 @@ impl<'a, 'r> Batch<'a, 'r> {
             }
             Some(Ok(partition)) => partition,
         };
-        match shared.enqueue(open.mode, &record, DeliveryTicket { index, batch: self.sender.clone() }) {
+        let headers = open.headers.take().unwrap_or_else(|| record.headers(&shared.options));
+        let ticket = DeliveryTicket { index, batch: self.sender.clone() };
+        match shared.enqueue(open.mode, &record, headers, ticket) {
             Ok(()) => {
                 open.stage = Stage::Sent;
                 Attempt::Sent

@@ -11,6 +11,7 @@ use consign_core::ports::{PublishMode, Readiness};
 use rdkafka::client::OAuthToken;
 use rdkafka::config::RDKafkaLogLevel;
 use rdkafka::error::RDKafkaErrorCode as Code;
+use rdkafka::message::OwnedHeaders;
 use rdkafka::producer::{BaseRecord, DeliveryResult, Producer, ProducerContext, ThreadedProducer};
 use rdkafka::{ClientContext, Message};
 use tokio::sync::{mpsc, watch};
@@ -125,6 +126,7 @@ impl Shared {
         &self,
         mode: PublishMode,
         record: &Record<'_>,
+        headers: OwnedHeaders,
         ticket: DeliveryTicket,
     ) -> Result<(), Code> {
         let record = BaseRecord {
@@ -133,7 +135,7 @@ impl Shared {
             payload: record.value.as_deref(),
             key: record.key.as_deref(),
             timestamp: None,
-            headers: Some(record.headers(&self.options)),
+            headers: Some(headers),
             delivery_opaque: Box::new(ticket),
         };
         let producers = self.producers.read().unwrap_or_else(PoisonError::into_inner);

@@ -99,7 +99,7 @@ fn add(headers: OwnedHeaders, name: &str, value: &str) -> OwnedHeaders {
 }
 
 /// Returns the envelope's headers, with the names of the CloudEvents binding for Kafka (binary mode).
-fn cloud_event_headers(event: &Event, options: &DestinationOptions) -> OwnedHeaders {
+pub(super) fn cloud_event_headers(event: &Event, options: &DestinationOptions) -> OwnedHeaders {
     let mut headers = envelope::borrowed_headers(event, &options.source);
     if event.event_type.is_empty() {
         // Such an event is no CloudEvent, but a record has no other place for its id.
