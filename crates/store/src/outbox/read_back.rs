@@ -13,6 +13,8 @@ use consign_core::ports::StoreError;
 use crate::driver::unit::UnitError;
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
+/// A check reads every row of its write, so large writes are checked less often.
+const CHECK_INTERVAL_PER_ROW: Duration = Duration::from_millis(1);
 /// Longer than the delay of a rejected row, so that its next try is checked too.
 const CHECK_ALL_FOR: Duration = Duration::from_mins(10);
 
@@ -29,8 +31,14 @@ struct Schedule {
 impl ReadBack {
     /// Returns whether the caller must check the write that it has just made.
     pub(crate) fn is_due(&self) -> bool {
+        self.is_due_for(1)
+    }
+
+    /// Like [`Self::is_due`], for a write of this many rows.
+    pub(crate) fn is_due_for(&self, rows: usize) -> bool {
+        let interval = CHECK_INTERVAL.max(CHECK_INTERVAL_PER_ROW * u32::try_from(rows).unwrap_or(u32::MAX));
         let mut schedule = self.schedule();
-        let is_due = schedule.last_check.is_none_or(|at| at.elapsed() >= CHECK_INTERVAL)
+        let is_due = schedule.last_check.is_none_or(|at| at.elapsed() >= interval)
             || schedule.last_fault.is_some_and(|at| at.elapsed() < CHECK_ALL_FOR);
         if is_due {
             schedule.last_check = Some(Instant::now());

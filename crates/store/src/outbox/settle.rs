@@ -149,7 +149,10 @@ async fn read_back(
     };
     let finished = || orders.iter().zip(answers).filter(is_final).map(|(order, _)| order.id.as_str());
     // Without a unique key, a pending row may be another event with the same id.
-    if prepared.repeated_ids.is_some() || finished().next().is_none() || !prepared.settle_read_back.is_due() {
+    if prepared.repeated_ids.is_some()
+        || finished().next().is_none()
+        || !prepared.settle_read_back.is_due_for(orders.len())
+    {
         return Ok(());
     }
     let rows = inspect_own_rows(session, prepared, finished().collect()).await?;
