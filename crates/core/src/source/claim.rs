@@ -59,7 +59,7 @@ impl SourceLeader {
         let is_new_leader = self.term.is_none();
         if table.keeps_rows && (is_new_leader || now >= self.next_follow) {
             // With a marker for failed rows, the application itself makes such a row pending again.
-            return Step::FollowCopies { uncovers_rows: !table.has_failed_marker };
+            return Step::FollowCopies { frees_edited_dead_rows: !table.has_failed_marker };
         }
         self.enter_term(now, request)
     }

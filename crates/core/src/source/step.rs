@@ -27,7 +27,7 @@ pub enum Step {
     /// Write the state of changed copies to their rows, and delete the sent copies. Answer [`Answer::Followed`].
     FollowCopies {
         /// Whether to look for failed copies whose rows have changed, too, so that the leader reads those rows again.
-        uncovers_rows: bool,
+        frees_edited_dead_rows: bool,
     },
     /// Adopt the table if that is safe, and read its state. Answer [`Answer::State`].
     LoadState,

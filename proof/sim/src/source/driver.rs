@@ -158,8 +158,8 @@ impl Driver {
         let mut step = self.leader.borrow_mut().begin_claim(self.now(), request, token, self.setup.table);
         loop {
             let answer = match step {
-                Step::FollowCopies { uncovers_rows } => {
-                    self.follow_all_copies(token, uncovers_rows).await?;
+                Step::FollowCopies { frees_edited_dead_rows } => {
+                    self.follow_all_copies(token, frees_edited_dead_rows).await?;
                     Answer::Followed { is_done: true }
                 }
                 Step::LoadState => Answer::State(Some(self.run(Environment::load_state).await?)),
@@ -337,10 +337,10 @@ impl Driver {
         Ok(false)
     }
 
-    async fn follow_all_copies(&self, token: u128, uncovers_rows: bool) -> Result<()> {
+    async fn follow_all_copies(&self, token: u128, frees_edited_dead_rows: bool) -> Result<()> {
         let _alone = self.following_copies.acquire(&self.environment).await;
         self.follow_copies(token, None).await?;
-        if uncovers_rows {
+        if frees_edited_dead_rows {
             self.run(Environment::uncover_changed_rows).await?;
         }
         Ok(())

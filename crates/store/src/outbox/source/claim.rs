@@ -1,7 +1,8 @@
 //! Runs a *claim*, the relay engine's request for the next events, on a source table.
 //!
 //! A *source table* is the application's own outbox. One relay, the leader, reads its rows without changing them. The
-//! events that fail go to the *retry table*, an ordinary outbox, and each claim gets the events of one of the two.
+//! events that fail go to the *retry table*, an ordinary outbox, and each claim gets the events of one of the two. If
+//! the source table keeps its rows, the retry table gets a *copy*, and the row *follows* that copy's state.
 //!
 //! The state machine `SourceLeader` in `consign_core`, here `self.shared.leader()`, makes all decisions. This file runs
 //! each [`Step`] that the state machine asks for, and passes the [`Answer`] back.
@@ -76,8 +77,8 @@ impl<D: Backend> SourceOutbox<D> {
 
             // Catch up on earlier events: write the results of retries to their rows, delete sent rows, and forget
             // the skipped rows that no longer exist.
-            Step::FollowCopies { uncovers_rows } => {
-                Answer::Followed { is_done: table.follow_all_copies(uncovers_rows).await? }
+            Step::FollowCopies { frees_edited_dead_rows } => {
+                Answer::Followed { is_done: table.follow_all_copies(frees_edited_dead_rows).await? }
             }
             Step::ClearReceipts => {
                 Answer::ReceiptsCleared { is_done: table.clear_receipts(RECEIPTS_PER_CLAIM).await? }
@@ -145,7 +146,7 @@ impl<D: Backend> SourceOutbox<D> {
         let rows = self.source.copy_facts(&claimed.claims).await;
         if let Err(error) = &rows {
             self.forget_table_definition();
-            tracing::warn!(%error, "cannot look up the source rows of retried events; retrying");
+            tracing::warn!(%error, "cannot look up the source rows of retried events, so they wait for a later claim");
         }
         let mut review = self.shared.leader().review_retries(self.now(), claimed, rows);
         self.write_review(&mut review).await;
@@ -162,7 +163,7 @@ impl<D: Backend> SourceOutbox<D> {
             review.record_decided(answers.ok());
         }
         if let Err(error) = self.source.drop_copies(&review.withdrawn, &review.detached).await {
-            tracing::warn!(%error, "cannot drop the copies of rows that are no longer pending; retrying");
+            tracing::warn!(%error, "cannot drop the copies of rows that are no longer pending; a later claim tries again");
         }
     }
 

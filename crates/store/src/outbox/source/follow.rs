@@ -28,10 +28,10 @@ use crate::table::diagnostic::fitted;
 
 impl Leased {
     /// Brings all source rows up to date with their copies. Returns false if more may be left.
-    pub(super) async fn follow_all_copies(&self, uncovers_rows: bool) -> Result<bool, StoreError> {
+    pub(super) async fn follow_all_copies(&self, frees_edited_dead_rows: bool) -> Result<bool, StoreError> {
         let mut checked_up_to = self.shared.following_copies.lock().await;
         let is_done = self.follow_copies(None).await?;
-        if uncovers_rows {
+        if frees_edited_dead_rows {
             *checked_up_to = self.source.uncover_changed_rows(&self.layout, &checked_up_to).await?;
         }
         Ok(is_done)
