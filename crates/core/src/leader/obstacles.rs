@@ -13,7 +13,7 @@ const SWEEP_WAIT: Duration = Duration::from_secs(30);
 /// SENDING rows that this leader does not hold. A crash, a lost commit reply or a change of the mode leaves them.
 #[derive(Debug, Default)]
 pub(super) struct StrayClaims {
-    /// Since when every read has seen some.
+    /// Since when every page with rows has shown some.
     since: Option<Monotonic>,
 }
 

@@ -5,8 +5,8 @@
 //! pages. `source/pass.rs` explains why that keeps the order. A pass has no time limit, because failed rows become due
 //! again at the start of the table, and could starve the later rows.
 //!
-//! If a broker fails, the relay engine *returns* its rows unsent, and later *rewinds*: it asks for a new pass
-//! (`relay/rewind.rs`). `obstacles.rs` decides how long the leader waits for a row that it cannot take.
+//! If a broker fails, the relay engine *returns* the rows that the broker has not confirmed, and later *rewinds*: it asks
+//! for a new pass (`relay/rewind.rs`). `obstacles.rs` decides how long the leader waits for a row that it cannot take.
 //!
 //! For each request of the engine, the store calls these methods of [`InSequence`]:
 //!
@@ -66,8 +66,9 @@ pub struct Read {
 pub struct Page {
     /// Whether the query has reached its limit of rows.
     pub is_full: bool,
-    /// Whether a row is SENDING under a token that is not in [`Read::own_claims`].
-    pub has_stray_claims: bool,
+    /// Whether a row is SENDING under a token that is not in [`Read::own_claims`]. The query reports that with
+    /// each row, so it is `None` for an empty page.
+    pub has_stray_claims: Option<bool>,
     /// The duration of the query.
     pub took: Duration,
 }
@@ -184,7 +185,8 @@ impl InSequence<'_> {
         let Pass { cursor: after, horizon, .. } = reading.pass;
         let may_repeat = reading.may_repeat;
         let mut excluded: Vec<i64> = reading.returned.iter().copied().collect();
-        excluded.extend(self.0.held.values().filter_map(|row| row.sequence.filter(|_| row.sequence > after)));
+        let in_flight = self.0.held.values().filter_map(|row| row.sequence);
+        excluded.extend(in_flight.filter(|&sequence| after.is_none_or(|cursor| sequence > cursor)));
         if excluded.len() > LISTED_MAX {
             return Plan::Wait(Claimed { more: true, ..Claimed::default() });
         }
@@ -208,7 +210,11 @@ impl InSequence<'_> {
     pub fn review_page(&mut self, now: Monotonic, request: &ClaimRequest, page: Page) -> Verdict {
         let reading = self.reading();
         reading.query_time += page.took;
-        reading.stray_claims.record(now, page.has_stray_claims);
+        let Some(has_stray_claims) = page.has_stray_claims else {
+            // An empty page overtakes nothing, and does not show that the stray claims are gone.
+            return Verdict::Take;
+        };
+        reading.stray_claims.record(now, has_stray_claims);
         if reading.stray_claims.are_awaited(now, request.length) {
             reading.pacing.next_read = now.plus(STRAY_CLAIM_POLL);
         } else if page.is_full && reading.pass.horizon.is_none() {
@@ -221,7 +227,7 @@ impl InSequence<'_> {
         Verdict::Discard
     }
 
-    /// Returns whether the last page had stray claims.
+    /// Returns whether the last page with rows had stray claims.
     pub fn has_seen_stray_claims(&mut self) -> bool {
         self.reading().stray_claims.exist()
     }
@@ -239,12 +245,12 @@ impl InSequence<'_> {
         let may_repeat = reading.may_repeat;
         reading.advance(now, &fetched);
         let Fetched { taken: (mut claimed, rows), sequences, skipped, more, .. } = fetched;
-        // The engine asks again at once if `more` is set, and it has got or `deferred` a row.
+        // The engine asks again at once if `more` is set and the read has made progress: a taken or deferred row.
         if more {
             claimed.more = true;
             claimed.deferred = skipped;
         } else if reading.pass.horizon.is_some() {
-            // Further rows may lie beyond the horizon.
+            // Further rows may lie beyond the horizon. Reaching it counts as progress, even with an empty page.
             claimed.more = true;
             claimed.deferred = 1;
         }
@@ -262,8 +268,8 @@ impl InSequence<'_> {
         Some((row.held.checksum?, row.sequence))
     }
 
-    /// Returns false for a row that is still NEW, and that the engine returns unpublished. A returned row that was
-    /// published is written, so that its error and its next duplicate flag survive this process.
+    /// Returns false for a row that is still NEW, and that the engine returns untried. A failed attempt is written, so
+    /// that its error and the next duplicate flag survive this process.
     pub fn needs_write(&self, settlement: &Settlement) -> bool {
         !(settlement.is_returned
             && settlement.trial() == Trial::Untried
@@ -284,5 +290,35 @@ impl InSequence<'_> {
     pub fn leaves_duplicates(&self, now: Monotonic) -> bool {
         self.0.fetch_mode(now) == FetchMode::Inherit
             || self.0.reading.as_ref().is_some_and(|reading| reading.may_repeat)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns the verdicts on pages that are read at these seconds, with a row lease of 30 seconds.
+    fn review<const N: usize>(pages: [(u64, Option<bool>); N]) -> [Verdict; N] {
+        let mut leader = Leader::new(10);
+        pages.map(|(second, has_stray_claims)| {
+            let now = Monotonic::new(Duration::from_secs(second));
+            let request = ClaimRequest::new(10, 1 << 20, Duration::from_secs(30), [1; 16], now);
+            let page = Page { is_full: false, has_stray_claims, took: Duration::ZERO };
+            InSequence(&mut leader).review_page(now, &request, page)
+        })
+    }
+
+    #[test]
+    fn an_empty_page_does_not_restart_the_wait_for_a_stray_claim() {
+        let verdicts = review([(0, Some(true)), (60, Some(true)), (61, None), (62, Some(true))]);
+
+        assert_eq!(verdicts, [Verdict::Discard, Verdict::Take, Verdict::Take, Verdict::Take]);
+    }
+
+    #[test]
+    fn a_new_stray_claim_is_awaited_once_the_earlier_one_is_gone() {
+        let verdicts = review([(0, Some(true)), (61, Some(false)), (62, Some(true))]);
+
+        assert_eq!(verdicts, [Verdict::Discard, Verdict::Take, Verdict::Discard]);
     }
 }

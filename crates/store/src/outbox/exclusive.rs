@@ -264,7 +264,10 @@ impl<D: Backend> ExclusiveOutbox<D> {
             prepared: Arc::clone(&prepared),
         };
         if !keeps_order && !self.is_retry_table {
-            tracing::info!(table = %self.outbox.mapping().table(), "events are published in no order, because the table lacks the order index: see `consign doctor --all`");
+            tracing::info!(
+                table = %self.outbox.mapping().table(),
+                "events are published in no order, because the table lacks the order index: see `consign doctor --all`"
+            );
         }
         if !prepared.claims_whole && !keeps_order && !dialect.locks_all {
             tracing::warn!(

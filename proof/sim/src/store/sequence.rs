@@ -45,7 +45,7 @@ impl SimStore {
                     if leader.review_page(log.now, request, page) == Verdict::Take {
                         break (read, rows);
                     }
-                    log.met.meet_if(page.has_stray_claims, Met::AwaitedStrayClaims);
+                    log.met.meet_if(page.has_stray_claims == Some(true), Met::AwaitedStrayClaims);
                 }
             }
         };
@@ -89,7 +89,7 @@ impl SimStore {
         let is_stray = |row: &Row| row.token.is_some_and(|token| !read.own_claims.contains(&token));
         let page = Page {
             is_full: rows.len() >= request.limit as usize,
-            has_stray_claims: !rows.is_empty() && self.rows.iter().any(is_stray),
+            has_stray_claims: rows.first().map(|_| self.rows.iter().any(is_stray)),
             took: Duration::ZERO,
         };
         (page, rows)

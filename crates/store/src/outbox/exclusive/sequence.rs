@@ -178,10 +178,12 @@ impl Fetch {
         let found = select.fetch_all(session).await?;
         let page = Page {
             is_full: found.len() >= request.limit as usize,
-            has_stray_claims: found.first().map_or(Ok(false), |row| row.get("has_stray_claims"))?,
+            has_stray_claims: found.first().map(|row| row.get("has_stray_claims")).transpose()?,
             took: began.elapsed(),
         };
-        if page.has_stray_claims && !InSequence(&mut leadership.leader()).has_seen_stray_claims() {
+        if page.has_stray_claims == Some(true)
+            && !InSequence(&mut leadership.leader()).has_seen_stray_claims()
+        {
             tracing::warn!(
                 relay = leadership.relay,
                 "to keep the order, the leader waits until the events of an earlier claim are settled or their lease expires"
