@@ -20,7 +20,7 @@ pub use crate::rabbitmq::{
     properties::SETTABLE as AMQP_PROPERTIES,
     publisher::{binding_failure, keep_bindings, preview as preview_rabbitmq},
     resend::{ResendFailure, resend as resend_to_rabbitmq},
-    single_active::SingleActiveConnector,
+    single_active::single_active_connector,
 };
 #[cfg(feature = "rocketmq")]
 pub use crate::rocketmq::{

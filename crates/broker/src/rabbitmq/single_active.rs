@@ -10,8 +10,12 @@ use super::{RabbitMqSource, SourceOptions};
 use crate::custom::{Connector, CustomDestination, CustomSource, Opening};
 
 /// Opens sources that stay the queue's active consumer until they close, so that a shutdown keeps the order.
+pub fn single_active_connector(options: ConnectOptions) -> impl Connector {
+    SingleActiveConnector(options)
+}
+
 #[derive(Debug)]
-pub struct SingleActiveConnector(pub ConnectOptions);
+struct SingleActiveConnector(ConnectOptions);
 
 impl Connector for SingleActiveConnector {
     fn open_destination<'a>(&'a self, _: &'a str, _: Instant) -> Opening<'a, CustomDestination> {

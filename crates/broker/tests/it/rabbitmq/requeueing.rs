@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use consign_amqp::{Channel, Connection, ConsumeOptions, FieldTable, Properties, QueueDeclaration, Verdict};
 use consign_broker::custom::Connector;
-use consign_broker::internal::SingleActiveConnector;
+use consign_broker::internal::single_active_connector;
 use consign_broker::rabbitmq::{Queue, QueueKind, Topology};
 use consign_core::ports::Source;
 
@@ -194,7 +194,7 @@ async fn a_single_active_consumer_that_stops_hands_over_its_messages_in_order() 
     let classic = Server::all().map(|server| (server, FieldTable::new().with("x-queue-type", "classic")));
     for (server, arguments) in quorum_queues().into_iter().chain(classic) {
         let fixture = with_backlog(server, arguments.clone().with("x-single-active-consumer", true)).await;
-        let connector = SingleActiveConnector(fixture.connect());
+        let connector = single_active_connector(fixture.connect());
         let mut active =
             connector.open_source(&fixture.queue, 4.try_into().unwrap(), usize::MAX).await.unwrap();
         let held = next(&mut active).await;

@@ -4,7 +4,7 @@ use consign::adapters::AnyBroker;
 use consign_broker::admin::{BrokerAdmin, Inspector};
 use consign_broker::custom::CustomBroker;
 use consign_broker::internal::{
-    ResendFailure, SingleActiveConnector, WireMessage, preview_rabbitmq, resend_to_rabbitmq,
+    ResendFailure, WireMessage, preview_rabbitmq, resend_to_rabbitmq, single_active_connector,
 };
 use consign_broker::rabbitmq::{
     Administration, ConnectOptions, DestinationOptions, Queue, QueueKind, Topology,
@@ -29,7 +29,7 @@ impl RabbitMqConfig {
         if !self.topology.queues.iter().any(|it| it.name == queue && it.single_active_consumer) {
             return Ok(None);
         }
-        Ok(Some(AnyBroker::Custom(CustomBroker::new(SingleActiveConnector(self.connect()?)))))
+        Ok(Some(AnyBroker::Custom(CustomBroker::new(single_active_connector(self.connect()?)))))
     }
 
     fn destination_options(&self, at: At<'_>) -> anyhow::Result<DestinationOptions> {
