@@ -11,7 +11,7 @@ use futures_util::FutureExt;
 use serde::Serialize;
 
 use crate::driver::dialect::Dialect;
-use crate::statement::flag::enabled_flags;
+use crate::statement::flag::{Flag, enabled_flags};
 use crate::statement::{Draft, Part, Rendering};
 use crate::table::introspection::catalog;
 use crate::table::mapping::{MarkerMapping, OutboxMapping, own_names};
@@ -85,6 +85,9 @@ impl<D: Backend> Outbox<D> {
             // Turn on the requested options, and those that follow from the columns of the statement's
             // tables.
             let mut present: BTreeSet<String> = options.iter().map(|&option| option.into()).collect();
+            let runs_in_leader =
+                needed == Some("order_index") || [sql::LEADER_SENT, sql::LEADER_DELETE].contains(&file);
+            present.extend(enabled_flags([(Flag::IN_SEQUENCE, runs_in_leader && exists("order_index"))]));
             let mut rendering = dialect.rendering();
             for (&table, found) in tables.iter().filter(|(table, _)| words.contains(table)) {
                 let (names, shape) = found.as_ref()?;

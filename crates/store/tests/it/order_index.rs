@@ -12,7 +12,10 @@ on_every_server!(
     a_similar_index_does_not_count,
     the_index_is_not_enough_without_a_unique_sequence_from_the_database,
 );
-on!(postgres: the_statistics_do_not_change_which_index_a_statement_reads);
+on!(postgres:
+    the_statistics_do_not_change_which_index_a_statement_reads,
+    the_listing_shows_that_the_leader_settles_by_sequence,
+);
 
 const KEEPS_ORDER: &str = "keeps the order";
 const LACKS_INDEX: &str = "lacks the order index";
@@ -112,5 +115,16 @@ async fn the_statistics_do_not_change_which_index_a_statement_reads(place: Place
             let plan = site.lines(&explain).await.join("\n");
             assert!(plan.contains(index) && !plan.contains("Sort"), "{name} after {change}: {plan}");
         }
+    }
+}
+
+async fn the_listing_shows_that_the_leader_settles_by_sequence(place: Place) {
+    let (_site, outbox) = new_exclusive_outbox(place).await;
+
+    let statements = outbox.statements(&MarkerMapping::default(), &[]).await.unwrap();
+
+    for name in ["leader_sent", "leader_delete"] {
+        let sql = &statements[name].sql;
+        assert!(sql.contains(r#""sequence" = ANY"#), "{name}: {sql}");
     }
 }
