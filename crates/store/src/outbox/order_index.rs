@@ -79,7 +79,11 @@ async fn finding(session: &mut Session<'_>, mapping: &OutboxMapping) -> Result<O
         return Ok(None);
     };
     let text = match OrderIndex::read(session, mapping, &shape).await? {
-        OrderIndex::Present => "exclusive mode keeps the order of events: the order index exists".to_owned(),
+        OrderIndex::Present => {
+            "the table has the order index, with which exclusive mode keeps the order of events to a broker. \
+             Restart any relay that is older than the index"
+                .to_owned()
+        }
         OrderIndex::Missing => format!(
             "exclusive mode does not keep the order of events, because the table lacks the order index. If you \
              need order, run this statement and then restart the relays: {}",
