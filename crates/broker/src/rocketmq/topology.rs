@@ -119,20 +119,33 @@ pub fn without_name_server(destination: &str) -> Finding {
 }
 
 impl Topology {
-    /// Creates missing topics and groups on every master. Where a group has no offset in a queue, sets it to
-    /// the queue's current end; otherwise the group could skip messages sent before its first receive.
+    /// Creates missing topics and groups on every master. Where a group has no offset in a queue, sets one;
+    /// otherwise the group could skip messages sent before its first receive. A new group starts at the current end.
     ///
     /// # Errors
     /// The cluster is unreachable, rejects a call, or has a topic or group with different settings.
     pub async fn apply(&self, admin: &Admin) -> Result<Applied, TopologyError> {
         let masters = admin.masters().await?;
+        let new_groups = self.new_groups(admin, &masters).await?;
         let mut applied = Applied::default();
         let mut differing: Option<TopologyError> = None;
         for broker in &masters {
-            differing = differing.or(self.apply_to(admin, broker, &mut applied).await?);
+            differing = differing.or(self.apply_to(admin, broker, &new_groups, &mut applied).await?);
             proxies::create_sync_group(admin, broker).await?;
         }
         differing.map_or(Ok(applied), Err)
+    }
+
+    /// Returns the groups that no master has yet.
+    async fn new_groups(&self, admin: &Admin, masters: &[Broker]) -> Result<Vec<&Group>, AdminError> {
+        let mut new_groups: Vec<&Group> = self.groups.iter().collect();
+        for broker in masters {
+            if !new_groups.is_empty() {
+                let existing = admin.groups(&broker.address).await?;
+                new_groups.retain(|group| !existing.contains_key(&group.name));
+            }
+        }
+        Ok(new_groups)
     }
 
     /// Creates what one master lacks, and returns the first difference in what it already has.
@@ -140,6 +153,7 @@ impl Topology {
         &self,
         admin: &Admin,
         broker: &Broker,
+        new_groups: &[&Group],
         applied: &mut Applied,
     ) -> Result<Option<TopologyError>, AdminError> {
         let mut differing = None;
@@ -158,7 +172,8 @@ impl Topology {
                 admin.put_group(&broker.address, &group.config()).await?;
                 applied.groups += 1;
             }
-            applied.starts += groups::record_starts(group, admin, broker).await?;
+            let is_new = new_groups.iter().any(|new| new.name == group.name);
+            applied.starts += groups::record_starts(group, is_new, admin, broker).await?;
         }
         Ok(differing)
     }

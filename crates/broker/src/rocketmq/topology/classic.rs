@@ -24,11 +24,13 @@ impl ClassicTopology<'_> {
     /// Like [`Topology::apply`].
     pub async fn apply(&self) -> Result<Applied, TopologyError> {
         let routes = self.routes().await?;
+        let masters = self.admin.masters().await?;
+        let new_groups = self.topology.new_groups(self.admin, &masters).await?;
         let mut applied = Applied::default();
         let mut differing = None;
-        for broker in self.admin.masters().await? {
+        for broker in masters {
             let share = self.share_of(&broker, &routes).await?;
-            differing = differing.or(share.apply_to(self.admin, &broker, &mut applied).await?);
+            differing = differing.or(share.apply_to(self.admin, &broker, &new_groups, &mut applied).await?);
         }
         differing.map_or(Ok(applied), Err)
     }

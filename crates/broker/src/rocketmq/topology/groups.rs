@@ -220,22 +220,29 @@ pub(super) async fn check_starts(
                  messages sent before its first receive may never be delivered to it",
                 unstarted.len()
             ),
-            "run consign topology apply before sending messages: it sets the start offset to the current end",
+            "run consign topology apply before sending messages: it sets the start offset",
         ));
     }
     Ok(findings)
 }
 
-/// Sets each missing offset to the queue's current end, and returns the number of offsets set.
+/// Sets the group's missing offsets, and returns their number. A new group starts at the current end.
+///
+/// An existing group also lacks an offset if a queue was added, or if the broker crashed before it saved the offset. It
+/// starts at the queue's first message if that is still stored. So does the broker by itself, while that message is
+/// in memory (`PopMessageProcessor.getInitOffset`).
 pub(super) async fn record_starts(
     group: &Group,
+    is_new: bool,
     admin: &Admin,
     broker: &Broker,
 ) -> Result<usize, AdminError> {
     let mut recorded = 0;
     for Subscription { topic, .. } in &group.subscriptions {
         for Unstarted { topic, queue, end } in find_unstarted(group, topic, admin, broker).await? {
-            admin.put_group_offset(&broker.address, &group.name, topic, queue, end).await?;
+            let reads_all = !is_new && admin.first_offset(&broker.address, topic, queue).await? == 0;
+            let start = if reads_all { 0 } else { end };
+            admin.put_group_offset(&broker.address, &group.name, topic, queue, start).await?;
             recorded += 1;
         }
     }

@@ -7,8 +7,11 @@ use consign_broker::rocketmq::{
     Transactions,
 };
 use consign_core::finding::{Finding, Severity};
+use consign_core::outcome::Outcome;
 
+use super::fixture::Fixture;
 use super::{admin, unique};
+use crate::events::event;
 
 fn topic(kind: TopicKind) -> Topic {
     Topic { name: unique("topic"), kind, queues: 2 }
@@ -113,6 +116,29 @@ async fn a_group_without_a_start_is_reported_until_apply_records_it() {
     assert_eq!(problems(&topology, &unset), [("group-start-unset", Severity::Warning)]);
     assert_eq!(applied, Applied { topics: 0, groups: 0, starts: 2 });
     assert_eq!(problems(&topology, &set), []);
+}
+
+#[tokio::test]
+#[ignore = "needs RocketMQ"]
+async fn only_a_new_group_skips_the_messages_of_a_queue_in_which_it_has_no_offset() {
+    let fixture = Fixture::new(TopicKind::Normal).await;
+    let existing = unique("existing");
+    let new = unique("new");
+    fixture.admin.create_group(&existing, false, 3).await.unwrap();
+    let outcome = fixture.publish(&fixture.destination().await, event("earlier", "{}")).await;
+    assert!(matches!(outcome, Outcome::Confirmed(_)), "{outcome:?}");
+    fixture.stored(1).await;
+    let groups = [&existing, &new].map(|name| {
+        let subscriptions = vec![Subscription { topic: fixture.topic.clone(), filter: Filter::All }];
+        Group { name: name.clone(), ordered: false, retries: 3, subscriptions }
+    });
+    let topology = Topology { topics: Vec::new(), groups: groups.into(), transactions: None };
+
+    topology.apply(&fixture.admin).await.unwrap();
+
+    assert_eq!(fixture.behind(&existing, &fixture.topic).await, 1);
+    assert_eq!(fixture.behind(&new, &fixture.topic).await, 0);
+    delete(&topology, &fixture.admin).await;
 }
 
 #[tokio::test]
