@@ -141,6 +141,15 @@ impl Database {
         Ok(())
     }
 
+    /// Replaces an outbox with an empty one. `migrate` gives the order index only to a new table in exclusive mode.
+    pub async fn recreate_outbox(&self, table: &str, has_order_index: bool) -> anyhow::Result<()> {
+        self.drop_tables(&[table]).await?;
+        let schema = Schema::new(self.store()).with_outbox(mapping(table)?, PayloadColumn::Json);
+        let schema = if has_order_index { schema.with_exclusive() } else { schema };
+        schema.apply().await?;
+        Ok(())
+    }
+
     pub async fn drop_tables(&self, tables: &[&str]) -> anyhow::Result<()> {
         self.sql(format!("DROP TABLE IF EXISTS {}", tables.join(", "))).await
     }

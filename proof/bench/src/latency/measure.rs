@@ -40,7 +40,7 @@ pub async fn run(config: &Config, arguments: &Arguments) -> anyhow::Result<Repor
         queue.delete().await
     };
     remove().await?;
-    database.create_outboxes(&[NAME]).await?;
+    database.recreate_outbox(NAME, arguments.is_exclusive(config)).await?;
     database
         .sql(format!("CREATE TABLE {ORDERS} (id BIGINT PRIMARY KEY, status VARCHAR(16) NOT NULL)"))
         .await?;

@@ -51,9 +51,10 @@ pub async fn drain(shards: &[Scratch], relays: u32, mode: Mode, rows: u32) -> an
     );
     let first = shards.first().context("there is no database to drain")?;
     first.queue.renew().await?;
+    let has_order_index = matches!(mode.0, "exclusive" | "exclusive_delete");
     let mut backlogs = Vec::new();
     for scratch in shards {
-        scratch.database.sql(format!("TRUNCATE TABLE {OUTBOX}")).await?;
+        scratch.database.recreate_outbox(OUTBOX, has_order_index).await?;
         backlogs.push(scratch.fill(OUTBOX, rows).await?);
     }
     match mode.0 {
@@ -93,6 +94,10 @@ pub async fn drain(shards: &[Scratch], relays: u32, mode: Mode, rows: u32) -> an
             scratch.database.number(format!("SELECT COUNT(*) FROM {OUTBOX} WHERE status <> 'SENT'")).await?;
         ensure!(unsent == 0, "the relay did not send {unsent} of {rows} rows");
         events += f64::from(rows);
+        if has_order_index {
+            // The measurements between the drains are of competing mode.
+            scratch.database.recreate_outbox(OUTBOX, false).await?;
+        }
     }
     if first.queue.is_kafka {
         first.queue.expect(shards.len() * rows as usize).await?;
