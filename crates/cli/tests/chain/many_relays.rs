@@ -188,22 +188,20 @@ async fn second_signal_ends_the_relay_at_once_and_loses_nothing() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RabbitMQ (--full)"]
-async fn a_large_backlog_needs_less_than_15_mebibytes_of_heap() {
+async fn a_large_backlog_needs_less_than_11_mebibytes_of_heap() {
     // This is as many rows as a relay holds before its batches grow.
-    assert_heap_limit(Some(1000), &[], 15 * 1024).await;
+    assert_heap_limit(Some(1000), 11 * 1024).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RabbitMQ (--full)"]
 async fn growing_batches_add_less_than_two_kibibytes_of_heap_for_each_held_row() {
-    // The allocator keeps freed memory for a second, and with large batches its amount depends on the machine's load.
-    let without_freed_memory = [("MIMALLOC_PURGE_DELAY", "0")];
     // By default, a relay holds up to 8,000 rows. Each takes its payload, and about as much again.
-    assert_heap_limit(None, &without_freed_memory, 15 * 1024 + 2 * (8000 - 1000)).await;
+    assert_heap_limit(None, 15 * 1024 + 2 * (8000 - 1000)).await;
 }
 
 /// The backlog is more than twice as large as the memory limit, so the relay must not load it all.
-async fn assert_heap_limit(held_rows: Option<u32>, environment: &[(&str, &str)], limit_kib: u64) {
+async fn assert_heap_limit(held_rows: Option<u32>, limit_kib: u64) {
     /// The query below generates every five-digit number.
     const ROWS: u32 = 100_000;
     const PAYLOAD_BYTES: u32 = 800;
@@ -228,7 +226,8 @@ async fn assert_heap_limit(held_rows: Option<u32>, environment: &[(&str, &str)],
                    FROM ten e, ten d, ten c, ten b, ten a) AS numbers"
         ))
         .await;
-    let mut relay = Child::start("relay", &config, environment);
+    // By default, the allocator keeps freed memory for a second, and its amount depends on the machine's load.
+    let mut relay = Child::start("relay", &config, &[("MIMALLOC_PURGE_DELAY", "0")]);
 
     let sent = "SELECT COUNT(*) FROM outbox_event WHERE status = 'SENT'";
     let peak = relay.peak_heap_kib(deployment.until_at_least(2 * DEADLINE, sent, SENT)).await;
