@@ -41,8 +41,9 @@ async fn a_new_mysql_connection_ends_an_abandoned_write() {
     let options = mysql::Options { unit_timeout: Duration::from_secs(2), ..bench.options() };
     let database = mysql::Database::open(&options).unwrap();
     let inbox = inbox_on(database.clone());
-    let sleeping =
-        "SELECT COUNT(*) FROM performance_schema.processlist WHERE db = DATABASE() AND info LIKE '%SLEEP(1)'";
+    // On MySQL 8.0, this table lacks the text of a prepared statement.
+    let sleeping = "SELECT COUNT(*) FROM performance_schema.processlist
+        WHERE db = DATABASE() AND command = 'Execute' AND id <> CONNECTION_ID()";
     wait_until("a write is abandoned", async || {
         let Ok(mut transaction) = inbox.begin().await else { return false };
         // One long SLEEP would notice the closed socket, which real work does not.
