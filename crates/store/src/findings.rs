@@ -399,6 +399,15 @@ pub(crate) trait Checks {
         String::new()
     }
 
+    /// Reports a column that the database does not number in the order of the INSERTs.
+    fn unordered_numbering<'a>(
+        &'a mut self,
+        _: &'a Identifier,
+        _: &'a Column,
+    ) -> Pending<'a, Option<Finding>> {
+        async { Ok(None) }.boxed()
+    }
+
     /// Reports a column whose comparisons would merge different aggregates into one.
     fn aggregate_column(&self, _table: &Identifier, _column: &Column) -> Option<Finding> {
         None

@@ -146,6 +146,20 @@ async fn a_time_as_the_sequence_is_reported_on_servers() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL"]
+async fn a_cached_sequence_is_reported_even_if_the_column_does_not_own_it() {
+    let deployment = Deployment::new(Database::Postgres, Broker::Embedded).await;
+    deployment.run(r#"CREATE SEQUENCE "Shared Ids" CACHE 20"#).await;
+    init(&deployment, r#""Seq" BIGINT PRIMARY KEY DEFAULT nextval('"Shared Ids"')"#, &[]).await;
+    set_up(&deployment.config);
+    assert_eq!(sequence_findings(&deployment), json!([["warning", "outbox.Seq"]]));
+
+    deployment.run(doctor_finding(&deployment.config, CODE).unwrap()["fix"].as_str().unwrap()).await;
+
+    assert_eq!(sequence_findings(&deployment), json!([["fine", "outbox.Seq"]]));
+}
+
+#[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL"]
 async fn ids_that_start_again_after_a_truncate_are_reported() {
     let deployment = Deployment::new(Database::MySql, Broker::Embedded).await;

@@ -68,7 +68,7 @@ async fn is_present(session: &mut Session<'_>, mapping: &OutboxMapping) -> Resul
 }
 
 /// Reports whether exclusive mode keeps the order of this outbox's events; `None` if the table does not exist.
-/// An outbox without order gets no warning, because its config does not ask for order.
+/// An outbox without the order index gets no warning, because its config does not ask for order.
 pub async fn exclusive_order_finding(outbox: &Outbox) -> Result<Option<Finding>, StoreError> {
     let mapping = outbox.mapping().clone();
     outbox.store().read(move |session| async move { finding(session, &mapping).await }.boxed()).await
@@ -80,6 +80,11 @@ async fn finding(session: &mut Session<'_>, mapping: &OutboxMapping) -> Result<O
     };
     let text = match OrderIndex::read(session, mapping, &shape).await? {
         OrderIndex::Present => {
+            if let Some(warning) =
+                session.unordered_numbering(mapping.table(), &shape.columns["sequence"]).await?
+            {
+                return Ok(Some(warning));
+            }
             "the table has the order index, with which exclusive mode keeps the order of events to a broker. \
              Restart any relay that is older than the index"
                 .to_owned()

@@ -5,6 +5,7 @@ use consign_store::internal::exclusive_order_finding;
 use consign_store::mapping::{Identifier, MarkerMapping, OutboxMapping, Statuses};
 use consign_store::{Outbox, PayloadColumn, Schema};
 
+use crate::ordered::BLOCK;
 use crate::site::{Place, Site};
 
 on_every_server!(
@@ -15,6 +16,7 @@ on_every_server!(
 on!(postgres:
     the_statistics_do_not_change_which_index_a_statement_reads,
     the_listing_shows_that_the_leader_settles_by_sequence,
+    a_cached_sequence_is_reported_until_the_suggested_statement_has_run,
 );
 
 const KEEPS_ORDER: &str = "keeps the order";
@@ -127,4 +129,17 @@ async fn the_listing_shows_that_the_leader_settles_by_sequence(place: Place) {
         let sql = &statements[name].sql;
         assert!(sql.contains(r#""sequence" = ANY"#), "{name}: {sql}");
     }
+}
+
+async fn a_cached_sequence_is_reported_until_the_suggested_statement_has_run(place: Place) {
+    let (site, outbox) = new_exclusive_outbox(place).await;
+    site.run("ALTER TABLE outbox_event ALTER sequence SET CACHE 20").await;
+
+    let finding = exclusive_order_finding(&outbox).await.unwrap().unwrap();
+
+    assert!(finding.severity == Severity::Warning && finding.text.contains("CACHE 20"), "{finding:?}");
+    let ordered = site.outbox().await.ordered(BLOCK).ordered_findings().await.unwrap();
+    assert!(ordered.contains(&finding), "{ordered:?}");
+    site.run(&finding.fix).await;
+    assert_reported(&outbox, KEEPS_ORDER).await;
 }

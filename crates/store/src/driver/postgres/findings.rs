@@ -14,7 +14,7 @@ use crate::findings::{
 };
 use crate::inbox::check::CheckedStatement;
 use crate::sql::{
-    CHECK_GRANTS, CHECK_MARKERS, CHECK_OUTBOX, CHECK_SERVER, CHECK_STATUS, CHECK_TABLE, File,
+    CHECK_GRANTS, CHECK_MARKERS, CHECK_OUTBOX, CHECK_SEQUENCE, CHECK_SERVER, CHECK_STATUS, CHECK_TABLE, File,
     SESSION_DEFAULTS, SESSION_FACTS,
 };
 use crate::statement::flag::Flag;
@@ -30,7 +30,7 @@ const SOURCE_TABLE: &str = "configured_source_table";
 const MARKED_TABLE: &str = "marked_table";
 
 /// The codes that the SQL files return. A finding needs a static string, so each code is looked up here.
-const CODES: [&str; 27] = [
+const CODES: [&str; 28] = [
     "account-rights",
     "marker-comparison-float",
     "marker-key",
@@ -39,6 +39,7 @@ const CODES: [&str; 27] = [
     "outbox-date-precision",
     "outbox-date-type",
     "outbox-index",
+    "outbox-order-sequence",
     "outbox-payload-json",
     "outbox-payload-small",
     "outbox-status-words",
@@ -201,6 +202,18 @@ impl Checks for Link<'_> {
             Ok(found.first().map(|Finding { subject, text, fix, .. }| format!("{subject}: {text}: {fix}")))
         }
         .boxed()
+    }
+
+    fn unordered_numbering<'a>(
+        &'a mut self,
+        table: &'a Identifier,
+        column: &'a Column,
+    ) -> Pending<'a, Option<Finding>> {
+        let check = query(&Sql::own(DIALECT, CHECK_SEQUENCE))
+            .set("table", table.quoted(DIALECT.quote))
+            .set("column", column.name.as_str())
+            .set("subject", subject(table, column));
+        async move { Ok(run(&mut self.session(), check).await?.pop()) }.boxed()
     }
 
     fn aggregate_column(&self, table: &Identifier, column: &Column) -> Option<Finding> {

@@ -3,6 +3,7 @@
 
 use consign_core::finding::Finding;
 use consign_core::ports::StoreError;
+use futures_util::FutureExt;
 
 use crate::SourceTable;
 use crate::driver::database::Database;
@@ -35,11 +36,22 @@ pub async fn sequence_finding(
     let subject = format!("{}.{}", table.table, sequence.name);
     let Some(flaw) = find_flaw(table, sequence, *is_unique) else {
         let text = "the column defines the order of each key's events";
-        return Ok(Some(Finding::fine("outbox-order-sequence", subject, text)));
+        let warning = unordered_numbering(database, table.table.clone(), sequence.clone()).await?;
+        return Ok(Some(warning.unwrap_or_else(|| Finding::fine("outbox-order-sequence", subject, text))));
     };
     let others: Vec<&Column> =
         described.iter().map(|(column, _)| column).filter(|it| *it != sequence).collect();
     Ok(Some(Finding::warning("outbox-order-sequence", subject, flaw, suggest_fix(table, &others))))
+}
+
+async fn unordered_numbering(
+    database: &Database,
+    table: Identifier,
+    column: Column,
+) -> Result<Option<Finding>, StoreError> {
+    database
+        .read(move |session| async move { session.unordered_numbering(&table, &column).await }.boxed())
+        .await
 }
 
 /// Returns why the column may put the events of a key in the wrong order.

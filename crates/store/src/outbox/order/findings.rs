@@ -2,21 +2,20 @@
 
 use consign_core::finding::Finding;
 
+use crate::driver::session::Session;
+use crate::driver::unit::UnitError;
 use crate::outbox::order::{index_columns, index_holds_type};
 use crate::table::introspection::{ColumnKind, TableShape};
 use crate::table::mapping::{Identifier, OutboxMapping};
 
-/// Checks that the table's columns define a reliable order.
-pub(crate) fn columns(table: &Identifier, shape: &TableShape) -> Vec<Finding> {
-    let mut findings = Vec::new();
-    findings.push(if shape.has("sequence") {
-        Finding::fine(
-            "outbox-order-sequence",
-            table.as_str(),
-            "the sequence column defines the order within an aggregate",
-        )
-    } else {
-        Finding::warning(
+/// Checks that the table has a `sequence` that follows the order of the INSERTs.
+pub(crate) async fn sequence(
+    session: &mut Session<'_>,
+    table: &Identifier,
+    shape: &TableShape,
+) -> Result<Finding, UnitError> {
+    let Some(column) = shape.column("sequence") else {
+        return Ok(Finding::warning(
             "outbox-order-sequence",
             table.as_str(),
             "the table lacks the column sequence, so events are ordered by created_at, then event_id: \
@@ -24,8 +23,16 @@ pub(crate) fn columns(table: &Identifier, shape: &TableShape) -> Vec<Finding> {
              their producers differ in clock or time zone",
             "while no event is waiting, add an auto-increment column and map it to sequence, then run \
              `consign migrate`",
-        )
-    });
+        ));
+    };
+    let warning = session.unordered_numbering(table, column).await?;
+    let text = "the sequence column defines the order within an aggregate";
+    Ok(warning.unwrap_or_else(|| Finding::fine("outbox-order-sequence", table.as_str(), text)))
+}
+
+/// Checks the types of the columns that define the order.
+pub(crate) fn column_types(table: &Identifier, shape: &TableShape) -> Vec<Finding> {
+    let mut findings = Vec::new();
     if let Some(column) = shape.column("sequence")
         && column.kind != ColumnKind::Integer
     {

@@ -10,7 +10,7 @@ use crate::driver::session::Session;
 use crate::driver::unit::UnitError;
 use crate::findings::mutable_columns;
 use crate::inbox::demand::Typing;
-use crate::outbox::order::findings::{columns, missing_index};
+use crate::outbox::order::findings::{column_types, missing_index, sequence};
 use crate::table::introspection::catalog;
 use crate::table::mapping::{Identifier, OutboxMapping};
 
@@ -37,7 +37,8 @@ async fn findings(
     let Some(shape) = catalog::shape(session, OutboxMapping::TABLE, names).await? else {
         return Ok(Vec::new());
     };
-    let mut findings = columns(table, &shape);
+    let mut findings = vec![sequence(session, table, &shape).await?];
+    findings.extend(column_types(table, &shape));
     findings.extend(mutable_columns::order(session, mapping, &shape).await?);
     let aggregate = ["aggregate_type", "aggregate_id"].into_iter().filter_map(|name| shape.column(name));
     findings.extend(aggregate.filter_map(|column| session.aggregate_column(table, column)));
