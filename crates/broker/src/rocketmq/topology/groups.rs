@@ -230,7 +230,8 @@ pub(super) async fn check_starts(
 ///
 /// An existing group also lacks an offset if a queue was added, or if the broker crashed before it saved the offset. It
 /// starts at the queue's first message if that is still stored. So does the broker by itself, while that message is
-/// in memory (`PopMessageProcessor.getInitOffset`).
+/// in memory (`PopMessageProcessor.getInitOffset`). In an older queue, it starts at the end with a warning: the group may
+/// have been created by hand, to replace a consumer that has already applied the stored messages.
 pub(super) async fn record_starts(
     group: &Group,
     is_new: bool,
@@ -240,8 +241,19 @@ pub(super) async fn record_starts(
     let mut recorded = 0;
     for Subscription { topic, .. } in &group.subscriptions {
         for Unstarted { topic, queue, end } in find_unstarted(group, topic, admin, broker).await? {
-            let reads_all = !is_new && admin.first_offset(&broker.address, topic, queue).await? == 0;
-            let start = if reads_all { 0 } else { end };
+            let first = if is_new { end } else { admin.first_offset(&broker.address, topic, queue).await? };
+            let start = if first == 0 { 0 } else { end };
+            if first < start {
+                tracing::warn!(
+                    group = group.name,
+                    topic,
+                    broker = broker.name,
+                    queue,
+                    skipped = start - first,
+                    "the consumer group has no offset in this queue, and starts behind its stored messages; if the \
+                     group needs them, run `consign replay` or `mqadmin resetOffsetByTime`"
+                );
+            }
             admin.put_group_offset(&broker.address, &group.name, topic, queue, start).await?;
             recorded += 1;
         }
