@@ -69,6 +69,10 @@ pub fn mysql(site: &Site, service: Service, program: &Program) -> Command {
     mysql_paths(&mut command, program, &site.data(service).join("data"));
     let plugins = if service == Service::Mysql80 { "usr/lib/plugin" } else { "usr/lib/mysql/plugin" };
     command.arg(option("plugin-dir", &program.path(plugins)));
+    if service == Service::Mysql80 {
+        // This process list hides prepared statements, and consign must still find its abandoned writes.
+        command.arg("--performance-schema-show-processlist=ON");
+    }
     // The X protocol would need another port, and the default folder for file imports does not exist.
     command.args(["--mysqlx=OFF", "--secure-file-priv=", "--innodb-redo-log-capacity=128M"]);
     for (name, file) in

@@ -8,6 +8,7 @@ use std::collections::BTreeSet;
 use std::hash::{BuildHasher, RandomState};
 use std::sync::{LazyLock, Mutex, MutexGuard, PoisonError};
 
+use sqlx::mysql::MySqlRow;
 use sqlx::{AssertSqlSafe, MySqlConnection, Row, raw_sql};
 
 /// The statement timeout of `session.sql`. A younger statement with the same tag is probably still awaited.
@@ -58,9 +59,15 @@ pub(super) async fn end_writes(connection: &mut MySqlConnection) -> sqlx::Result
         return Ok(());
     }
     for session in raw_sql("SHOW PROCESSLIST").fetch_all(&mut *connection).await? {
-        let statement = session.try_get_unchecked::<Option<Vec<u8>>, _>("Info")?.unwrap_or_default();
+        if session
+            .try_get_unchecked::<Option<i64>, _>("Time")?
+            .is_none_or(|seconds| seconds < RUNNING_SECONDS_MAX)
+        {
+            continue;
+        }
+        let statement = running_statement(connection, &session).await?.unwrap_or_default();
         let is_tagged = abandoned_tags().iter().any(|tag| statement.starts_with(tag.as_bytes()));
-        if is_tagged && session.try_get_unchecked::<i64, _>("Time")? >= RUNNING_SECONDS_MAX {
+        if is_tagged {
             let id: u64 = session.try_get_unchecked("Id")?;
             // A proxy may take the id in an unprepared KILL for that of one of its own sessions.
             sqlx::query(AssertSqlSafe(format!("KILL QUERY {id}")))
@@ -70,4 +77,22 @@ pub(super) async fn end_writes(connection: &mut MySqlConnection) -> sqlx::Result
         }
     }
     Ok(())
+}
+
+/// Returns the start of the statement in a row of the process list.
+///
+/// With `performance_schema_show_processlist`, MySQL 8.0 omits the text of a prepared statement. The table in
+/// `information_schema` has it, but is deprecated, so it is only the fallback.
+async fn running_statement(
+    connection: &mut MySqlConnection,
+    session: &MySqlRow,
+) -> sqlx::Result<Option<Vec<u8>>> {
+    let listed: Option<Vec<u8>> = session.try_get_unchecked("Info")?;
+    if listed.is_some() || session.try_get_unchecked::<&str, _>("Command")? != "Execute" {
+        return Ok(listed);
+    }
+    let select = sqlx::query("SELECT LEFT(INFO, 100) FROM information_schema.PROCESSLIST WHERE ID = ?")
+        .bind(session.try_get_unchecked::<u64, _>("Id")?)
+        .persistent(false);
+    select.fetch_optional(connection).await?.map_or(Ok(None), |row| row.try_get_unchecked(0))
 }
