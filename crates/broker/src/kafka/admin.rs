@@ -155,18 +155,27 @@ impl Admin {
         let group = group.to_owned();
         let task = tokio::task::spawn_blocking(move || {
             let idle = lock(&admin.idle.0).remove(&group);
-            let consumer = idle.map_or_else(|| client(&admin.connect, &group, "read_uncommitted"), Ok)?;
+            let consumer = idle
+                .and_then(reuse)
+                .map_or_else(|| client(&admin.connect, &group, "read_uncommitted"), Ok)?;
             let session =
                 Session { consumer, deadline: Instant::now() + admin.timeout, connect: admin.connect };
-            // Forget the errors of idle connections that the brokers have closed.
-            while session.consumer.poll(Duration::ZERO).is_some() {}
-            lock(&session.consumer.context().errors).clear();
             let answer = work(&session)?;
             lock(&admin.idle.0).insert(group, session.consumer);
             Ok(answer)
         });
         task.await.unwrap_or_else(|error| Err(unreachable_finding(&self.connect, error.to_string())))
     }
+}
+
+/// Makes an idle client forget its errors, which are usually about connections that the brokers have closed.
+///
+/// Returns `None` if the client was denied a permission. librdkafka does not report the same denial again (`rkcg_last_err` in
+/// `rdkafka_cgrp.c`), so only a new client can tell whether it still applies.
+fn reuse(idle: BaseConsumer<Failures>) -> Option<BaseConsumer<Failures>> {
+    while idle.poll(Duration::ZERO).is_some() {}
+    let was_denied = lock(&idle.context().errors).drain(..).any(|(code, _)| is_denial(code));
+    (!was_denied).then_some(idle)
 }
 
 /// Creates a client that can read a group's offsets. It never subscribes, so it is no member of the group.

@@ -140,16 +140,29 @@ async fn a_failed_connection_is_one_finding_with_its_cause() {
 }
 
 /// The shared server has no authorizer, so librdkafka's mock cluster refuses the request.
-#[tokio::test]
-async fn a_missing_permission_is_named() {
+async fn assert_missing_permission_is_named(earlier_operations: usize) {
     keep_openssl_at_exit();
     let cluster = MockCluster::new(1).unwrap();
     cluster.create_topic("orders", 1, 1).unwrap();
     let denials = [RDKafkaRespErr::RD_KAFKA_RESP_ERR_GROUP_AUTHORIZATION_FAILED; 100];
     cluster.request_errors(RDKafkaApiKey::FindCoordinator, &denials);
     let admin = admin(ConnectOptions::parse(&format!("kafka://{}", cluster.bootstrap_servers())).unwrap());
+    for _ in 0..earlier_operations {
+        // Without a topic, the operation ends before it needs the group.
+        let _ = admin.lag("points", "missing").await;
+    }
 
     let error = admin.lag("points", "orders").await.unwrap_err().to_string();
 
     assert!(error.contains("GroupAuthorizationFailed") && error.contains("kafka-acls.sh"), "{error}");
+}
+
+#[tokio::test]
+async fn a_missing_permission_is_named() {
+    assert_missing_permission_is_named(0).await;
+}
+
+#[tokio::test]
+async fn a_permission_that_was_denied_before_the_operation_is_named() {
+    assert_missing_permission_is_named(3).await;
 }
