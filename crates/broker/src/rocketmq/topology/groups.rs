@@ -250,7 +250,7 @@ pub(super) async fn record_starts(
                     broker = broker.name,
                     queue,
                     skipped = start - first,
-                    "the consumer group has no offset in this queue, and starts behind its stored messages; if the \
+                    "the consumer group has no offset in this queue, and skips the stored messages; if the \
                      group needs them, run `consign replay` or `mqadmin resetOffsetByTime`"
                 );
             }
