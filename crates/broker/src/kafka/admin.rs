@@ -160,6 +160,8 @@ impl Admin {
                 .map_or_else(|| client(&admin.connect, &group, "read_uncommitted"), Ok)?;
             let session =
                 Session { consumer, deadline: Instant::now() + admin.timeout, connect: admin.connect };
+            // A new client gets its OAUTHBEARER token only when it is polled.
+            while session.consumer.poll(Duration::ZERO).is_some() {}
             let answer = work(&session)?;
             lock(&admin.idle.0).insert(group, session.consumer);
             Ok(answer)
