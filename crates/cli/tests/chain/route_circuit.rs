@@ -41,8 +41,11 @@ async fn events_wait_for_a_missing_binding_and_none_goes_dead() {
     deployment.insert_paid_events(EVENTS).await;
     let short = [("CONSIGN__RELAY__LEASE_SECONDS", "10"), ("CONSIGN__RELAY__PUBLISH_DEADLINE_SECONDS", "5")];
     let mut doomed = Child::start("relay", &config, &short);
-    let _other = Child::start("relay", &config, &[]);
-    doomed.until_logged(WAIT_LIMIT, "events of many aggregates are failing").await;
+    let other = Child::start("relay", &config, &[]);
+    // Either relay may open the circuit. The second logs it only after a probe, which it may never get to send.
+    let opened = |relay: &Child| relay.log().contains("events of many aggregates are failing");
+    let logged = async || opened(&doomed) || opened(&other);
+    deployment.eventually(WAIT_LIMIT, "a relay logs the open circuit", logged).await;
 
     doomed.kill();
     let _again = Child::start("relay", &config, &[]);
