@@ -91,8 +91,11 @@ async fn running_statement(
     if listed.is_some() || session.try_get_unchecked::<&str, _>("Command")? != "Execute" {
         return Ok(listed);
     }
-    let select = sqlx::query("SELECT LEFT(INFO, 100) FROM information_schema.PROCESSLIST WHERE ID = ?")
+    // Check the age again, because the session may have begun another statement since it was listed.
+    let sql = "SELECT LEFT(INFO, 100) FROM information_schema.PROCESSLIST WHERE ID = ? AND TIME >= ?";
+    let select = sqlx::query(sql)
         .bind(session.try_get_unchecked::<u64, _>("Id")?)
+        .bind(RUNNING_SECONDS_MAX)
         .persistent(false);
     select.fetch_optional(connection).await?.map_or(Ok(None), |row| row.try_get_unchecked(0))
 }
