@@ -227,11 +227,6 @@ pub(super) async fn check_starts(
 }
 
 /// Sets the group's missing offsets, and returns their number. A new group starts at the current end.
-///
-/// An existing group also lacks an offset if a queue was added, or if the broker crashed before it saved the offset. It
-/// starts at the queue's first message if that is still stored. So does the broker by itself, while that message is
-/// in memory (`PopMessageProcessor.getInitOffset`). In an older queue, it starts at the end with a warning: the group may
-/// have been created by hand, to replace a consumer that has already applied the stored messages.
 pub(super) async fn record_starts(
     group: &Group,
     is_new: bool,
@@ -240,25 +235,45 @@ pub(super) async fn record_starts(
 ) -> Result<usize, AdminError> {
     let mut recorded = 0;
     for Subscription { topic, .. } in &group.subscriptions {
-        for Unstarted { topic, queue, end } in find_unstarted(group, topic, admin, broker).await? {
-            let first = if is_new { end } else { admin.first_offset(&broker.address, topic, queue).await? };
-            let start = if first == 0 { 0 } else { end };
-            if first < start {
-                tracing::warn!(
-                    group = group.name,
-                    topic,
-                    broker = broker.name,
-                    queue,
-                    skipped = start - first,
-                    "the consumer group has no offset in this queue, and skips the stored messages; if the \
-                     group needs them, run `consign replay` or `mqadmin resetOffsetByTime`"
-                );
-            }
+        for unstarted in find_unstarted(group, topic, admin, broker).await? {
+            let Unstarted { queue, end, .. } = unstarted;
+            let start =
+                if is_new { end } else { start_of_existing(group, &unstarted, admin, broker).await? };
             admin.put_group_offset(&broker.address, &group.name, topic, queue, start).await?;
             recorded += 1;
         }
     }
     Ok(recorded)
+}
+
+/// Returns the offset at which an existing group starts in a queue.
+///
+/// Such a group lacks an offset if a queue was added, or if the broker crashed before it saved the offset. It
+/// starts at the queue's first message if that is still stored. So does the broker by itself, while that message is
+/// in memory (`PopMessageProcessor.getInitOffset`). In an older queue, it starts at the end with a warning: the group may
+/// have been created by hand, to replace a consumer that has already applied the stored messages.
+async fn start_of_existing(
+    group: &Group,
+    &Unstarted { topic, queue, end }: &Unstarted<'_>,
+    admin: &Admin,
+    broker: &Broker,
+) -> Result<u64, AdminError> {
+    let oldest_stored = admin.first_offset(&broker.address, topic, queue).await?;
+    if oldest_stored == 0 {
+        return Ok(0);
+    }
+    if oldest_stored < end {
+        tracing::warn!(
+            group = group.name,
+            topic,
+            broker = broker.name,
+            queue,
+            skipped = end - oldest_stored,
+            "the consumer group has no offset in this queue, and skips the stored messages; if the \
+             group needs them, run `consign replay` or `mqadmin resetOffsetByTime`"
+        );
+    }
+    Ok(end)
 }
 
 async fn find_unstarted<'a>(
