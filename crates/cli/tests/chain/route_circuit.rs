@@ -51,17 +51,17 @@ async fn events_wait_for_a_missing_binding_and_none_goes_dead() {
     let _again = Child::start("relay", &config, &[]);
     let age = "SELECT TIMESTAMPDIFF(SECOND, MIN(began_at), UTC_TIMESTAMP(6)) FROM consign_trouble";
     deployment.until_at_least(WAIT_LIMIT, age, LASTS).await;
-    // Wait for the killed relay's leases to expire. Keep the result: a second query could see a new claim.
+    // Wait for the killed relay's leases to expire. If it had not shared its open circuit yet, the others need those
+    // events to open it again. Keep the result: a second query could see a new claim.
     let mut stuck_now = Vec::new();
     let back = async || {
         stuck_now = stuck(&config);
-        stuck_now.iter().any(|route| route["waiting"].as_u64() > Some(200))
+        stuck_now.iter().any(|route| route["paused"] == true && route["waiting"].as_u64() > Some(200))
     };
-    deployment.eventually(WAIT_LIMIT, "most events are waiting", back).await;
+    deployment.eventually(WAIT_LIMIT, "the route is paused, and most events are waiting", back).await;
 
     assert_eq!((deployment.count_status("DEAD").await, deployment.count_status("SENT").await), (0, 0));
     assert_eq!(stuck_now.len(), 1, "{stuck_now:?}");
-    assert!(stuck_now[0]["paused"] == true && stuck_now[0]["waiting"].as_u64() > Some(200), "{stuck_now:?}");
     assert!(stuck_now[0]["reason"].as_str().unwrap().contains("312"), "{stuck_now:?}");
     run_command(&["doctor"], &config).assert_stdout(1, &["[way-paused]"]);
 
