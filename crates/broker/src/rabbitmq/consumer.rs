@@ -334,9 +334,11 @@ impl Source for RabbitMqSource {
         }
     }
 
-    /// AMQP does not confirm acks, but the broker processes them all before it confirms the close. Closing
-    /// requeues the remaining deliveries in order. Where it is harmless, deliveries that no handler saw are
-    /// nacked first, so that their delivery count does not increase.
+    /// Closing requeues the remaining deliveries in order. Where it is harmless, deliveries that no handler saw
+    /// are nacked first, so that their delivery count does not increase.
+    ///
+    /// AMQP does not confirm acks. The broker reads them all before it confirms the close, but discards those that
+    /// it has buffered for a busy quorum queue. Their messages return as duplicates.
     async fn close(mut self) {
         self.stop().await;
         let server = self.supervisor.server();
