@@ -2,13 +2,14 @@
 //!
 //! From format 3 on, `cargo xtask dump` writes a folder for each format. [`dump`] loads it, and [`in_flight`] has the
 //! tests. From format 5 on, it has a subfolder for each of the relay's other [`modes`]. Formats 1 and 2 have other events,
-//! and tests of their own.
+//! and tests of their own. [`since6`] tests the states that format 6 has added.
 
 mod dump;
 mod format1;
 mod format2;
 mod in_flight;
 mod modes;
+mod since6;
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -57,7 +58,20 @@ macro_rules! on_server {
     };
 }
 
-formats!(format3 = 3 [], format4 = 4 [], format5 = 5 [ordered, exclusive]);
+formats!(format3 = 3 [], format4 = 4 [], format5 = 5 [ordered, exclusive], format6 = 6 [ordered, exclusive]);
+
+mod format6_exclusive {
+    on_servers!(6, Some("exclusive"), since6:
+        the_leader_uses_the_order_index
+        a_loss_stays_reported_and_can_be_repaired
+        a_confirmed_rename_still_refuses_a_replay
+        a_replay_keeps_its_due_time_and_finds_the_marker_of_the_former_name
+    );
+}
+
+mod format6_ordered {
+    on_servers!(6, Some("ordered"), since6: a_postponed_event_resumes_when_the_delayed_event_is_deleted);
+}
 
 #[test]
 fn every_dump_is_tested() {

@@ -98,6 +98,39 @@ impl Upgrade {
              SET available_at = available_at + {seconds} * 1000, locked_until = locked_until + {seconds} * 1000"
         );
         self.deployment.embedded_queue().run(&update).await;
+        // The rows of `consign:released-push` stay, because format 6 has the constant 10^15 in them instead of a time.
+        let cutoffs = format!(
+            "UPDATE consign_progress SET version = version + {}
+             WHERE consumer_name = 'consign:purge-cutoff'",
+            seconds * 1_000_000
+        );
+        self.deployment.run(&cutoffs).await;
+        self.move_times_in_entries(seconds).await;
+    }
+
+    /// The verification and the consumers' history are JSON, and their times must still match those of the events.
+    async fn move_times_in_entries(&self, seconds: i64) {
+        let sql = self.deployment.sql();
+        let (time_type, backslash) =
+            if self.is_postgres { ("TIMESTAMPTZ", r"\") } else { ("DATETIME(6)", r"\\") };
+        for row in sql.rows("SELECT subject, facts FROM consign_process WHERE facts LIKE 'state %'").await {
+            let [subject, facts] = [0, 1].map(|column| row[column].clone().unwrap());
+            let mut entry: Json = serde_json::from_str(facts.trim_start_matches("state ")).unwrap();
+            for time in times_in(&mut entry) {
+                *time = if let Some(text) = time.as_str() {
+                    let select =
+                        format!("SELECT CONCAT(CAST('{text}' AS {time_type}) + INTERVAL '{seconds}' SECOND)");
+                    Json::from(self.deployment.first_value(&select).await)
+                } else {
+                    Json::from(time.as_i64().unwrap() + seconds)
+                };
+            }
+            let text = entry.to_string().replace('\\', backslash).replace('\'', "''");
+            sql.run(&format!(
+                "UPDATE consign_process SET facts = 'state {text}' WHERE subject = '{subject}'"
+            ))
+            .await;
+        }
     }
 
     /// Returns the requests that the handler accepted from the earlier release.
@@ -139,6 +172,23 @@ impl Upgrade {
             self.events.iter().filter(|event| condition(event)).map(|event| event.id.clone()).collect();
         ids.sort();
         ids
+    }
+}
+
+/// Returns the Unix times in an entry, and the `available_at` of each position in an outbox.
+fn times_in(json: &mut Json) -> Vec<&mut Json> {
+    /// Fewer seconds are a duration.
+    const UNIX_TIME_MIN: i64 = 1_000_000_000;
+    match json {
+        Json::Array(items) => items.iter_mut().flat_map(times_in).collect(),
+        Json::Object(fields) => fields
+            .iter_mut()
+            .flat_map(|(key, value)| {
+                let is_time = key == "value" || key == "secs" && value.as_i64() >= Some(UNIX_TIME_MIN);
+                if is_time { vec![value] } else { times_in(value) }
+            })
+            .collect(),
+        _ => Vec::new(),
     }
 }
 
