@@ -14,7 +14,7 @@ use crate::driver::failure::is_missing;
 use crate::driver::session::query;
 use crate::inbox::cutoff::{TRUSTED_FOR, release_time};
 use crate::operators::clock::database_time;
-use crate::outbox::settling::{count, micros};
+use crate::outbox::settling::count;
 use crate::sql::{CUTOFF_SELECT, PUSH_RELEASE_RECORD, PUSH_RELEASE_SELECT};
 use crate::statement::rendered::Sql;
 
@@ -60,7 +60,7 @@ impl PushCutoff {
         let Some(cutoff) = self.cutoff_after(event).await? else { return Ok(false) };
         let select = query(&Sql::own(self.home.dialect(), PUSH_RELEASE_SELECT))
             .set("key", push_id(&self.outbox, event.id.as_str()))
-            .set("cutoff", micros(cutoff));
+            .set("cutoff", unix_micros(cutoff));
         Ok(self.home.list(select, |_| Ok(())).await?.is_empty())
     }
 
@@ -72,7 +72,7 @@ impl PushCutoff {
         let unit = self.home.transact(Purpose::General, move |session| {
             async move {
                 let released = release_time(session, cutoff).await?;
-                record.set("cutoff", micros(released)).execute(session).await?;
+                record.set("cutoff", unix_micros(released)).execute(session).await?;
                 Ok(())
             }
             .boxed()
@@ -130,4 +130,8 @@ impl PushCutoff {
         let value = database_time(shard).await?;
         Ok(cached.insert(Reading { value, expires: Instant::now() + RECHECK_AFTER }).value)
     }
+}
+
+fn unix_micros(since_epoch: Duration) -> i64 {
+    since_epoch.as_micros().try_into().unwrap_or(i64::MAX)
 }

@@ -141,7 +141,7 @@ async fn an_old_direct_push_waits_for_an_operator(deployment: Deployment) {
         .await;
     run_command(&["dead", "requeue", "outbox:old", "--force"], config).assert_success();
 
-    let _program = Child::start("run", config, &[]);
+    let program = Child::start("run", config, &[]);
 
     deployment.until_status(WAIT_LIMIT, "DEAD", 1).await;
     deployment.until_sent(WAIT_LIMIT, 1).await;
@@ -157,6 +157,15 @@ async fn an_old_direct_push_waits_for_an_operator(deployment: Deployment) {
         .await;
     handler.fix();
     deployment.until_sent(WAIT_LIMIT, 2).await;
+
+    // A later purge may delete the marker of the released push, so the release ends with it.
+    drain(program).await;
+    deployment
+        .run("UPDATE consign_progress SET version = version + 1 WHERE aggregate = 'billing:pushed'")
+        .await;
+    run_command(&["replay", "--id", "old", "--force"], config).assert_success();
+    let _program = Child::start("run", config, &[]);
+    deployment.until_status(WAIT_LIMIT, "DEAD", 1).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
