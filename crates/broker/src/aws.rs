@@ -16,7 +16,7 @@ mod administration;
 mod connection;
 mod credentials;
 pub(crate) mod destination;
-mod failure;
+pub(crate) mod failure;
 pub mod login;
 mod message;
 mod source;

@@ -24,11 +24,27 @@ pub use crate::rabbitmq::{
 };
 #[cfg(feature = "rocketmq")]
 pub use crate::rocketmq::{
-    administration::{PublishPath, with_publish_path},
+    administration::{PublishPath, is_outage as is_rocketmq_outage, with_publish_path},
     destination::classic::{ClassicConnector, KeyPlacement},
     destination::{preview as preview_rocketmq, preview_classic},
     property::SETTABLE as ROCKETMQ_PROPERTIES,
 };
+
+/// Returns whether a topology could not be applied only because the broker is down or starting. A refused login is
+/// no outage.
+pub fn is_broker_outage(error: &anyhow::Error) -> bool {
+    let adapters: &[fn(&anyhow::Error) -> bool] = &[
+        #[cfg(feature = "aws")]
+        |error| error.downcast_ref().is_some_and(crate::aws::failure::Failure::is_unavailable),
+        #[cfg(feature = "kafka")]
+        |error| error.downcast_ref().is_some_and(crate::kafka::KafkaError::is_unreachable),
+        #[cfg(feature = "rabbitmq")]
+        |error| matches!(error.downcast_ref(), Some(crate::rabbitmq::TopologyError::Unavailable(_))),
+        #[cfg(feature = "rocketmq")]
+        |error| error.downcast_ref().is_some_and(is_rocketmq_outage),
+    ];
+    adapters.iter().any(|is_outage| is_outage(error))
+}
 
 /// Returns why a configured queue may be missing messages that the destination confirms.
 pub fn custom_binding_failure(destination: &crate::custom::CustomDestination) -> Option<String> {

@@ -24,10 +24,13 @@ mod signals;
 mod supervisor;
 
 use std::process::ExitCode;
+use std::time::Duration;
 
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use consign_config::ConfigError;
+use consign_operations::age;
 use consign_operations::output::{self, Exit};
+use consign_socket::internal::lookup::{self, Process};
 
 /// A relay allocates each event on one thread and frees it on another, which costs glibc's allocator a quarter of
 /// the relay's instructions.
@@ -54,6 +57,15 @@ struct Cli {
     /// The format of logs and fatal errors; json writes one object per line.
     #[arg(long, env = "CONSIGN_LOG_FORMAT", value_name = "FORMAT", default_value = "text", global = true)]
     log_format: logging::Format,
+    /// How long to wait for each lookup in a database or broker, from 1s to 1h; by default 30s.
+    #[arg(long, env = "CONSIGN_LOOKUP_TIMEOUT", value_name = "DURATION", value_parser = parse_timeout, global = true)]
+    lookup_timeout: Option<Duration>,
+}
+
+fn parse_timeout(text: &str) -> Result<Duration, &'static str> {
+    let range = Duration::from_secs(1)..=Duration::from_hours(1);
+    let timeout = age::parse(text).ok().filter(|timeout| range.contains(timeout));
+    timeout.ok_or("write a duration from 1s to 1h, such as 90s or 2m")
 }
 
 #[derive(Debug, Subcommand)]
@@ -140,6 +152,18 @@ enum Command {
     Sim(command::sim::Arguments),
 }
 
+impl Command {
+    fn process(&self) -> Process {
+        match self {
+            Self::Run(_) | Self::Relay(_) | Self::Dashboard(_) | Self::Demo(_) => Process::Service,
+            Self::Consume(arguments) if !arguments.only_inspects() => Process::Service,
+            #[cfg(feature = "tools")]
+            Self::Bench(_) | Self::LabLife(_) => Process::Service,
+            _ => Process::Command,
+        }
+    }
+}
+
 fn main() -> ExitCode {
     let matches = help::group_subcommands(Cli::command()).try_get_matches();
     let cli = match matches.and_then(|matches| Cli::from_arg_matches(&matches)) {
@@ -157,6 +181,7 @@ fn main() -> ExitCode {
         Command::Bench(_) | Command::Lab(_) => Some("warn"),
         _ => None,
     });
+    lookup::configure(cli.command.process(), cli.lookup_timeout.unwrap_or(lookup::DEFAULT_TIMEOUT));
     let runtime = match tokio::runtime::Builder::new_multi_thread().enable_all().build() {
         Ok(runtime) => runtime,
         Err(error) => {

@@ -8,6 +8,7 @@ use consign_broker::internal::{ResendFailure, WireMessage};
 use consign_core::delivery::Message;
 use consign_core::event::Event;
 use consign_core::route::Route;
+use consign_rocketmq::admin::Admin;
 
 use crate::broker::{At, DestinationConfig};
 use crate::checker::Owner;
@@ -21,7 +22,7 @@ pub use crate::parts::store::servers::{DASHBOARD_CONNECTIONS, login_key};
 pub use crate::parts::store::{for_each_outbox, outboxes_by_database};
 pub use crate::reference::key_paths;
 pub use crate::topology::publish_path::{check_publish_paths, is_unreachable};
-use crate::{Config, ConfigArguments, ConfigError, Environment};
+use crate::{Config, ConfigArguments, ConfigError, Environment, RocketMqConfig};
 
 /// From this number of outboxes on, they are polled together, and commands and pages show only the worst.
 pub const MANY_OUTBOXES: usize = 10;
@@ -145,7 +146,18 @@ pub async fn last_records(
     destination.previewer().last_records(topic, count).await
 }
 
-/// Like [`crate::setup::set_up`]. With several outboxes, returns the errors of single ones, and sets up the others.
-pub async fn set_up_outboxes(config: &Config) -> anyhow::Result<Vec<anyhow::Error>> {
-    crate::setup::set_up_outboxes(config).await
+/// The first part of [`crate::setup::set_up`]. With several outboxes, returns the errors of single ones, and sets up the
+/// others.
+pub async fn set_up_databases(config: &Config) -> anyhow::Result<Vec<anyhow::Error>> {
+    crate::setup::set_up_databases(config).await
+}
+
+/// The second part of [`crate::setup::set_up`].
+pub async fn set_up_topology(config: &Config) -> anyhow::Result<()> {
+    crate::topology::apply_reporting(config, |line| tracing::info!("{line}")).await
+}
+
+/// Like [`crate::parts::rocketmq::admin`], with the timeout and the retries of lookups.
+pub fn rocketmq_lookup_admin(cluster: &RocketMqConfig) -> anyhow::Result<Option<Admin>> {
+    Ok(crate::parts::rocketmq::admin(cluster)?.map(consign_rocketmq::internal::for_lookups))
 }

@@ -8,9 +8,9 @@ use consign_store::{Rebuilds, postgres};
 use sqlx::Connection;
 use sqlx::mysql::MySqlConnection;
 
-use crate::internal::MigrationPlan;
+use crate::internal::{MigrationPlan, set_up_topology};
 use crate::parts;
-use crate::{Config, ConnectionUrl, Database, Environment, text, topology};
+use crate::{Config, ConnectionUrl, Database, Environment, text};
 
 /// Migrates the database of the config at `file`.
 pub async fn migrate(file: &Path) -> anyhow::Result<()> {
@@ -21,11 +21,13 @@ pub async fn migrate(file: &Path) -> anyhow::Result<()> {
 
 /// Creates the database, the business tables of `setup.sql_file`, consign's tables and the topology.
 pub async fn set_up(config: &Config) -> anyhow::Result<()> {
-    set_up_outboxes(config).await?.into_iter().next().map_or(Ok(()), Err)
+    let failures = set_up_databases(config).await?;
+    set_up_topology(config).await?;
+    failures.into_iter().next().map_or(Ok(()), Err)
 }
 
-/// Like [`set_up`]. With several outboxes, returns the errors of single ones, and sets up the others.
-pub(crate) async fn set_up_outboxes(config: &Config) -> anyhow::Result<Vec<anyhow::Error>> {
+/// With several outboxes, returns the errors of single ones, and sets up the others.
+pub(crate) async fn set_up_databases(config: &Config) -> anyhow::Result<Vec<anyhow::Error>> {
     let mut failures = Vec::new();
     if let Database::MySql { url, .. } = &config.store.database {
         create_database(url).await.context("cannot create the database of [store]")?;
@@ -53,7 +55,6 @@ pub(crate) async fn set_up_outboxes(config: &Config) -> anyhow::Result<Vec<anyho
         failures.extend(plan.take_failures());
         failures.extend(plan.apply(Rebuilds::Allowed, |_, _| ()).await.1);
     }
-    topology::apply_reporting(config, |line| tracing::info!("{line}")).await?;
     Ok(failures)
 }
 

@@ -28,11 +28,13 @@ use consign_store::record::DeadFilter;
 use consign_store::status::{OpenDeliveries, UnsentRows};
 use consign_store::{Inbox, Intake, OrderedOutbox, Outbox, SourceTable};
 use tokio::task::JoinSet;
-use tokio::time::{Instant, sleep, sleep_until};
+use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use super::health::Health;
 use super::{Dashboard, HOME, INBOX, lock, real, store_of};
 
+/// Readiness depends on the poll of a queue, so it does not wait as long as a lookup.
+const BROKER_TIMEOUT: Duration = Duration::from_secs(15);
 /// Minimum delay between polls, and its minimum multiple of the query time. A query thus uses at most about 1%
 /// of a connection.
 const DELAY: (Duration, u32) = (Duration::from_secs(5), 100);
@@ -457,7 +459,9 @@ impl Query {
             Self::Queues(counter, consumers) => {
                 let mut numbers = Vec::new();
                 for (_, queue) in consumers {
-                    let counted = counter.count(queue).await.map_err(|_| QueryError::Unavailable)?;
+                    let Ok(Ok(counted)) = timeout(BROKER_TIMEOUT, counter.count(queue)).await else {
+                        return Err(QueryError::Unavailable);
+                    };
                     numbers.push(counted.and_then(|queue| number(queue.messages)));
                     numbers.push(counted.and_then(|queue| queue.consumers).and_then(number));
                     numbers.extend(

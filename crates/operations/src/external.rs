@@ -1,14 +1,10 @@
 //! The backlog and the dead letters that a consumer has at its broker, outside of consign's tables.
 
-use std::time::Duration;
-
 use anyhow::Context;
 use consign_config::{At, Config, ConsumerConfig};
+use consign_socket::internal::lookup;
 
 use crate::places::query_within;
-
-/// The time limit for connecting to a broker and reading the depth of a queue.
-const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The queue to which the broker moves the messages that a consumer rejects, or that exceed the delivery limit.
 #[derive(Clone, Copy, Debug)]
@@ -33,11 +29,12 @@ pub async fn depth(config: &Config, consumer: &ConsumerConfig, queue: &str) -> a
             None => Ok(None),
         }
     };
-    let depth = query_within(TIMEOUT, reading).await.map_err(anyhow::Error::from).and_then(|answer| {
-        answer
-            .context("this broker does not report it")?
-            .context("the queue does not exist: run `consign topology apply`")
-    });
+    let depth =
+        query_within(lookup::timeout(), reading).await.map_err(anyhow::Error::from).and_then(|answer| {
+            answer
+                .context("this broker does not report it")?
+                .context("the queue does not exist: run `consign topology apply`")
+        });
     Ok(depth.with_context(|| format!("cannot read the depth of queue {queue:?}"))?.messages)
 }
 

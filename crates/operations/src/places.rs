@@ -18,6 +18,7 @@ use consign_core::event::Event;
 use consign_core::internal::name_outbox_of_event;
 use consign_core::operation::{Comparison, Operation};
 use consign_core::ports::StoreError;
+use consign_socket::internal::lookup;
 use consign_store::internal::{KeyRecords, read_key};
 use consign_store::trace::TracedDelivery;
 use consign_store::{Inbox, Outbox};
@@ -25,8 +26,8 @@ use futures_util::future::join_all;
 
 use crate::trace::report::Reason;
 
-/// Timeout for one query in an interactive command.
-pub const TIMEOUT: Duration = Duration::from_secs(2);
+/// The default timeout for one query in an interactive command.
+pub const TIMEOUT: Duration = lookup::DEFAULT_TIMEOUT;
 
 pub type Answer<T> = Result<T, QueryError>;
 
@@ -358,7 +359,7 @@ impl Receiver {
 pub(crate) async fn query<T, E: Into<anyhow::Error>>(
     future: impl Future<Output = Result<T, E>>,
 ) -> Answer<T> {
-    query_within(TIMEOUT, future).await
+    query_within(lookup::trace_timeout(), future).await
 }
 
 pub async fn query_within<T, E: Into<anyhow::Error>>(
@@ -366,7 +367,7 @@ pub async fn query_within<T, E: Into<anyhow::Error>>(
     future: impl Future<Output = Result<T, E>>,
 ) -> Answer<T> {
     let answer = tokio::time::timeout(timeout, future).await.map_err(|_| {
-        let text = format!("no answer within {} s", timeout.as_secs());
+        let text = format!("no answer within {} s; {}", timeout.as_secs_f32(), lookup::ADVICE);
         QueryError { reason: Reason::TimedOut, text }
     });
     answer?.map_err(|error| failure(&error.into()))

@@ -25,6 +25,7 @@ use std::time::Duration;
 use anyhow::Context;
 use consign_config::Config;
 use consign_config::reconcile::DeclaredCheck;
+use consign_socket::internal::lookup;
 use consign_store::Database;
 use consign_store::reconcile::NAMED_MAX;
 
@@ -51,9 +52,6 @@ use folder::{Folder, Work};
 use outcome::Unverified;
 pub use outcome::{Checked, Discrepancy, Kind, Outcome, Place};
 use records::Recipient;
-
-/// Timeout for connecting to a database or broker.
-const TIMEOUT: Duration = Duration::from_secs(30);
 
 #[derive(Clone, Debug)]
 pub struct Options {
@@ -133,7 +131,7 @@ impl<'r> Reconciler<'r> {
         if options.checks.is_empty() {
             options.checks = checks(config);
         }
-        let places = Places::open(config, TIMEOUT).await;
+        let places = Places::open(config, lookup::timeout()).await;
         Self {
             config,
             recipients: Recipient::all(&places),

@@ -19,6 +19,7 @@ use consign_core::internal::REPROCESSED_HEADER;
 use consign_core::operation::Operation;
 use consign_core::relay::Order;
 use consign_core::route::Route;
+use consign_socket::internal::lookup;
 use consign_store::Outbox;
 use consign_store::internal::find_scheduled_blockers;
 use consign_store::trace::TracedEvent;
@@ -26,7 +27,7 @@ use futures_util::future::join_all;
 
 use crate::external::DeadQueue;
 use crate::places::outbox_header;
-use crate::places::{Places, Receiver, Sender, TIMEOUT, query, query_within};
+use crate::places::{Places, Receiver, Sender, query, query_within};
 use crate::reach::{self, Reach};
 
 pub(crate) mod judge;
@@ -234,7 +235,7 @@ async fn locate(
     let sent = SystemTime::now().checked_sub(age)?;
     let search = config.destinations.get(&route.destination)?.locate(&route.key, event_id, sent);
     // The search has its own, shorter limit, so that it can say how far it got.
-    let (reason, why) = match query_within(2 * TIMEOUT, search).await.transpose()? {
+    let (reason, why) = match query_within(2 * lookup::trace_timeout(), search).await.transpose()? {
         Ok(Ok(position @ Position { partition, offset, .. })) => {
             let text =
                 format!("the record is in topic {}, partition {partition}, at offset {offset}", route.key);
@@ -311,7 +312,7 @@ async fn effect(
     if judge::should_query_queue(journey, to, &answer) {
         let look = match position {
             Some(position) => receiver.progress(position).await,
-            None => receiver.queue(journey.event_id, TIMEOUT).await,
+            None => receiver.queue(journey.event_id, lookup::trace_timeout()).await,
         };
         judge::whereabouts(&mut lines, to, &look);
     }

@@ -1,7 +1,7 @@
 //! Administration of name servers and brokers over the remoting protocol.
 //!
 //! [`Admin`] manages topics, groups and offsets, and reads broker settings and stored messages. Every call
-//! has a deadline and opens its own connection, which only batch calls reuse. Calls are safe to retry.
+//! has a deadline and opens its own connection, which only batch calls reuse.
 //!
 //! The private methods build on each other. `send` returns any response, `call` also turns a failure code
 //! into an error, and `ask` also parses the JSON body. The variants that end in `_over` use an existing
@@ -21,6 +21,7 @@ mod topic;
 use std::sync::Arc;
 use std::time::Duration;
 
+use consign_socket::internal::lookup::{self, Tries};
 use serde::de::DeserializeOwned;
 
 pub use broker::{Broker, BrokerRuntime, BrokerSettings, ServerVersion};
@@ -64,6 +65,9 @@ mod request {
     pub const DELETE_TOPIC_IN_NAME_SERVER: i32 = 216;
     pub const RESUME_CHECK_HALF_MESSAGE: i32 = 323;
     pub const GET_TOPIC_CONFIG: i32 = 351;
+
+    /// A repeat of these requests could move a running group back, or store a message twice.
+    pub const UNREPEATABLE: [i32; 2] = [UPDATE_CONSUMER_OFFSET, RESUME_CHECK_HALF_MESSAGE];
 }
 
 /// Response codes that need special handling.
@@ -135,6 +139,8 @@ pub struct Admin {
     options: AdminOptions,
     security: Arc<Security>,
     login: Option<Arc<Login>>,
+    /// See [`crate::internal::for_lookups`].
+    pub(crate) makes_lookups: bool,
 }
 
 impl Admin {
@@ -142,7 +148,7 @@ impl Admin {
     pub fn new(options: AdminOptions) -> Self {
         let security = Arc::new(Security::new(options.tls.clone()));
         let login = options.credentials.as_ref().map(Login::new).map(Arc::new);
-        Self { options, security, login }
+        Self { options, security, login, makes_lookups: false }
     }
 
     /// Returns the client's options.
@@ -260,16 +266,9 @@ impl Admin {
         call: &'static str,
         request: Command,
     ) -> Result<T, AdminError> {
-        let (last, first) = self.options.name_servers.split_last().expect("options hold a name server");
-        for server in first {
-            match self.ask(server, call, request.clone()).await {
-                Err(
-                    AdminError::Unreachable { .. } | AdminError::TimedOut { .. } | AdminError::Broken { .. },
-                ) => {}
-                result => return result,
-            }
-        }
-        self.ask(last, call, request).await
+        let mut servers: Vec<_> = self.options.name_servers.iter().map(|it| self.connection(it)).collect();
+        let (address, answer) = self.send_to_any(&mut servers, call, &request).await?;
+        parse_body(address, call, &require_success(address, call, answer)?)
     }
 
     async fn ask<T: DeserializeOwned>(
@@ -298,11 +297,7 @@ impl Admin {
         request: Command,
     ) -> Result<Command, AdminError> {
         let answer = self.send_over(connection, call, &request).await?;
-        if answer.code == response::SUCCESS {
-            Ok(answer)
-        } else {
-            Err(rejection_error(connection.address(), call, &answer))
-        }
+        require_success(connection.address(), call, answer)
     }
 
     async fn send(
@@ -320,7 +315,45 @@ impl Admin {
         call: &'static str,
         request: &Command,
     ) -> Result<Command, AdminError> {
-        connection.exchange(call, &self.sign(request.clone()), self.options.deadline).await
+        let (_, answer) = self.send_to_any(std::slice::from_mut(connection), call, request).await?;
+        Ok(answer)
+    }
+
+    /// Returns the address and the response of the first server that responds. A lookup goes through the servers
+    /// several times, so that a silent one cannot use up the time of the others.
+    async fn send_to_any<'a>(
+        &self,
+        servers: &mut [Connection<'a>],
+        call: &'static str,
+        request: &Command,
+    ) -> Result<(&'a str, Command), AdminError> {
+        let request = self.sign(request.clone());
+        let is_repeatable = self.makes_lookups && !request::UNREPEATABLE.contains(&request.code);
+        let mut tries = Tries::start();
+        loop {
+            let mut failure = None;
+            for server in &mut *servers {
+                let limit = if is_repeatable {
+                    tries.limit()
+                } else if self.makes_lookups {
+                    tries.remaining()
+                } else {
+                    self.options.deadline
+                };
+                match server.exchange(call, &request, limit).await {
+                    Err(error) if error.is_unanswered() => failure = Some(error),
+                    answer => return Ok((server.address(), answer?)),
+                }
+            }
+            if !is_repeatable || !tries.retry().await {
+                return Err(match failure.expect("there is at least one server") {
+                    AdminError::TimedOut { address, call, .. } if self.makes_lookups => {
+                        AdminError::TimedOut { address, call, deadline: lookup::timeout() }
+                    }
+                    error => error,
+                });
+            }
+        }
     }
 
     /// Returns a new connection on which the server has accepted `request`.
@@ -342,6 +375,10 @@ impl Admin {
             None => request,
         }
     }
+}
+
+fn require_success(address: &str, call: &'static str, answer: Command) -> Result<Command, AdminError> {
+    if answer.code == response::SUCCESS { Ok(answer) } else { Err(rejection_error(address, call, &answer)) }
 }
 
 fn rejection_error(address: &str, call: &'static str, answer: &Command) -> AdminError {

@@ -9,6 +9,8 @@ use tokio::net::{TcpSocket, TcpStream};
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
+#[doc(hidden)]
+pub mod internal;
 pub mod password;
 mod tls;
 pub mod url;

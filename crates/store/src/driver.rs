@@ -236,6 +236,9 @@ pub(crate) struct Bound<'q> {
     arguments: Vec<Argument<'q>>,
     /// Whether to keep the prepared statement.
     persistent: bool,
+    /// Whether every parameter is known to have the type `text`.
+    #[cfg_attr(not(feature = "postgres"), allow(dead_code))]
+    takes_text: bool,
 }
 
 /// The value of one placeholder.

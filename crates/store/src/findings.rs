@@ -1,5 +1,7 @@
 //! The table checks of `consign doctor` that apply to every dialect. Drivers add theirs as [`Checks`].
 
+use std::time::Duration;
+
 use consign_core::finding::{Finding, Severity};
 use consign_core::ports::StoreError;
 use futures_util::FutureExt;
@@ -335,9 +337,16 @@ pub(crate) fn fix_sql(
     sql.lines().map(str::trim).collect::<Vec<_>>().join(" ")
 }
 
-/// Compares a server's clock with the process's.
-pub(crate) fn clock(now_micros: i64, process_micros: i64) -> Finding {
-    let skew = now_micros.saturating_sub(process_micros);
+/// Returns how many microseconds the database's clock is ahead. The database read it within `elapsed` after
+/// `process_micros`, so only a time outside that period is skew.
+pub(crate) fn clock_skew(now_micros: i64, process_micros: i64, elapsed: Duration) -> i64 {
+    let latest = process_micros.saturating_add(elapsed.as_micros().try_into().unwrap_or(i64::MAX));
+    now_micros.saturating_sub(now_micros.clamp(process_micros, latest))
+}
+
+/// Compares the server's clock with this process's.
+pub(crate) fn clock(now_micros: i64, process_micros: i64, elapsed: Duration) -> Finding {
+    let skew = clock_skew(now_micros, process_micros, elapsed);
     let seconds = skew / 1_000_000;
     if skew.abs() <= SKEW_MICROS_MAX {
         return Finding::fine("clock-skew", "server", "the server's clock agrees with this machine's");

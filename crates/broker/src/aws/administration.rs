@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 use tokio::sync::OnceCell;
 use tokio::time::Instant;
 
-use super::connection::{Client, REQUEST_TIMEOUT, request};
+use super::connection::Client;
 use super::failure::{Failure, Kind};
 use super::{AwsBroker, Queue, Service, is_fifo};
 use crate::admin::{BrokerAdmin, CONSUMERS_UNKNOWN, Depth, DepthCounter, Inspector, Lookup, Request};
@@ -113,13 +113,14 @@ impl Administration {
     pub async fn delete_queue(&self, name: &str) -> anyhow::Result<()> {
         let client = self.client().await;
         if let Some(url) = if_exists(client.queue_url(name).await)? {
-            if_exists(request(REQUEST_TIMEOUT, client.sqs.delete_queue().queue_url(url).send()).await)?;
+            if_exists(client.send(|| client.sqs.delete_queue().queue_url(&url).send()).await)?;
         }
         Ok(())
     }
 
     async fn client(&self) -> &Client {
-        self.client.get_or_init(|| Client::new(&self.broker.connect)).await
+        let open = || async { Client { makes_lookups: true, ..Client::new(&self.broker.connect).await } };
+        self.client.get_or_init(open).await
     }
 
     fn arn(&self, service: Service, name: &str) -> String {
@@ -133,7 +134,7 @@ impl Administration {
             None => client.queue_url(name).await?,
         };
         let read = client.sqs.get_queue_attributes().queue_url(&url).attribute_names(Attribute::All);
-        let attributes = request(REQUEST_TIMEOUT, read.send()).await?.attributes.unwrap_or_default();
+        let attributes = client.send(|| read.clone().send()).await?.attributes.unwrap_or_default();
         Ok(QueueState { url, attributes })
     }
 
@@ -227,7 +228,7 @@ impl Administration {
         ));
         for arn in subscriptions.iter().filter_map(Subscription::subscription_arn) {
             let read = client.sns.get_subscription_attributes().subscription_arn(arn);
-            let attributes = request(REQUEST_TIMEOUT, read.send()).await?.attributes.unwrap_or_default();
+            let attributes = client.send(|| read.clone().send()).await?.attributes.unwrap_or_default();
             if attributes.get("FilterPolicy").is_none_or(|policy| matches!(policy.trim(), "" | "{}")) {
                 return Ok(findings);
             }
@@ -255,19 +256,22 @@ impl Administration {
             return Ok(created);
         }
         let policy = policy::extend(state.policy(), &self.arn(Service::Sqs, &queue.name), &topics)?;
-        let set = self.client().await.sqs.set_queue_attributes().queue_url(state.url);
-        request(REQUEST_TIMEOUT, set.attributes(Attribute::Policy, policy).send()).await?;
+        let client = self.client().await;
+        let set =
+            client.sqs.set_queue_attributes().queue_url(state.url).attributes(Attribute::Policy, policy);
+        client.send(|| set.clone().send()).await?;
         Ok(created + 1)
     }
 
     async fn create_queue(&self, name: &str) -> anyhow::Result<QueueState> {
-        let mut create = self.client().await.sqs.create_queue().queue_name(name);
+        let client = self.client().await;
+        let mut create = client.sqs.create_queue().queue_name(name);
         create = create.attributes(Attribute::MessageRetentionPeriod, RETENTION_SECONDS.to_string());
         if is_fifo(name) {
             create = create.attributes(Attribute::FifoQueue, "true");
         }
         let deadline = Instant::now() + RECREATE_WAIT;
-        while let Err(failure) = request(REQUEST_TIMEOUT, create.clone().send()).await {
+        while let Err(failure) = client.send(|| create.clone().send()).await {
             if !failure.text.contains("QueueDeletedRecently") || Instant::now() >= deadline {
                 return Err(failure.into());
             }
@@ -292,7 +296,7 @@ impl Administration {
         if existing.is_none() {
             let fifo = is_fifo(topic).then(|| HashMap::from([("FifoTopic".into(), "true".into())]));
             let create = client.sns.create_topic().name(topic).set_attributes(fifo);
-            let created = request(REQUEST_TIMEOUT, create.send()).await?.topic_arn.unwrap_or_default();
+            let created = client.send(|| create.clone().send()).await?.topic_arn.unwrap_or_default();
             anyhow::ensure!(
                 created == arn,
                 "created {created} instead of {arn}: use that account's credentials"
@@ -303,7 +307,7 @@ impl Administration {
             let subscribe = (client.sns.subscribe().topic_arn(&arn).protocol("sqs"))
                 .endpoint(self.arn(Service::Sqs, &queue.name))
                 .attributes("RawMessageDelivery", "true");
-            request(REQUEST_TIMEOUT, subscribe.send()).await?;
+            client.send(|| subscribe.clone().send()).await?;
             changes += 1;
         }
         Ok(changes)

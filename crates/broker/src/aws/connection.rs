@@ -8,6 +8,7 @@ use std::time::Duration;
 use aws_credential_types::Credentials;
 use aws_sdk_sns::types::Subscription;
 use aws_sdk_sqs::error::{ProvideErrorMetadata, SdkError};
+use consign_socket::internal::lookup::{self, Tries};
 use consign_socket::url;
 
 use super::AwsError;
@@ -193,6 +194,8 @@ pub(super) struct Client {
     pub sqs: aws_sdk_sqs::Client,
     pub sns: aws_sdk_sns::Client,
     pub options: ConnectOptions,
+    /// Whether [`Self::send`] has the timeout and the retries of a lookup.
+    pub makes_lookups: bool,
 }
 
 impl Client {
@@ -212,13 +215,36 @@ impl Client {
             sqs: aws_sdk_sqs::Client::new(&config),
             sns: aws_sdk_sns::Client::new(&config),
             options: options.clone(),
+            makes_lookups: false,
+        }
+    }
+
+    /// Sends a request that is safe to repeat.
+    pub async fn send<T, E, F>(&self, send: impl Fn() -> F) -> Result<T, Failure>
+    where
+        E: ProvideErrorMetadata + Error + 'static,
+        F: Future<Output = Result<T, SdkError<E>>>,
+    {
+        if !self.makes_lookups {
+            return request(REQUEST_TIMEOUT, Box::pin(send())).await;
+        }
+        let mut tries = Tries::start();
+        loop {
+            match request(tries.limit(), Box::pin(send())).await {
+                Err(failure) if failure.is_unavailable() && tries.retry().await => {}
+                Err(Failure { kind: Kind::TimedOut, .. }) => {
+                    let text = format!("no response within {:?}; {}", lookup::timeout(), lookup::ADVICE);
+                    return Err(Failure::new(Kind::TimedOut, text));
+                }
+                result => return result,
+            }
         }
     }
 
     pub async fn queue_url(&self, queue: &str) -> Result<String, Failure> {
         let lookup =
             self.sqs.get_queue_url().queue_name(queue).queue_owner_aws_account_id(&self.options.account);
-        let found = request(REQUEST_TIMEOUT, lookup.send()).await?;
+        let found = self.send(|| lookup.clone().send()).await?;
         found.queue_url.ok_or_else(|| Failure::new(Kind::Server, "the response has no queue URL"))
     }
 
@@ -233,7 +259,7 @@ impl Client {
         for _ in 0..SUBSCRIPTION_PAGES_MAX {
             let list =
                 self.sns.list_subscriptions_by_topic().topic_arn(self.options.arn(Service::Sns, topic));
-            let page = request(REQUEST_TIMEOUT, list.set_next_token(token).send()).await?;
+            let page = self.send(|| list.clone().set_next_token(token.clone()).send()).await?;
             // An unconfirmed subscription has a word such as `PendingConfirmation` in place of its ARN.
             let is_confirmed =
                 |it: &Subscription| it.subscription_arn().is_some_and(|arn| arn.starts_with("arn:"));

@@ -28,7 +28,7 @@ const CREDENTIALS_CODES: [&str; 12] = [
 ];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Kind {
+pub(crate) enum Kind {
     /// The queue or topic does not exist, or the topic has no subscription.
     Missing,
     /// The topic exists, and has no subscription.
@@ -51,7 +51,7 @@ pub(super) enum Kind {
 
 #[derive(Clone, Debug, thiserror::Error)]
 #[error("{text}")]
-pub(super) struct Failure {
+pub(crate) struct Failure {
     pub kind: Kind,
     pub text: String,
 }
@@ -116,6 +116,11 @@ impl Failure {
     /// Returns whether every request would fail in this way, whatever its queue or topic.
     pub const fn is_outage(&self) -> bool {
         matches!(self.kind, Kind::Credentials | Kind::NotSent | Kind::Lost | Kind::TimedOut)
+    }
+
+    /// Returns whether the service is down or overloaded. Unlike [`Self::is_transient`], this excludes a refused login.
+    pub const fn is_unavailable(&self) -> bool {
+        matches!(self.kind, Kind::Throttled | Kind::Server | Kind::NotSent | Kind::Lost | Kind::TimedOut)
     }
 
     /// Returns whether the same request may succeed soon.

@@ -1,14 +1,11 @@
 //! Checks that a provider accepts connections. A provider has no topology and no queues.
 
-use std::time::Duration;
-
 use consign_core::finding::Finding;
 use consign_core::route::DestinationName;
+use consign_socket::internal::lookup;
 
 use super::{Options, Provider};
 use crate::admin::{BrokerAdmin, Request};
-
-const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
 
 impl BrokerAdmin for Options {
     fn check_topology<'a>(&'a self, name: &'a DestinationName) -> Request<'a, Vec<Finding>> {
@@ -30,5 +27,5 @@ impl BrokerAdmin for Options {
 /// Sends no request, because any request could have side effects.
 async fn probe(name: &DestinationName, options: &Options) -> Result<String, String> {
     let provider = Provider::new(name.clone(), options.clone()).await.map_err(|error| error.to_string())?;
-    provider.probe(PROBE_TIMEOUT).await
+    provider.probe(lookup::timeout()).await
 }

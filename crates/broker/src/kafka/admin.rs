@@ -266,7 +266,7 @@ impl Session {
                     cause.unwrap_or_else(|| format!("{sign} ({error})")),
                 ));
             }
-            timeout = (timeout * 2).min(TIMEOUT);
+            timeout = (timeout * 2).min(self.remaining());
         }
     }
 

@@ -5,13 +5,12 @@ use std::time::{Duration, Instant, SystemTime};
 use consign_core::delivery::Position;
 use consign_core::finding::{Finding, Severity, counted};
 use consign_core::route::DestinationName;
+use consign_socket::internal::lookup;
 use serde_json::{Value, json};
 
 use super::{Admin, DebeziumFormat, KafkaError, LATE, Lag, PartitionLag, Search, Topology};
 use crate::admin::{BrokerAdmin, Depth, DepthCounter, GroupOffsets, Inspector, Lookup, Request};
 
-/// The time that an interactive command gives the cluster for each question.
-const TIMEOUT: Duration = Duration::from_secs(2);
 /// Maximum number of topics whose last record `doctor` reads.
 const TOPICS_MAX: usize = 20;
 const DELETE_RETRY_DELAY: Duration = Duration::from_millis(500);
@@ -74,9 +73,9 @@ impl Administration {
         }
     }
 
-    /// Returns a client for a command that an operator waits for.
-    fn interactive_admin(&self) -> Admin {
-        self.admin.clone().within(TIMEOUT)
+    /// Returns a client with the timeout of a trace.
+    fn tracing_admin(&self) -> Admin {
+        self.admin.clone().within(lookup::trace_timeout())
     }
 
     /// Returns the group's lag in its topic. A group that is not in the topology has no partitions.
@@ -135,7 +134,7 @@ impl Inspector for Administration {
         Box::pin(async {
             // Ask for all groups at once, so that a silent cluster costs only one timeout.
             let tasks = self.topology.groups.iter().cloned().map(|group| {
-                let admin = self.admin.clone().within(2 * TIMEOUT);
+                let admin = self.admin.clone();
                 tokio::spawn(async move {
                     let mut document = match admin.lag(&group.name, &group.topic).await {
                         Ok(lag) if lag.partitions.is_empty() => {
@@ -160,7 +159,7 @@ impl Inspector for Administration {
 
     fn find_event<'a>(&'a self, group: &'a str, _: &'a str) -> Request<'a, Lookup> {
         Box::pin(async {
-            let lag = self.read_lag(&self.interactive_admin(), group).await?;
+            let lag = self.read_lag(&self.tracing_admin(), group).await?;
             Ok(if lag.partitions.is_empty() { Lookup::Hidden } else { Lookup::Lag(lag.total) })
         })
     }
@@ -172,7 +171,7 @@ impl Inspector for Administration {
         sent: SystemTime,
     ) -> Request<'a, Option<Result<Position, String>>> {
         Box::pin(async move {
-            Ok(Some(match self.interactive_admin().find(topic, event_id, sent).await? {
+            Ok(Some(match self.tracing_admin().find(topic, event_id, sent).await? {
                 Search::Found { partition, offset } => Ok(Position::new(partition, offset)),
                 Search::Absent { within } => Err(format!(
                     "topic {topic} has no record with this id within {} minutes of the time of sending",
@@ -187,7 +186,7 @@ impl Inspector for Administration {
 
     fn has_passed<'a>(&'a self, group: &'a str, position: Position) -> Request<'a, bool> {
         Box::pin(async move {
-            let partitions = self.read_lag(&self.interactive_admin(), group).await?.partitions;
+            let partitions = self.read_lag(&self.tracing_admin(), group).await?.partitions;
             Ok(partitions
                 .iter()
                 .any(|lag| lag.partition == position.partition && lag.committed > Some(position.offset)))

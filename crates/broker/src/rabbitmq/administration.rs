@@ -80,7 +80,7 @@ impl BrokerAdmin for Administration {
 
     fn apply_topology<'a>(&'a self, _: &'a DestinationName) -> Request<'a, Option<String>> {
         Box::pin(async {
-            self.topology.apply(&self.connect).await?;
+            self.topology.apply_unless_refused(&self.connect).await?;
             let exchanges = counted(self.topology.exchanges.len(), "exchange");
             let queues = counted(self.topology.queues.len(), "queue");
             Ok(Some(format!("{exchanges} and {queues} are as configured")))

@@ -14,7 +14,7 @@ mod queue;
 mod rules;
 mod validation;
 
-use consign_amqp::{ConnectOptions, FieldTable};
+use consign_amqp::{ConnectError, ConnectOptions, FieldTable};
 use consign_core::finding::{Finding, Severity};
 
 use super::connection::{connect_advice, with_causes};
@@ -101,7 +101,22 @@ impl Topology {
     /// The broker is unavailable, rejects a declaration, or has an object with different settings. The
     /// remaining objects are still declared. The first error is returned and the others are logged.
     pub async fn apply(&self, connect: &ConnectOptions) -> Result<(), TopologyError> {
-        let mut broker = open(connect).await?;
+        self.apply_on(open(connect).await?).await
+    }
+
+    /// Like [`Self::apply`], but a refused login or certificate is not [`TopologyError::Unavailable`], so that the
+    /// caller does not wait for it to end.
+    pub(super) async fn apply_unless_refused(&self, connect: &ConnectOptions) -> anyhow::Result<()> {
+        match Broker::open(connect).await {
+            Ok(broker) => Ok(self.apply_on(broker).await?),
+            Err(error) if broker::is_outage(&error) => {
+                Err(TopologyError::Unavailable(with_advice(&error)).into())
+            }
+            Err(error) => anyhow::bail!("cannot connect to the broker: {}", with_advice(&error)),
+        }
+    }
+
+    async fn apply_on(&self, mut broker: Broker) -> Result<(), TopologyError> {
         let server = broker.server();
         let mut failures = Vec::new();
         for exchange in &self.exchanges {
@@ -253,10 +268,11 @@ impl Topology {
 }
 
 async fn open(connect: &ConnectOptions) -> Result<Broker, TopologyError> {
-    let opened = Broker::open(connect).await;
-    opened.map_err(|error| {
-        TopologyError::Unavailable(format!("{}; {}", with_causes(&error), connect_advice(&error)))
-    })
+    Broker::open(connect).await.map_err(|error| TopologyError::Unavailable(with_advice(&error)))
+}
+
+fn with_advice(error: &ConnectError) -> String {
+    format!("{}; {}", with_causes(error), connect_advice(error))
 }
 
 /// Records a failure and continues, unless the broker is unavailable.

@@ -4,12 +4,12 @@
 use anyhow::Context;
 use consign_core::finding::{Finding, counted};
 use consign_core::route::DestinationName;
-use consign_rocketmq::admin::Admin;
+use consign_rocketmq::admin::{Admin, AdminError};
 
 use super::destination::classic::KeyPlacement;
 use super::topology::classic::ClassicTopology;
 use super::topology::proxy_route;
-use super::{Options, Topology, without_name_server};
+use super::{Options, Topology, TopologyError, without_name_server};
 use crate::admin::{BrokerAdmin, GroupOffsets, Inspector, Lookup, Request};
 
 /// A cluster, and the topics and groups that it must have.
@@ -32,6 +32,15 @@ pub enum PublishPath {
 /// Makes the checks test this path, and fit its protocol.
 pub fn with_publish_path(administration: Administration, path: PublishPath) -> Administration {
     Administration { path: Some(path), ..administration }
+}
+
+/// Returns whether the cluster is down or starting.
+pub fn is_outage(error: &TopologyError) -> bool {
+    use AdminError::{Broken, NoBroker, TimedOut, Unreachable};
+    matches!(
+        error,
+        TopologyError::Admin(Unreachable { .. } | TimedOut { .. } | Broken { .. } | NoBroker { .. })
+    )
 }
 
 impl Administration {

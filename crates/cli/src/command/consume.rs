@@ -36,6 +36,12 @@ pub struct Arguments {
     message: dry_run::MessageArguments,
 }
 
+impl Arguments {
+    pub const fn only_inspects(&self) -> bool {
+        self.check || self.dry_run.is_some()
+    }
+}
+
 pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
     let Arguments { run, check, dry_run, json, message } = arguments;
     if check {

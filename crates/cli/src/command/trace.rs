@@ -4,8 +4,9 @@ use std::sync::Arc;
 
 use consign_config::ConfigArguments;
 use consign_operations::output::{self, Exit};
-use consign_operations::places::{Places, TIMEOUT};
+use consign_operations::places::Places;
 use consign_operations::trace::{Contents, Tracer};
+use consign_socket::internal::lookup;
 use consign_store::trace::SEARCHED_MAX;
 
 #[derive(Debug, clap::Args)]
@@ -33,7 +34,7 @@ pub struct Arguments {
 }
 
 pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
-    let places = Places::open(&Arc::new(arguments.config.load()?), TIMEOUT).await;
+    let places = Places::open(&Arc::new(arguments.config.load()?), lookup::trace_timeout()).await;
     let tracer = Tracer { places: &places, contents: Contents::Shown, depth: SEARCHED_MAX };
     let report = match (&arguments.id, &arguments.aggregate) {
         (_, Some(aggregate)) => tracer.aggregate(aggregate).await,

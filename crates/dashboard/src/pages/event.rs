@@ -7,9 +7,10 @@ use consign_core::event::EventId;
 use consign_operations::dead::LetterId;
 use consign_operations::horizon;
 use consign_operations::internal::{ConsumerChanges, PushReplay};
-use consign_operations::places::{Places, TIMEOUT};
+use consign_operations::places::Places;
 use consign_operations::trace::Tracer;
 use consign_operations::trace::report::{Evidence, Fact, Handoff, Report};
+use consign_socket::internal::lookup;
 use maud::{Markup, html};
 
 use super::parts::{Level, actions, date, equivalent_command, event_link, prose_with_links, table, text};
@@ -85,7 +86,7 @@ pub async fn open_places(visit: &Visit<'_>) -> Arc<Places> {
     if let Some(places) = lock(&visit.site.places).clone() {
         return places;
     }
-    let places = Arc::new(Places::open(&visit.site.dashboard.latest_config(), TIMEOUT).await);
+    let places = Arc::new(Places::open(&visit.site.dashboard.latest_config(), lookup::trace_timeout()).await);
     *lock(&visit.site.places) = places.are_open().then(|| Arc::clone(&places));
     places
 }

@@ -9,6 +9,7 @@ use consign_config::parts::{self, Store};
 use consign_config::{Config, Reach};
 use consign_core::event::Event;
 use consign_core::ports::StoreError;
+use consign_socket::internal::lookup;
 use consign_store::{Inbox, Outbox};
 
 use super::history::{Change, History, Queue};
@@ -17,8 +18,6 @@ use crate::reach::reaches_consumer;
 
 /// Number of events that are read together. Their payloads are held in memory.
 const EVENTS_MAX: usize = 256;
-/// How long to wait for a connection to another service's database.
-const OPEN_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// The changes of the consumers in this service's database, and in those of `[database.NAME]`.
 #[derive(Default)]
@@ -43,7 +42,7 @@ impl ConsumerChanges {
         for (name, service) in load_other_services(config) {
             match service {
                 Ok(service) if service.consumes() => {
-                    match query_within(OPEN_TIMEOUT, Box::pin(parts::inbox_to_look(&service))).await {
+                    match query_within(lookup::timeout(), Box::pin(parts::inbox_to_look(&service))).await {
                         Ok(inbox) => all.read_service(Some(&name), &service, inbox).await?,
                         Err(error) => all.note_unchecked(&name, &error),
                     }

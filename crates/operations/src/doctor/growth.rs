@@ -8,6 +8,7 @@ use consign_config::parts::Store;
 use consign_config::{Config, OutboxConfig};
 use consign_core::finding::Finding;
 use consign_core::route::DestinationName;
+use consign_socket::internal::lookup;
 use consign_store::diagnostic::counted;
 use consign_store::internal::find_old_marker;
 use consign_store::record::PurgeMarkers;
@@ -21,7 +22,6 @@ use crate::places::query_within;
 /// How long a row may outlive its purpose before it shows that nothing purges the table.
 const GRACE: Duration = Duration::from_hours(7 * 24);
 const SAMPLED_ROWS: u32 = 1_000;
-const BROKER_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Warns of old sent events. Other findings report a table that cannot be read.
 pub(super) async fn outbox_finding(config: &Config, store: &Store, outbox: &OutboxConfig) -> Option<Finding> {
@@ -64,7 +64,7 @@ pub(super) async fn queue_findings(config: &Config) -> Vec<Finding> {
     for (name, destination) in &config.destinations {
         // The topology's findings report a broker that is unreachable.
         let backlogs = destination.unread_backlogs(queues_without_consumer(config, name));
-        for (queue, messages) in query_within(BROKER_TIMEOUT, backlogs).await.unwrap_or_default() {
+        for (queue, messages) in query_within(lookup::timeout(), backlogs).await.unwrap_or_default() {
             findings.push(Finding::warning(
                 "queue-unread",
                 format!("destination {name}, queue {queue:?}"),

@@ -11,13 +11,13 @@ use consign_config::Config;
 use consign_config::internal::routing_digest;
 use consign_config::parts::Store;
 use consign_core::internal::verification::{Progress, Round, Settings, Verification};
+use consign_socket::internal::lookup;
 use consign_store::Database;
 use consign_store::internal::VersionedEntry;
 use futures_util::future::join_all;
 use futures_util::{StreamExt, stream};
 use tokio::time::Instant;
 
-use super::TIMEOUT;
 use super::records::{Recipient, Records};
 use crate::places::{self, Places};
 
@@ -110,7 +110,7 @@ impl Verifier {
         let mut opened = match self.opened.take().filter(is_current) {
             Some(opened) => opened,
             None => Opened::new(
-                &Box::pin(Places::open_with(&self.config, Some(&self.store), TIMEOUT)).await,
+                &Box::pin(Places::open_with(&self.config, Some(&self.store), lookup::timeout())).await,
                 routing,
             ),
         };

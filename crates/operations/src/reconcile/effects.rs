@@ -17,6 +17,7 @@ use consign_broker::embedded::Look;
 use consign_core::declared::DeclaredComparison;
 use consign_core::operation::{Comparison, Operation, StoredMarker};
 use consign_core::value::Value;
+use consign_socket::internal::lookup;
 use consign_store::internal::{database_time, is_provisional};
 use consign_store::trace::{TracedDelivery, TracedRecord};
 use consign_store::walk::{Cell, OutboxRow, Rows, TypedRow, plain_number};
@@ -26,7 +27,7 @@ use super::folder::Folder;
 use super::outcome::{Discrepancy, Kind, Origin, Outcome, Place};
 use super::sorted::{Entry, Sorted, Weight};
 use super::walk::{Segment, Window, events_kept};
-use super::{Reconciler, TIMEOUT, key};
+use super::{Reconciler, key};
 use crate::external::DeadQueue;
 use crate::places::outbox_header;
 use crate::places::{QueueInfo, Receiver, Sender};
@@ -456,7 +457,7 @@ pub fn describe_unpublishable(problem: &str) -> String {
 /// Returns an explanation if the event may still be in the consumer's queue.
 pub async fn may_be_queued(receiver: &Receiver, event_id: &str) -> Option<String> {
     let queue = &receiver.consumer.queue;
-    match receiver.queue(event_id, TIMEOUT).await {
+    match receiver.queue(event_id, lookup::timeout()).await {
         Ok(
             QueueInfo::Depth { messages: 0, .. }
             | QueueInfo::Searched(Look { messages: 0, .. })

@@ -8,12 +8,12 @@ use consign_config::parts;
 use consign_core::event::{Event, EventId};
 pub(crate) use consign_core::internal::verification::Record;
 use consign_core::ports::StoreError;
+use consign_socket::internal::lookup;
 use consign_store::Database;
 use consign_store::internal::KeyLookup;
 use consign_store::retention::OnSent;
 use consign_store::walk::{Rows, TableWalk};
 
-use super::TIMEOUT;
 pub(crate) use super::recipient::{Expectation, Recipient};
 use crate::places::{self, Receiver, Sender, outbox_header, query_within};
 use crate::trace::judge::{ConsumerState, state_of};
@@ -71,7 +71,7 @@ impl Recipient {
     /// Reads the definition of the recipient's table, and checks that it can be searched. Open it again to notice a
     /// new index.
     pub async fn open(&self) -> Result<Records, NotVerified> {
-        let records = query_within(TIMEOUT, self.open_table()).await.map_err(|error| {
+        let records = query_within(lookup::timeout(), self.open_table()).await.map_err(|error| {
             let remedy = if self.is_foreign() {
                 "check the consumer's `applied`, and that the account has SELECT on that table"
             } else {

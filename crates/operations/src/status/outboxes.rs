@@ -149,7 +149,10 @@ pub(super) async fn read(
 ) -> anyhow::Result<OutboxesStatus> {
     let selected = config.outboxes.iter().filter(|outbox| only.is_none_or(|name| name == outbox.name));
     let mut all = OutboxesStatus::default();
-    for (outbox, found) in for_each_outbox(selected, |outbox| read_one(config, store, outbox)).await {
+    let explanations = waiting::Explanations::default();
+    for (outbox, found) in
+        for_each_outbox(selected, |outbox| read_one(config, store, outbox, &explanations)).await
+    {
         match found {
             Ok((found, own_notes)) => {
                 all.rows.extend(found.rows);
@@ -189,6 +192,7 @@ async fn read_one(
     config: &Config,
     store: &Store,
     outbox: &OutboxConfig,
+    explanations: &waiting::Explanations,
 ) -> anyhow::Result<(OutboxesStatus, Notes)> {
     let subject = subject(outbox);
     let mut notes = Notes::default();
@@ -221,7 +225,7 @@ async fn read_one(
         order: Vec::new(),
         stuck: status.stuck.into_iter().map(|stuck| failing_route(&outbox.name, stuck)).collect(),
         effects: read_open_calls(config, store, outbox, &mut notes).await?,
-        waiting_events: waiting::events(config, store, outbox, &mut notes).await?,
+        waiting_events: waiting::events(config, store, outbox, explanations, &mut notes).await?,
     };
     notes.timed_out(&subject, &status.gave_up);
     match store.order_status(config, outbox).await {

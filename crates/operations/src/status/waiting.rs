@@ -4,21 +4,21 @@
 //! database, the inbox. [`stuck`] reads up to [`SAMPLED_MAX`] rows and groups them by their last error. This file turns
 //! each group into a row of the output, and reports what those rows leave out in the [`Notes`] below the tables.
 
-use std::time::Duration;
+use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use consign_config::parts::Store;
 use consign_config::{Config, OutboxConfig, topology};
 use consign_core::ports::StoreError;
 use consign_core::route::DestinationName;
+use consign_socket::internal::lookup;
 use consign_store::diagnostic::counted;
 use serde::Serialize;
+use tokio::sync::{Mutex, OnceCell};
 
 use super::notes::Notes;
 use super::outboxes;
 use crate::stuck::{self, Cause, Group, Groups, SAMPLED_MAX};
-
-/// Timeout for connecting to a destination.
-const CONNECT_WITHIN: Duration = Duration::from_secs(3);
 
 /// Events of one outbox and destination that wait for the same reason. The field names are the keys of `--json`.
 #[derive(Debug, Serialize)]
@@ -72,6 +72,7 @@ pub(super) async fn events(
     config: &Config,
     store: &Store,
     outbox: &OutboxConfig,
+    explanations: &Explanations,
     notes: &mut Notes,
 ) -> anyhow::Result<Vec<WaitingEvents>> {
     let subject = outboxes::subject(outbox);
@@ -85,7 +86,7 @@ pub(super) async fn events(
     note_omissions(notes, &subject, &sample);
     for group in sample.groups.iter_mut().filter(|group| group.cause == Cause::Unclaimed) {
         let destination = DestinationName::new(group.target.as_deref().unwrap_or_default());
-        let explanation = explain_unclaimed(config, &destination).await;
+        let explanation = explanations.get(config, destination).await;
         group.error = format!("{}; {explanation}", group.error);
     }
     let rows = sample.shown().iter().map(|group| WaitingEvents {
@@ -96,14 +97,25 @@ pub(super) async fn events(
     Ok(rows.collect())
 }
 
+/// The result of [`explain_unclaimed`] for each destination, so that a silent one costs one timeout for all outboxes.
+#[derive(Default)]
+pub(super) struct Explanations(Mutex<BTreeMap<DestinationName, Arc<OnceCell<String>>>>);
+
+impl Explanations {
+    async fn get(&self, config: &Config, destination: DestinationName) -> String {
+        let cell = Arc::clone(self.0.lock().await.entry(destination.clone()).or_default());
+        cell.get_or_init(|| explain_unclaimed(config, &destination)).await.clone()
+    }
+}
+
 /// Suggests why no relay has tried to publish events that are due.
 ///
 /// A relay takes no events while all its destinations are down, so no row records that outage. To detect one, this
 /// function connects to the destination itself.
 async fn explain_unclaimed(config: &Config, destination: &DestinationName) -> String {
     let connecting = topology::unreachable(config, destination);
-    let Ok(connection_error) = tokio::time::timeout(CONNECT_WITHIN, connecting).await else {
-        return format!("the destination did not answer within {} s", CONNECT_WITHIN.as_secs());
+    let Ok(connection_error) = tokio::time::timeout(lookup::timeout(), connecting).await else {
+        return format!("the destination did not answer within {} s", lookup::timeout().as_secs());
     };
     match connection_error {
         Some(error) => format!("the destination is unreachable from here: {error}"),

@@ -38,8 +38,8 @@ pub enum AdminError {
     },
     /// The call timed out. The server may still have executed it.
     #[error(
-        "{address} did not answer the request {call} within {deadline:?}: check the server or raise the \
-         deadline"
+        "{address} did not answer the request {call} within {deadline:?}: check the server; a command waits \
+         longer with --lookup-timeout"
     )]
     TimedOut {
         /// The server's `host:port`.
@@ -103,6 +103,10 @@ fn advice(code: i32, remark: &str) -> &'static str {
 }
 
 impl AdminError {
+    pub(crate) const fn is_unanswered(&self) -> bool {
+        matches!(self, Self::Unreachable { .. } | Self::TimedOut { .. } | Self::Broken { .. })
+    }
+
     /// Returns whether the server rejected the call with this response code.
     pub fn is_refusal(&self, wanted: i32) -> bool {
         matches!(self, Self::Refused { code, .. } if *code == wanted)

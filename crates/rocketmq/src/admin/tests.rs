@@ -408,3 +408,15 @@ fn name_servers_are_addresses_separated_by_semicolons() {
     }
     assert!(!AdminOptions::new("user:hidden@a:9876").unwrap_err().to_string().contains("hidden"));
 }
+
+#[tokio::test]
+async fn a_lookup_is_repeated_after_a_lost_connection_unless_it_moves_an_offset() {
+    let (reader, _) = peer(vec![Turn::Close, json(r#"{"brokerAddrTable":{}}"#)]).await;
+    let (writer, _) = peer(vec![Turn::Close, json("{}")]).await;
+    let [reader, writer] = [reader, writer].map(crate::internal::for_lookups);
+    let update = Command::request(request::UPDATE_CONSUMER_OFFSET);
+
+    assert_eq!(reader.brokers().await.unwrap(), []);
+    let error = writer.call(&server(&writer), "to move an offset", update).await.unwrap_err();
+    assert!(matches!(error, AdminError::Broken { .. }), "{error}");
+}

@@ -19,6 +19,7 @@ use crate::statement::{Draft, Part, bucket, packet};
 
 /// A statement with its values. It borrows nothing, so it can move to another task. Values that the
 /// statement does not use are ignored.
+#[expect(clippy::struct_excessive_bools, reason = "independent options")]
 pub(crate) struct Query {
     text: Sql,
     positional: Vec<Bind<'static>>,
@@ -29,6 +30,8 @@ pub(crate) struct Query {
     searching: bool,
     /// See [`Self::with_columns`].
     has_columns: bool,
+    /// See [`Self::with_text_parameters`].
+    takes_text: bool,
 }
 
 /// A named parameter, as [`Query::set`], [`Query::list`] or [`Query::cases`] sets it.
@@ -65,6 +68,7 @@ pub(crate) fn query(text: &Sql) -> Query {
         persistent: true,
         searching: false,
         has_columns: false,
+        takes_text: false,
     }
 }
 
@@ -117,6 +121,12 @@ impl Query {
     /// item. Only a dialect with arrays can have such a statement.
     pub(crate) const fn with_columns(mut self) -> Self {
         self.has_columns = true;
+        self
+    }
+
+    /// Declares that every parameter is text, which saves the round trips in which PostgreSQL infers their types.
+    pub(crate) const fn with_text_parameters(mut self) -> Self {
+        self.takes_text = true;
         self
     }
 
@@ -246,7 +256,8 @@ impl Query {
     /// Builds the SQL text and the arguments for one piece.
     fn bind_piece(&self, piece: &Piece) -> Result<Bound<'_>, sqlx::Error> {
         let arguments = self.positional.iter().map(Argument::Value).collect();
-        let mut bound = Bound { sql: String::new(), arguments, persistent: self.persistent };
+        let mut bound =
+            Bound { sql: String::new(), arguments, persistent: self.persistent, takes_text: self.takes_text };
         self.fill(self.text.draft(), piece, (!self.has_columns).then_some(0), &mut bound)?;
         Ok(bound)
     }

@@ -13,6 +13,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use consign_core::ports::{CommitError, StoreError};
+use consign_socket::internal::lookup;
 use consign_socket::password::Password;
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
@@ -355,7 +356,10 @@ impl<S: Server> Pools<S> {
             }
             work(&mut self.server().session_for(connection.link(), purpose)).await
         };
-        match timeout(self.unit_timeout, body).await {
+        // A command may wait longer for a read, which holds no row lock.
+        let lookup_timeout = lookup::command_timeout().filter(|_| purpose.is_none());
+        let limit = lookup_timeout.unwrap_or(self.unit_timeout);
+        match timeout(limit, body).await {
             Ok(Ok(())) => Ok(connection),
             Ok(Err(error)) => {
                 if let UnitError::Sql(error) = &error {
@@ -366,8 +370,10 @@ impl<S: Server> Pools<S> {
             }
             Err(_) => {
                 connection.discard();
-                let limit = self.unit_timeout;
-                Err(StoreError::Unavailable(format!("the database operation took longer than {limit:?}")))
+                let advice = lookup_timeout.map(|_| format!("; {}", lookup::ADVICE)).unwrap_or_default();
+                Err(StoreError::Unavailable(format!(
+                    "the database operation took longer than {limit:?}{advice}"
+                )))
             }
         }
     }

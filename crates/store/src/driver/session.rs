@@ -8,23 +8,44 @@ use futures_util::future::BoxFuture;
 
 pub(crate) use crate::driver::query::{Insertion, Query, query};
 pub(crate) use crate::driver::row::{ColumnKey, Row};
+use crate::driver::unit::UnitError;
 pub(crate) use crate::driver::value::Bind;
 use crate::driver::{Connection, SqlxBackend};
 use crate::sql::File;
 use crate::statement::flag::Flag;
 use crate::statement::rendered::Sql;
+use crate::table::introspection::Index;
+use crate::table::mapping::Identifier;
 
 /// A borrowed connection.
-pub(crate) struct Session<'c>(Box<dyn Connection + 'c>);
+pub(crate) struct Session<'c> {
+    connection: Box<dyn Connection + 'c>,
+    /// See [`Self::cache_indexes`].
+    cached_indexes: Option<(Identifier, Vec<Index>)>,
+}
 
 impl<'c> Session<'c> {
     pub(super) fn new(connection: impl Connection + 'c) -> Self {
-        Self(Box::new(connection))
+        Self { connection: Box::new(connection), cached_indexes: None }
+    }
+
+    /// Reads a table's indexes once for all later calls of [`Self::indexes`]. The session must then run no DDL.
+    pub(crate) async fn cache_indexes(&mut self, table: &Identifier) -> Result<(), UnitError> {
+        self.cached_indexes = Some((table.clone(), self.connection.indexes(table).await?));
+        Ok(())
+    }
+
+    /// Returns every usable index of `table`, including primary and unique keys.
+    pub(crate) async fn indexes(&mut self, table: &Identifier) -> Result<Vec<Index>, UnitError> {
+        match &self.cached_indexes {
+            Some((cached, indexes)) if cached == table => Ok(indexes.clone()),
+            _ => self.connection.indexes(table).await,
+        }
     }
 
     /// Returns sqlx's connection, for the driver that created the session.
     pub(super) fn sqlx<C: 'static>(&mut self) -> &mut C {
-        self.0.as_any().downcast_mut().expect("the session belongs to this driver")
+        self.connection.as_any().downcast_mut().expect("the session belongs to this driver")
     }
 
     /// Renders a statement that needs no name mapping, such as one on consign's own tables.
@@ -39,7 +60,7 @@ impl<'c> Session<'c> {
 
     /// Runs one or more statements that have no bound values.
     pub(crate) async fn run(&mut self, sql: impl AsRef<str>) -> Result<(), sqlx::Error> {
-        self.0.script(sql.as_ref()).await
+        self.connection.script(sql.as_ref()).await
     }
 }
 
@@ -47,13 +68,13 @@ impl<'c> Deref for Session<'c> {
     type Target = dyn Connection + 'c;
 
     fn deref(&self) -> &Self::Target {
-        &*self.0
+        &*self.connection
     }
 }
 
 impl DerefMut for Session<'_> {
     fn deref_mut(&mut self) -> &mut Self::Target {
-        &mut *self.0
+        &mut *self.connection
     }
 }
 

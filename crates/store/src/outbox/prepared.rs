@@ -156,6 +156,7 @@ impl Prepared {
         if let Some(reason) = session.misread_status(mapping, &shape).await? {
             return Err(StoreError::Schema(reason).into());
         }
+        session.cache_indexes(mapping.table()).await?;
         let log = AttemptTexts::read(session, names, &shape, &ids, keeping, relay).await?;
         let deletes_sent = keeping.on_sent == OnSent::Delete;
         let whole = if dialect.sorts_payloads {
@@ -247,7 +248,7 @@ async fn preserved_timestamps(
     shape: &TableShape,
     is_view: bool,
 ) -> Result<[(Flag, bool); 4], UnitError> {
-    let on_update = catalog::automatic_columns(session, mapping.table()).await?.on_update;
+    let on_update = session.on_update_columns(mapping.table()).await?;
     // MariaDB shows the defaults of a view's columns, but not their ON UPDATE clauses, which usually come with this default.
     let changes = |column: &Column| {
         let is_now = |default: &String| default.starts_with("current_timestamp");

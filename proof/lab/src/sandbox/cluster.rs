@@ -88,7 +88,7 @@ impl Cluster {
         let mut options = AdminOptions::new(&self.name_servers)?;
         options.deadline = ADMINISTRATION;
         options.credentials = self.credentials();
-        Ok(Admin::new(options))
+        Ok(consign_rocketmq::internal::for_lookups(Admin::new(options)))
     }
 
     fn credentials(&self) -> Option<Credentials> {

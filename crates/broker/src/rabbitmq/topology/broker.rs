@@ -1,12 +1,11 @@
 //! Declares and compares queues and exchanges. A rejected declaration closes the channel, and sometimes the
 //! connection, so both are reopened as needed.
 
-use std::time::Duration;
-
 use consign_amqp::{
-    Channel, ChannelError, ConnectError, ConnectOptions, Connection, ExchangeDeclaration, FieldTable,
-    QueueDeclaration, QueueStatus,
+    Channel, ChannelError, CloseReason, ConnectError, ConnectOptions, Connection, ExchangeDeclaration,
+    FieldTable, QueueDeclaration, QueueStatus,
 };
+use consign_socket::internal::lookup::{self, Tries};
 use tokio::time::timeout;
 
 use super::difference::Difference;
@@ -14,9 +13,6 @@ use super::{Exchange, ExchangeKind, Queue, TopologyError};
 use crate::rabbitmq::connection::with_causes;
 use crate::rabbitmq::outcome::caused_by_request;
 use crate::rabbitmq::server::Server;
-
-/// Timeout of one declaration. It allows for the leader election of a quorum queue.
-const CALL_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// An exchange that every virtual host has.
 const BUILT_IN_EXCHANGE: &str = "amq.direct";
@@ -49,7 +45,7 @@ impl Broker {
     pub async fn open(connect: &ConnectOptions) -> Result<Self, ConnectError> {
         let mut options = connect.clone();
         options.connection_name.get_or_insert_with(|| "consign topology".to_owned());
-        let connection = Connection::open(&options).await?;
+        let connection = open_connection(&options).await?;
         Ok(Self { options, connection, channel: None })
     }
 
@@ -148,8 +144,29 @@ impl Broker {
         Ok(answer.err().map(|(_, text)| text).filter(|text| text.contains("exchange type '")))
     }
 
-    /// Runs one call with a timeout, reopening the connection and channel if necessary.
-    async fn call<T>(&mut self, call: impl AsyncFnOnce(&Channel) -> Result<T, ChannelError>) -> Answer<T> {
+    /// Runs one call, and repeats it if the connection is lost. Declarations and bindings are idempotent. A slow call
+    /// is not interrupted for a retry, because the broker may be creating a queue.
+    async fn call<T>(
+        &mut self,
+        call: impl AsyncFnOnce(&Channel) -> Result<T, ChannelError> + Copy,
+    ) -> Answer<T> {
+        let mut tries = Tries::start();
+        loop {
+            let Ok(answer) = timeout(tries.remaining(), Box::pin(self.call_once(call))).await else {
+                let text = format!("no response within {:?}; {}", lookup::timeout(), lookup::ADVICE);
+                return Err(TopologyError::Unavailable(text));
+            };
+            if answer.is_ok() || !tries.retry().await {
+                return answer;
+            }
+        }
+    }
+
+    /// Runs one call, reopening the connection and channel if necessary.
+    async fn call_once<T>(
+        &mut self,
+        call: impl AsyncFnOnce(&Channel) -> Result<T, ChannelError>,
+    ) -> Answer<T> {
         let unavailable = |error: ChannelError| TopologyError::Unavailable(error.to_string());
         if !self.connection.is_open() {
             self.connection = Connection::open(&self.options).await.map_err(|error| unreachable(&error))?;
@@ -159,20 +176,47 @@ impl Broker {
             Some(channel) => channel,
             None => self.connection.open_channel().await.map_err(unavailable)?,
         };
-        let answer = timeout(CALL_TIMEOUT, call(&channel)).await;
+        let answer = call(&channel).await;
         self.channel = Some(channel);
         match answer {
-            Ok(Ok(value)) => Ok(Ok(value)),
-            Ok(Err(ChannelError::Closed { code, text })) => Ok(Err((code, text))),
-            Ok(Err(ChannelError::ConnectionLost(end))) if caused_by_request(&end) => {
+            Ok(value) => Ok(Ok(value)),
+            Err(ChannelError::Closed { code, text }) => Ok(Err((code, text))),
+            Err(ChannelError::ConnectionLost(end)) if caused_by_request(&end) && !is_unformed_queue(&end) => {
                 Ok(Err((end.code, end.text)))
             }
             // AMQP cannot encode the name or an argument. Report that like a rejection by the broker.
-            Ok(Err(ChannelError::Invalid(text))) => Ok(Err((0, text))),
-            Ok(Err(error)) => Err(unavailable(error)),
-            Err(_) => Err(TopologyError::Unavailable(format!("no response within {CALL_TIMEOUT:?}"))),
+            Err(ChannelError::Invalid(text)) => Ok(Err((0, text))),
+            Err(error) => Err(unavailable(error)),
         }
     }
+}
+
+/// Connects, with the retries of a lookup. A `connection_timeout` in the URL limits each try.
+async fn open_connection(options: &ConnectOptions) -> Result<Connection, ConnectError> {
+    let has_own_limit = options.connection_timeout != ConnectOptions::default().connection_timeout;
+    let mut tries = Tries::start();
+    loop {
+        let connection_timeout = if has_own_limit { options.connection_timeout } else { tries.limit() };
+        match Connection::open(&ConnectOptions { connection_timeout, ..options.clone() }).await {
+            Err(error) if is_outage(&error) && tries.retry().await => {}
+            Err(ConnectError::Timeout { stage, .. }) if !has_own_limit => {
+                return Err(ConnectError::Timeout { after: lookup::timeout(), stage });
+            }
+            result => return result,
+        }
+    }
+}
+
+/// Returns whether a later connection may succeed with the same settings.
+pub(super) const fn is_outage(error: &ConnectError) -> bool {
+    use ConnectError::{Closed, Io, Refused, Resolve, Timeout};
+    matches!(error, Resolve { .. } | Refused { .. } | Io { .. } | Timeout { .. } | Closed { .. })
+}
+
+/// Returns whether the members of a new quorum queue did not start in time. The broker then deletes the queue, so it
+/// can be declared again (`declare_queue_error` in `rabbit_quorum_queue.erl`).
+fn is_unformed_queue(end: &CloseReason) -> bool {
+    end.text.contains("cluster_not_formed")
 }
 
 pub(super) fn unreachable(error: &ConnectError) -> TopologyError {

@@ -1,17 +1,13 @@
 //! Tests the path that publishes through a proxy, by querying routes over gRPC.
 
-use std::time::Duration;
-
 use consign_core::finding::Finding;
 use consign_rocketmq::admin::Admin;
 use consign_rocketmq::{CallError, Code, Options, Producer};
+use consign_socket::internal::lookup;
 use tokio::time::Instant;
 
 use super::Topic;
 use crate::rocketmq::PROBE_TOPIC;
-
-/// A slow proxy must not be reported as a missing one.
-const TIMEOUT_MIN: Duration = Duration::from_secs(15);
 
 /// Returns an error unless a proxy at one of the addresses answers, and accepts the credentials.
 pub(in crate::rocketmq) async fn check(
@@ -30,9 +26,10 @@ pub(in crate::rocketmq) async fn check(
         }
         _ => PROBE_TOPIC,
     };
+    // A slow proxy must not be reported as a missing one.
     let patient = Options {
-        connection_timeout: options.connection_timeout.max(TIMEOUT_MIN),
-        request_timeout: options.request_timeout.max(TIMEOUT_MIN),
+        connection_timeout: options.connection_timeout.max(lookup::timeout()),
+        request_timeout: options.request_timeout.max(lookup::timeout()),
         ..options.clone()
     };
     // A producer that declared a topic would take check-backs from the process that answers them.

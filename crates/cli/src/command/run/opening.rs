@@ -3,11 +3,12 @@
 use consign::opening::{is_unavailable, retry_while_unavailable};
 use consign::partitions::RelayOutbox;
 use consign::shutdown::Shutdown;
+use consign_broker::internal::is_broker_outage;
 use consign_store::Inbox;
 
 use super::Role;
 use consign_config::Config;
-use consign_config::internal::{first_usable_outbox, has_shards, set_up_outboxes};
+use consign_config::internal::{first_usable_outbox, has_shards, set_up_databases, set_up_topology};
 use consign_config::parts::{self, Reach, Store};
 use consign_dashboard::Dashboard;
 
@@ -18,7 +19,7 @@ pub struct Opened {
     pub inbox: Option<Inbox>,
 }
 
-/// Opens the store, runs the configured setup and inspects the tables. Waits while the database is
+/// Opens the store, runs the configured setup and inspects the tables. Waits while a server that it needs is
 /// unavailable, and returns `None` if `stop` fires first. Fails on permanent errors, such as an incompatible
 /// table. Of several outboxes, one must be usable.
 pub async fn open(
@@ -34,15 +35,23 @@ pub async fn open(
         }
         is_unavailable
     };
+    if config.setup.on_start {
+        let databases =
+            retry_while_unavailable("store", stop.clone(), is_unavailable, || set_up_databases(config));
+        let Some(failures) = Box::pin(databases).await? else { return Ok(None) };
+        for error in failures {
+            tracing::error!(error = %format_args!("{error:#}"), "the setup failed for one outbox");
+        }
+        let topology =
+            retry_while_unavailable("broker", stop.clone(), is_broker_outage, || set_up_topology(config));
+        if topology.await?.is_none() {
+            return Ok(None);
+        }
+    }
     retry_while_unavailable("store", stop, is_unavailable, || prepare(config, role)).await
 }
 
 async fn prepare(config: &Config, role: Role) -> anyhow::Result<Opened> {
-    if config.setup.on_start {
-        for error in set_up_outboxes(config).await? {
-            tracing::error!(error = %format_args!("{error:#}"), "the setup failed for one outbox");
-        }
-    }
     // A relay for several outboxes can start with any one database. Consumers need the one in `[store]`.
     let only_relays = !(role.consumes() && config.consumes()) && config.transaction.is_none();
     let reach = if only_relays && (config.outboxes.len() > 1 || has_shards(config)) {

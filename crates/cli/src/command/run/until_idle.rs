@@ -60,7 +60,8 @@ pub(super) async fn run(config: &Arc<Config>, controls: Controls, timeout: Durat
             return Ok(exit);
         }
         let Some(check) = check.get_mut() else {
-            return report("not idle", &["the database did not answer".into()]);
+            let servers = if config.setup.on_start { "a broker or the database" } else { "the database" };
+            return report("not idle", &[format!("{servers} did not answer")]);
         };
         for (consumer, activity) in consumer_activity(&dashboard) {
             *dead_lettered.entry(consumer).or_default() += activity.dead;

@@ -9,6 +9,7 @@ use consign_core::event::Event;
 use consign_core::finding::{Finding, Severity};
 use consign_core::relay::Order;
 use consign_core::route::{DestinationName, Route};
+use consign_socket::internal::lookup;
 use consign_store::SourceTable;
 use consign_store::introspection::Column;
 
@@ -19,7 +20,11 @@ use crate::checker::Checker;
 impl KafkaConfig {
     /// Returns a client for topics, groups and offsets. It does not connect yet.
     pub fn admin(&self) -> anyhow::Result<Admin> {
-        Ok(Admin::new(self.options.connect.clone())?)
+        let admin = Admin::new(self.options.connect.clone())?;
+        Ok(match lookup::command_timeout() {
+            Some(timeout) => admin.within(timeout),
+            None => admin,
+        })
     }
 
     /// The client fills batches up to `message_bytes_max`, and Kafka applies a topic's limit to a whole batch.

@@ -18,6 +18,7 @@ use super::connect::{admin, connect_options, destination_options, order_lost, so
 use super::{GroupConfig, RocketMqConfig, cluster, consumer};
 use crate::broker::{At, BrokerConfig, Destinations, Preview, Reach, Reader, Target, TargetProbe, Work};
 use crate::checker::Checker;
+use crate::internal::rocketmq_lookup_admin;
 
 impl RocketMqConfig {
     fn destination_options(&self, at: At<'_>) -> anyhow::Result<DestinationOptions> {
@@ -33,7 +34,10 @@ impl RocketMqConfig {
         } else {
             PublishPath::Proxy(Box::new(connect_options(self)?))
         };
-        Ok(with_publish_path(Administration::new(admin(self)?, topology(at.config, at.name, self)), path))
+        Ok(with_publish_path(
+            Administration::new(rocketmq_lookup_admin(self)?, topology(at.config, at.name, self)),
+            path,
+        ))
     }
 }
 
@@ -55,7 +59,8 @@ impl Preview for RocketMqConfig {
             return Ok(None);
         }
         let topics = vec![Topic { name: key.into(), kind: TopicKind::Normal, queues: 1 }];
-        let admin = Administration::new(admin(self)?, Topology { topics, ..Topology::default() });
+        let admin =
+            Administration::new(rocketmq_lookup_admin(self)?, Topology { topics, ..Topology::default() });
         Ok(Some(TargetProbe { admin: Box::new(admin), noun: "topic", missing_code: "topic-not-routed" }))
     }
 }
@@ -131,7 +136,10 @@ impl BrokerConfig for RocketMqConfig {
 
     fn create_inspector(&self) -> anyhow::Result<Option<Box<dyn Inspector>>> {
         let groups = self.groups.iter().map(GroupConfig::group).collect();
-        Ok(Some(Box::new(Administration::new(admin(self)?, Topology { groups, ..Topology::default() }))))
+        Ok(Some(Box::new(Administration::new(
+            rocketmq_lookup_admin(self)?,
+            Topology { groups, ..Topology::default() },
+        ))))
     }
 
     fn check<'a>(&'a self, At { config, name }: At<'a>) -> Work<'a, Vec<Finding>> {

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
 
 use anyhow::Context;
+use consign_socket::internal::lookup;
 use consign_socket::password::Password;
 use consign_store::internal::Servers;
 use consign_store::retention::Keeping;
@@ -143,6 +144,7 @@ async fn open(
                 options.encryption = postgres::Encryption::Off;
             }
             options.connections_max = store.connections;
+            options.connect_timeout = lookup::command_timeout().unwrap_or(options.connect_timeout);
             let server = postgres::Database::open(&options)?;
             if reach == Reach::Home {
                 server.reach().await.with_context(|| connect_failure(url))?;
@@ -157,6 +159,7 @@ async fn open(
                 options.encryption = mysql::Encryption::Off;
             }
             options.connections_max = store.connections;
+            options.connect_timeout = lookup::command_timeout().unwrap_or(options.connect_timeout);
             let server = mysql::Database::open(&options)?;
             if reach == Reach::Home {
                 server.reach().await.with_context(|| connect_failure(url))?;

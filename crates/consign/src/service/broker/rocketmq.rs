@@ -2,9 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use consign_broker::internal::is_rocketmq_outage;
 use consign_broker::rocketmq::{
-    Admin, AdminError, AdminOptions, DestinationOptions, Filter, MessageType, Options, SourceOptions,
-    Subscription, Topic, TopicKind, Topology, TopologyError,
+    Admin, AdminOptions, DestinationOptions, Filter, MessageType, Options, SourceOptions, Subscription,
+    Topic, TopicKind, Topology,
 };
 use consign_core::relay::Order;
 
@@ -47,7 +48,7 @@ pub async fn open(
             groups: groups.iter().map(SourceOptions::to_group).collect(),
             transactions: None,
         };
-        retry_while_unavailable("broker", stop, is_unavailable, || topology.apply(admin))
+        retry_while_unavailable("broker", stop, is_rocketmq_outage, || topology.apply(admin))
             .await
             .map_err(OpenError::new)?;
     }
@@ -81,12 +82,4 @@ fn filter(group: &str, event_types: BTreeSet<&str>) -> Result<Filter, OpenError>
         ))),
         None => Ok(Filter::Tag(Vec::from_iter(event_types).join(" || "))),
     }
-}
-
-fn is_unavailable(error: &TopologyError) -> bool {
-    use AdminError::{Broken, NoBroker, TimedOut, Unreachable};
-    matches!(
-        error,
-        TopologyError::Admin(Unreachable { .. } | TimedOut { .. } | Broken { .. } | NoBroker { .. })
-    )
 }

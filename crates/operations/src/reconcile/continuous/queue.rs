@@ -6,10 +6,10 @@ use consign_broker::admin::{DepthCounter, GroupOffsets, Lookup};
 use consign_broker::embedded::Look;
 use consign_config::{Config, ConsumerConfig};
 use consign_core::internal::verification::{PartitionOffsets, Progress};
+use consign_socket::internal::lookup;
 
 use crate::pause::{self, Pausable};
 use crate::places::{QueryError, Receiver, query_within};
-use crate::reconcile::TIMEOUT;
 use crate::reconcile::records::Recipient;
 
 /// Keeps its connection between rounds.
@@ -45,10 +45,13 @@ impl QueueReader {
         let missing = || QueueError::Missing(queue.clone());
         let not_reported = || QueueError::NotReported(queue.clone());
         let source = config.destinations.get(&consumer.source).ok_or_else(not_reported)?;
-        let inspector = query_within(TIMEOUT, async { source.create_inspector() }).await.map_err(failed)?;
+        let inspector =
+            query_within(lookup::timeout(), async { source.create_inspector() }).await.map_err(failed)?;
         let inspector = inspector.ok_or_else(not_reported)?;
         let in_order = inspector.delivers_in_order();
-        if let Some(offsets) = query_within(TIMEOUT, inspector.read_offsets(queue)).await.map_err(failed)? {
+        if let Some(offsets) =
+            query_within(lookup::timeout(), inspector.read_offsets(queue)).await.map_err(failed)?
+        {
             if offsets.is_empty() {
                 return Err(missing());
             }
@@ -60,7 +63,7 @@ impl QueueReader {
         let Some(mut counter) = self.counter.take().or_else(|| inspector.create_counter()) else {
             // A search of the embedded queue also counts the messages that consumers hold.
             let Lookup::Searched(Look { messages, .. }) =
-                query_within(TIMEOUT, inspector.find_event(queue, "")).await.map_err(failed)?
+                query_within(lookup::timeout(), inspector.find_event(queue, "")).await.map_err(failed)?
             else {
                 return Err(not_reported());
             };
@@ -70,7 +73,7 @@ impl QueueReader {
                 in_order,
             });
         };
-        let depth = query_within(TIMEOUT, counter.read_depth(queue)).await.map_err(failed)?;
+        let depth = query_within(lookup::timeout(), counter.read_depth(queue)).await.map_err(failed)?;
         self.counter = Some(counter);
         let depth = depth.ok_or_else(missing)?;
         Ok(Progress::Queue {

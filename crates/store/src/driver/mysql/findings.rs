@@ -1,5 +1,7 @@
 //! The `doctor` checks for a MySQL server and its tables.
 
+use std::time::Instant;
+
 use consign_core::finding::Finding;
 use consign_core::ports::StoreError;
 use futures_util::FutureExt;
@@ -98,13 +100,15 @@ impl Checks for Link<'_> {
 impl Database {
     /// Checks the server and consign's session settings. See [`crate::Database::findings`].
     pub async fn findings(&self, process_micros: i64) -> Result<Vec<Finding>, StoreError> {
+        let started = Instant::now();
         let server = self.clone();
         let database = crate::Database::from(self.clone());
         let reading = database.read(move |session| {
             async move {
                 let connection = session.sqlx::<MySqlConnection>();
                 let facts = raw_sql(SESSION_FACTS).fetch_one(&mut *connection).await?;
-                let mut findings = server::findings(&facts, server.time_zone(), process_micros)?;
+                let mut findings =
+                    server::findings(&facts, server.time_zone(), process_micros, started.elapsed())?;
                 let cipher = raw_sql(SESSION_CIPHER).fetch_one(&mut *connection).await?;
                 findings.push(server.transport().finding(!cell(&cipher, "Value")?.is_empty()));
                 findings.push(Privileges::read(connection).await?.finding());

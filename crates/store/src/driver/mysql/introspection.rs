@@ -12,7 +12,7 @@ use crate::driver::mysql::privileges::Privileges;
 use crate::driver::session::Session;
 use crate::driver::unit::Pending;
 use crate::sql::INTROSPECT_TABLE;
-use crate::table::introspection::catalog::{Catalog, TableKind, introspect_table};
+use crate::table::introspection::catalog::{Catalog, TableKind, automatic_columns, introspect_table};
 use crate::table::introspection::{Column, ColumnKind, Index, IndexPart, Unit};
 use crate::table::mapping::Identifier;
 
@@ -45,6 +45,10 @@ impl Catalog for Link<'_> {
 
     fn indexes<'a>(&'a mut self, table: &'a Identifier) -> Pending<'a, Vec<Index>> {
         indexes(self.0, table).err_into().boxed()
+    }
+
+    fn on_update_columns<'a>(&'a mut self, table: &'a Identifier) -> Pending<'a, Vec<String>> {
+        async move { Ok(automatic_columns(&mut Session::new(Link(self.0)), table).await?.on_update) }.boxed()
     }
 
     fn packet_bytes_max(&mut self) -> Pending<'_, Option<usize>> {

@@ -1,5 +1,7 @@
 //! The `doctor` checks for a PostgreSQL server and its tables. Most of them are in `sql/check_*.sql`.
 
+use std::time::Instant;
+
 use consign_core::finding::{Finding, Severity};
 use consign_core::json::Json;
 use consign_core::ports::StoreError;
@@ -89,13 +91,14 @@ impl Database {
 
     /// Checks the server and consign's session settings. See [`crate::Database::findings`].
     pub async fn findings(&self, process_micros: i64) -> Result<Vec<Finding>, StoreError> {
+        let started = Instant::now();
         let server = self.clone();
         let database = crate::Database::from(self.clone());
         let reading = database.read(move |session| {
             async move {
                 let facts = query(&session.own(SESSION_FACTS)).once().fetch_one(session).await?;
                 let mut findings = run(session, query(&session.own(CHECK_SERVER))).await?;
-                findings.push(clock(facts.get("now_micros")?, process_micros));
+                findings.push(clock(facts.get("now_micros")?, process_micros, started.elapsed()));
                 findings.push(server.transport().finding(facts.get("encrypted")?));
                 if server.pools.server().options.wants_channel_binding {
                     let text = "the URL has channel_binding=require; consign has no channel binding, and has verified \

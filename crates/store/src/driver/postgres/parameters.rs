@@ -24,6 +24,7 @@ const TYPE_NAMES: &str = include_str!("sql/parameter_types.sql");
 const BUILT_IN_NAMES: &str = "SELECT pg_catalog.format_type(unnest($1::bigint[])::oid, -1)";
 /// Types with a lower OID are built into PostgreSQL.
 const BUILT_IN_END: i64 = 10_000;
+const TEXT_OID: i64 = 25;
 
 /// Maximum number of cached signatures.
 const CACHE_MAX: usize = 2048;
@@ -32,6 +33,8 @@ const CACHE_MAX: usize = 2048;
 #[derive(Default)]
 pub(super) struct Signatures {
     known: Mutex<HashMap<String, Arc<Signature>>>,
+    /// The names of built-in types by OID, which never change.
+    built_in_names: Mutex<HashMap<i64, String>>,
     /// A comment that ends each statement.
     suffix: String,
 }
@@ -115,13 +118,7 @@ impl Signatures {
         let prepared = connection.prepare(AssertSqlSafe(probe).into_sql_str()).await?;
         let inferred = prepared.parameters().and_then(Either::left).unwrap_or_default();
         let oids: Vec<i64> = inferred.iter().map(|info| info.oid().map_or(0, |oid| oid.0.into())).collect();
-        // An aborted transaction accepts no query, but must still be able to run ROLLBACK TO.
-        let types: Vec<String> = if oids.is_empty() {
-            Vec::new()
-        } else {
-            let names = if oids.iter().all(|&oid| oid < BUILT_IN_END) { BUILT_IN_NAMES } else { TYPE_NAMES };
-            sqlx::query_scalar(names).bind(&oids).persistent(false).fetch_all(connection).await?
-        };
+        let types = self.type_names(connection, &oids).await?;
         let cast = |number: usize| {
             // A `Column` argument is an array that `unnest` turns into one row per item.
             let is_column = matches!(arguments.get(number - 1), Some(Argument::Column(_)));
@@ -140,9 +137,31 @@ impl Signatures {
         known.insert(sql.to_owned(), Arc::clone(&signature));
         Ok(signature)
     }
+
+    /// Returns the names of types, and runs no query if all are known. That includes an empty list, so an aborted
+    /// transaction, which accepts no query, can still run ROLLBACK TO.
+    async fn type_names(&self, connection: &mut PgConnection, oids: &[i64]) -> sqlx::Result<Vec<String>> {
+        let built_in = || self.built_in_names.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(known) = oids.iter().map(|oid| built_in().get(oid).cloned()).collect() {
+            return Ok(known);
+        }
+        let are_built_in = oids.iter().all(|&oid| oid < BUILT_IN_END);
+        let select = sqlx::query_scalar(if are_built_in { BUILT_IN_NAMES } else { TYPE_NAMES });
+        let names: Vec<String> = select.bind(oids).persistent(false).fetch_all(connection).await?;
+        if are_built_in {
+            built_in().extend(oids.iter().copied().zip(names.iter().cloned()));
+        }
+        Ok(names)
+    }
 }
 
 impl Signature {
+    /// Returns the signature of a statement whose parameters are all text.
+    pub(super) fn of_text(sql: &str, parameters: usize) -> Self {
+        let sql = replace_placeholders(sql, |number| format!("${number}")).into();
+        Self { sql, types: vec!["text".into(); parameters], oids: vec![TEXT_OID; parameters] }
+    }
+
     /// Returns whether the parameter at `index` has one of PostgreSQL's own types.
     pub(super) fn is_built_in(&self, index: usize) -> bool {
         self.oids[index] < BUILT_IN_END

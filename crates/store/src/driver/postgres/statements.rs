@@ -14,6 +14,7 @@ use sqlx::{
 
 use super::DIALECT;
 use super::connection::{Sessions, TIMEOUTS};
+use super::parameters::Signature;
 use crate::driver::dialect::Dialect;
 use crate::driver::failure::store_error;
 use crate::driver::row::{Cells, Row, find_column};
@@ -32,7 +33,11 @@ pub(super) struct Link<'c> {
 impl Link<'_> {
     /// Binds the arguments, encoded as the types that the server expects for the statement's parameters.
     async fn query(&mut self, bound: &Bound<'_>) -> sqlx::Result<Query<'static, Postgres, PgArguments>> {
-        let signature = self.sessions.signatures.of(self.connection, &bound.sql, &bound.arguments).await?;
+        let signature = if bound.takes_text {
+            Arc::new(Signature::of_text(&bound.sql, bound.arguments.len()))
+        } else {
+            self.sessions.signatures.of(self.connection, &bound.sql, &bound.arguments).await?
+        };
         let query =
             query_with(AssertSqlSafe(Arc::clone(&signature.sql)), signature.encode(&bound.arguments)?);
         Ok(query.persistent(bound.persistent && !self.sessions.options.pooled))

@@ -1,5 +1,7 @@
 //! The `doctor` checks for a SQLite file and its tables.
 
+use std::time::Instant;
+
 use consign_core::finding::Finding;
 use consign_core::ports::StoreError;
 use futures_util::FutureExt;
@@ -12,7 +14,7 @@ use crate::driver::sqlite::{introspection, place};
 use crate::driver::unit::Pending;
 use crate::driver::unit::UnitError;
 use crate::findings::Checks;
-use crate::findings::{ANOTHER_COLUMN, SKEW_MICROS_MAX, subject};
+use crate::findings::{ANOTHER_COLUMN, SKEW_MICROS_MAX, clock_skew, subject};
 use crate::sql::CLAIM_SELECT;
 use crate::statement::rendered::Sql;
 use crate::table::introspection::{Column, ColumnKind, Index, TableShape};
@@ -47,10 +49,11 @@ const FULL: i64 = 2;
 impl Database {
     /// Checks the file and consign's session settings. See [`crate::Database::findings`].
     pub async fn findings(&self, process_micros: i64) -> Result<Vec<Finding>, StoreError> {
+        let started = Instant::now();
         let file = self.path().display().to_string();
         let database: crate::Database = self.clone().into();
         let reading = database.read(move |session| {
-            async move { file_findings(session.sqlx(), &file, process_micros).await }.boxed()
+            async move { file_findings(session.sqlx(), &file, process_micros, started).await }.boxed()
         });
         let mut findings = reading.await?;
         findings.extend(place::finding(self.path()));
@@ -62,6 +65,7 @@ async fn file_findings(
     connection: &mut SqliteConnection,
     file: &str,
     process_micros: i64,
+    started: Instant,
 ) -> Result<Vec<Finding>, UnitError> {
     let mode: String = raw_sql(SESSION_ISOLATION).fetch_one(&mut *connection).await?.try_get(0)?;
     let facts = query(SESSION_FACTS).persistent(false).fetch_one(connection).await?;
@@ -101,7 +105,7 @@ async fn file_findings(
             "move the data to a new file with PRAGMA encoding = 'UTF-8'",
         ));
     }
-    if now.abs_diff(process_micros) > SKEW_MICROS_MAX.unsigned_abs() {
+    if clock_skew(now, process_micros, started.elapsed()).saturating_abs() > SKEW_MICROS_MAX {
         findings.push(Finding::warning(
             "clock-skew",
             file,

@@ -41,6 +41,11 @@ pub(crate) trait Catalog {
         async { Ok(false) }.boxed()
     }
 
+    /// Returns the lower-case names of the columns with MySQL's `ON UPDATE`.
+    fn on_update_columns<'a>(&'a mut self, _table: &'a Identifier) -> Pending<'a, Vec<String>> {
+        async { Ok(Vec::new()) }.boxed()
+    }
+
     /// Returns the size in bytes above which the server closes the connection instead of reading a statement.
     fn packet_bytes_max(&mut self) -> Pending<'_, Option<usize>> {
         async { Ok(None) }.boxed()
@@ -237,7 +242,7 @@ pub(crate) async fn introspect_table(
 /// Returns an introspection query, which gets the table as `:schema` and `:name`, and quoted as `:table`.
 pub(crate) fn table_query(session: &Session<'_>, file: File, table: &Identifier) -> Query {
     let select = query(&session.own(file)).set("schema", table.schema()).set("name", table.local());
-    select.set("table", table.quoted(session.dialect().quote))
+    select.set("table", table.quoted(session.dialect().quote)).with_text_parameters()
 }
 
 /// Returns a table's name as the server spells it, with the schema only if that is not the session's own.

@@ -1,5 +1,7 @@
 //! Checks the server's configuration and consign's session settings.
 
+use std::time::Duration;
+
 use consign_core::finding::Finding;
 use sqlx::mysql::MySqlRow;
 
@@ -15,13 +17,14 @@ pub(super) fn findings(
     facts: &MySqlRow,
     time_zone: Option<&str>,
     process_micros: i64,
+    elapsed: Duration,
 ) -> Result<Vec<Finding>, sqlx::Error> {
     let number = |name: &str| cell(facts, name).map(|text| text.parse::<u64>().unwrap_or(0));
     let mut findings = vec![
         Finding::fine("server-version", "server", cell(facts, "version")?),
         isolation(&cell(facts, "isolation")?),
         zone(&cell(facts, "session_time_zone")?, &cell(facts, "global_time_zone")?, time_zone),
-        clock(cell(facts, "now_micros")?.parse().unwrap_or(i64::MAX), process_micros),
+        clock(cell(facts, "now_micros")?.parse().unwrap_or(i64::MAX), process_micros, elapsed),
     ];
     findings.extend(daylight_saving(&cell(facts, "summer_minutes")?));
     let mode = cell(facts, "global_sql_mode")?;

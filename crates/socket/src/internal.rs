@@ -1,0 +1,3 @@
+//! Plumbing between consign's own crates. It is not part of the API, and may change in any release.
+
+pub mod lookup;
