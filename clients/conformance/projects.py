@@ -70,7 +70,7 @@ class Project:
         # The copy would hide that pip refuses a link out of the package, and that npm and Go leave it out.
         assert not any((source / name).is_symlink() for name in names), f"{self.path} has a symbolic link"
         files = {name: (source / name).read_bytes() for name in sorted(names) if (source / name).is_file()}
-        inputs = (files, self.build, self.package and self.package.prepare())
+        inputs = (files, self.build, ENVIRONMENT, self.package and self.package.prepare())
         digest = hashlib.sha256(repr(inputs).encode()).hexdigest()
         stamp = WORK / "built" / self.path.replace("/", "-")
         if stamp.exists() and stamp.read_text() == digest and self.folder.exists():
@@ -103,7 +103,7 @@ class Variant:
     # Gets the database's URL after the build. Returns the program's command and its DATABASE_URL.
     launch: Callable[["Variant", URL], tuple[Command, str]]
     databases: tuple[str, ...] = ("postgres", "mysql")
-    # Built and tested only by `cargo xtask test --full`.
+    # Tested on servers only by `cargo xtask test --full`.
     full: bool = False
     # False if handlers get the library's own transaction, so that the package cannot refuse a COMMIT.
     guarded: bool = True

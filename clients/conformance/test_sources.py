@@ -6,13 +6,13 @@ from concurrent.futures import Future
 import pytest
 
 from projects import ROOT, VERSION, WORK, Project, check_in_parallel
-from selection import IS_FULL, selected_values
+from selection import selected_values
 from variants import VARIANTS
 
 
 def projects_of(language: str) -> list[Project]:
     """Returns the language's package, and then its programs."""
-    programs = [each.program for each in VARIANTS if each.language == language and (IS_FULL or not each.full)]
+    programs = [each.program for each in VARIANTS if each.language == language]
     packages = [program.package for program in programs if program.package]
     return list({project.path: project for project in (*packages, *programs)}.values())
 

@@ -28,7 +28,7 @@ SERIALIZABLE = 8
 @pytest.fixture(
     scope="module",
     params=[
-        ("boot3", "mysql"),
+        pytest.param(("boot3", "mysql"), marks=pytest.mark.full),
         pytest.param(("boot2", "mysql"), marks=pytest.mark.full),
         pytest.param(("boot4", "mysql"), marks=pytest.mark.full),
         pytest.param(("boot4", "postgres"), marks=pytest.mark.full),

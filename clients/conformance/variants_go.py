@@ -34,7 +34,7 @@ def launch(variant: Variant, url: URL) -> tuple[Command, str]:
 
 VARIANTS = [
     Variant("go", "sql", ("handler",), PROGRAM, launch, guarded=False),
-    Variant("go", "pgx", ("handler",), PROGRAM, launch, ("postgres",)),
+    Variant("go", "pgx", ("handler",), PROGRAM, launch, ("postgres",), full=True),
     Variant("go", "gorm", ("handler",), GORM_PROGRAM, launch, full=True),
     Variant("go", "gorm-prepared", ("handler",), GORM_PROGRAM, launch, full=True),
 ]

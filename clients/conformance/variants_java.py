@@ -11,7 +11,8 @@ PACKAGE = Project(
     "clients/java",
     build=[[*MAVEN, "install"]],
     # One run covers the conformance program and the examples too, because Maven starts slowly.
-    lint=[[*MAVEN, "checkstyle:check", f"-Dcheckstyle.repository={ROOT}"]],
+    # It also installs the jar again, which another checkout may have replaced in the local repository.
+    lint=[[*MAVEN, "install", "checkstyle:check", f"-Dcheckstyle.repository={ROOT}"]],
 )
 PROGRAM = Project("clients/conformance/java", build=[[*MAVEN, "compile"]], package=PACKAGE)
 OPTIONAL = re.compile(r"spring|jackson-(core|databind)-2")
@@ -39,5 +40,5 @@ def launch(variant: Variant, url: URL) -> tuple[Command, str]:
 
 VARIANTS = [
     Variant("java", "jdbc", ("servlet",), PROGRAM, launch),
-    Variant("java", "spring", ("mvc",), PROGRAM, launch),
+    Variant("java", "spring", ("mvc",), PROGRAM, launch, full=True),
 ]

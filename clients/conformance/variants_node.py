@@ -49,7 +49,7 @@ def launch(variant: Variant, url: URL) -> tuple[Command, str]:
 VARIANTS = [
     Variant("node", "pg", ("express", "fetch"), PROGRAM, launch, ("postgres",)),
     Variant("node", "mysql2", ("express", "fetch"), PROGRAM, launch, ("mysql",)),
-    Variant("node", "prisma", ("express", "fetch"), PROGRAM, launch),
+    Variant("node", "prisma", ("express", "fetch"), PROGRAM, launch, full=True),
     Variant("node", "pg8.16", ("express",), FULL_PROGRAM, launch, ("postgres",), full=True),
     Variant("node", "drizzle", ("express",), FULL_PROGRAM, launch, full=True),
     Variant("node", "kysely", ("fastify", "nest"), FULL_PROGRAM, launch, full=True),

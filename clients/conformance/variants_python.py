@@ -35,8 +35,8 @@ def launch(variant: Variant, url: URL) -> tuple[Command, str]:
 
 VARIANTS = [
     Variant("python", "sqlalchemy", ("wsgi", "asgi"), PROGRAM, launch),
-    Variant("python", "asyncio", ("asgi",), PROGRAM, launch),
-    Variant("python", "django", ("view",), PROGRAM, launch),
+    Variant("python", "asyncio", ("asgi",), PROGRAM, launch, full=True),
+    Variant("python", "django", ("view",), PROGRAM, launch, full=True),
     Variant("python", "flask", ("wsgi",), PROGRAM, launch, full=True),
     Variant("python", "psycopg", ("wsgi",), PROGRAM, launch, ("postgres",), full=True),
 ]

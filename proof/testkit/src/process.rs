@@ -1,5 +1,6 @@
 //! Child processes, and the resources that a process uses.
 
+use std::ffi::OsStr;
 use std::fs::File;
 use std::io;
 use std::path::PathBuf;
@@ -11,6 +12,20 @@ use rustix::process::{Pid, kill_process};
 use rustix::time::{ClockId, clock_gettime};
 
 use crate::waiting::{QUICKLY, poll};
+
+/// Returns a command that does not inherit the user's settings for consign. Start consign, or a script that runs it,
+/// only in this way.
+pub fn isolated(program: impl AsRef<OsStr>) -> Command {
+    const SETTINGS: [&str; 5] = ["CONSIGN_", "OTEL_", "DATABASE_URL", "AMQP_URL", "NOTIFY_SOCKET"];
+    let is_setting = |name: &str| {
+        SETTINGS.iter().any(|prefix| name.starts_with(prefix)) && !name.starts_with("CONSIGN_TEST_")
+    };
+    let mut command = Command::new(program);
+    for (name, _) in std::env::vars_os().filter(|(name, _)| name.to_str().is_some_and(is_setting)) {
+        command.env_remove(name);
+    }
+    command
+}
 
 /// Runs a command and returns its standard output. If the command fails, the error contains its standard error.
 pub fn output(command: &mut Command) -> io::Result<String> {

@@ -5,7 +5,7 @@
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -91,11 +91,22 @@ impl Faults {
 struct Counts {
     connections: AtomicU64,
     refused: AtomicU64,
+    round_trips: AtomicU64,
+    /// Whether the latest bytes came from a client.
+    awaits_response: AtomicBool,
     to_server: AtomicU64,
     to_client: AtomicU64,
 }
 
 impl Counts {
+    fn record(&self, direction: Direction, bytes: usize) {
+        self.bytes(direction).fetch_add(bytes as u64, Ordering::SeqCst);
+        let is_request = direction == Direction::ToServer;
+        if self.awaits_response.swap(is_request, Ordering::SeqCst) && !is_request {
+            self.round_trips.fetch_add(1, Ordering::SeqCst);
+        }
+    }
+
     fn bytes(&self, direction: Direction) -> &AtomicU64 {
         match direction {
             Direction::ToServer => &self.to_server,
@@ -180,6 +191,11 @@ impl Proxy {
     /// Number of connections that were refused.
     pub fn refused(&self) -> u64 {
         self.counts.refused.load(Ordering::SeqCst)
+    }
+
+    /// Number of times that the server has responded to a client. It is exact only with one connection.
+    pub fn round_trips(&self) -> u64 {
+        self.counts.round_trips.load(Ordering::SeqCst)
     }
 
     /// Number of bytes read in `direction`, including swallowed bytes.
@@ -305,7 +321,7 @@ impl<'a> Pump<'a> {
                 Ok(0) | Err(_) => break,
                 Ok(count) => count,
             };
-            self.counts.bytes(self.direction).fetch_add(count as u64, Ordering::SeqCst);
+            self.counts.record(self.direction, count);
             let faults = *self.faults.borrow();
             if faults.generation != self.generation {
                 self.generation = faults.generation;

@@ -97,6 +97,12 @@ pub async fn advertising(url: &str, port: u16) -> SocketAddr {
     // Every response encodes an address as the host, directly followed by the port in four bytes.
     let host = split(url).1.split(':').next().unwrap_or_default().as_bytes();
     let [old, new] = [node.port(), port].map(|port| [host, &u32::from(port).to_be_bytes()].concat());
+    rewriting(node, old, new).await
+}
+
+/// Forwards to a server whose responses begin with their length in four bytes, and replaces `old` with `new` in them.
+pub async fn rewriting(node: SocketAddr, old: Vec<u8>, new: Vec<u8>) -> SocketAddr {
+    assert_eq!(old.len(), new.len(), "the length of a response must not change");
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.expect("no free port");
     let local = listener.local_addr().expect("a listener has an address");
     tokio::spawn(async move {

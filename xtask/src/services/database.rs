@@ -135,8 +135,6 @@ fn mysql_service(command: &mut Command, site: &Site, service: Service) {
     // Use relative paths, because the full path of a deep checkout may not fit into a socket address.
     command.args(["--socket=mysqld.sock", "--pid-file=mysqld.pid"]);
     command.args(["--innodb-buffer-pool-size=512M", "--max-connections=500"]);
-    // A test can stall during a handshake for longer than the default of ten seconds.
-    command.arg("--connect-timeout=60");
     if site.flushes {
         command.arg("--innodb-flush-log-at-trx-commit=1");
     } else {

@@ -18,13 +18,10 @@ pub fn configure(site: &Site, service: Service) -> Result<()> {
     for folder in ["logs", "mnesia", "gen"] {
         fs::create_dir_all(data.join(folder))?;
     }
-    // A handshake on a busy machine can outlast the default limits of five and ten seconds.
     let mut configuration = String::from(
         "loopback_users = none\n\
          vm_memory_high_watermark.absolute = 1GiB\n\
          disk_free_limit.absolute = 50MB\n\
-         ssl_handshake_timeout = 60000\n\
-         handshake_timeout = 60000\n\
          log.file.level = info\n\
          log.console = false\n",
     );

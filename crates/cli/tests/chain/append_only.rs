@@ -4,7 +4,7 @@ use consign_testkit::waiting::poll;
 use serde_json::{Value, json};
 
 use crate::harness::child::drain;
-use crate::harness::command::{run_command, run_json, set_up};
+use crate::harness::command::{in_parallel, run_command, run_json, set_up};
 use crate::harness::{Broker, Child, Database, Deployment, WAIT_LIMIT, random_name};
 use crate::web::Client;
 
@@ -158,7 +158,7 @@ async fn producers_that_delete_are_reported_and_rollbacks_are_not(database: Data
 #[ignore = "needs MySQL and PostgreSQL"]
 async fn producers_that_delete_are_reported() {
     let on = producers_that_delete_are_reported_and_rollbacks_are_not;
-    tokio::join!(on(Database::MySql), on(Database::Postgres));
+    in_parallel!(on(Database::MySql), on(Database::Postgres));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -195,7 +195,7 @@ async fn the_copy_trigger_keeps_the_events_of_producers_that_delete_in_order() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs MySQL"]
+#[ignore = "needs MySQL (--full)"]
 async fn missing_rights_and_a_narrow_retry_table_are_reported_until_they_are_fixed() {
     let deployment = deploy(Database::MySql, "").await;
     let config = &deployment.config;

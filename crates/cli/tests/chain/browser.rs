@@ -15,7 +15,7 @@ const TOKEN: &str = "the-token-of-mei";
 
 /// All steps share one browser, because starting it takes longer than the steps.
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs Chromium"]
+#[ignore = "needs Chromium (--full)"]
 async fn dashboard_works_by_keyboard_on_a_phone_and_without_javascript_and_escapes_html() {
     let deployment = Deployment::on_sqlite_and_embedded().await;
     deployment.copy_config("mei.token", |_| TOKEN.into());

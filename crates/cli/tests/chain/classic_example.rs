@@ -2,8 +2,9 @@
 
 use std::collections::BTreeMap;
 use std::path::Path;
-use std::process::{Command, Output};
+use std::process::Output;
 
+use consign_testkit::process::isolated;
 use sqlx::AssertSqlSafe;
 
 use crate::harness::{Broker, Child, Database, Deployment, WAIT_LIMIT};
@@ -34,11 +35,11 @@ fn copy_example(orders: &Deployment, points: &Deployment) {
 
 fn shell(folder: &Path, command: &str) -> Output {
     let script = format!("consign() {{ '{}' \"$@\"; }}; {command}", env!("CARGO_BIN_EXE_consign"));
-    Command::new("sh").args(["-ec", &script]).current_dir(folder).output().unwrap()
+    isolated("sh").args(["-ec", &script]).current_dir(folder).output().unwrap()
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs MySQL and RabbitMQ"]
+#[ignore = "needs MySQL and RabbitMQ (--full)"]
 async fn each_order_awards_its_points_once() {
     let orders = Deployment::new(Database::MySql, Broker::RabbitMq4).await;
     let points = Deployment::new(Database::MySql, Broker::Embedded).await;

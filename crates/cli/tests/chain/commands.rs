@@ -40,7 +40,7 @@ fn findings(document: &Value, code: &str) -> Vec<Value> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs MySQL and RabbitMQ"]
+#[ignore = "needs MySQL and RabbitMQ (--full)"]
 async fn config_errors_are_reported_with_line_key_value_and_fix() {
     const SPANS: &str = "lease_seconds = 60\npublish_deadline_seconds = 40";
     const SHORT_LEASE: &str = "lease_seconds = 6\npublish_deadline_seconds = 5";
@@ -193,7 +193,7 @@ pub fn statements_of(readme: &str) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs MySQL and RabbitMQ"]
+#[ignore = "needs MySQL and RabbitMQ (--full)"]
 async fn the_readme_sql_works_on_unmigrated_tables() {
     // Only the minimal tables exist, because no migration has run.
     let deployment = Deployment::unmigrated().await;
@@ -287,7 +287,7 @@ async fn status_counts_what_is_in_the_tables() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs MySQL and RabbitMQ"]
+#[ignore = "needs MySQL and RabbitMQ (--full)"]
 async fn usage_errors_exit_with_2_and_help_with_0() {
     for wrong in [&["publish"] as &[&str], &["status", "--jsno"], &["topology"], &["demo", "--events", "1"]] {
         run_without_config(wrong).assert_rejected(2, &["error"]);

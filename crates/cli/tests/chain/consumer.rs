@@ -392,7 +392,7 @@ async fn each_consumer_has_its_own_markers_and_outcomes() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs MySQL, MariaDB and RabbitMQ"]
+#[ignore = "needs MySQL, MariaDB and RabbitMQ (--full)"]
 async fn the_points_example_runs_on_mariadb() {
     let mariadb = Deployment::new(Database::MariaDb, Broker::RabbitMq).await;
     let store = mariadb.store_url().replacen("mysql://", "mariadb://", 1);

@@ -92,9 +92,7 @@ async fn deliveries_wait_for_a_missing_column() {
     send_all_orders(&deployment, &rabbitmq, "orderId").await;
 
     let consumers = run_failing_consumers(&deployment).await;
-    let opened = |consumer: &Child| consumer.log().contains("circuit opened because messages");
-    let logged = async || consumers.iter().any(opened);
-    deployment.eventually(WAIT_LIMIT, "a consumer logs its open circuit", logged).await;
+    consumers[1].until_logged(WAIT_LIMIT, "circuit opened because messages").await;
     let held = held_deliveries(&deployment);
     let doctor = run_command(&["doctor"], &deployment.config);
     deployment.run("ALTER TABLE sms_message ADD COLUMN sender VARCHAR(16) NULL").await;

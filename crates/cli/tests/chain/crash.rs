@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use crate::harness::audit::{AuditedMessage, count_duplicates, group_by_event};
 use crate::harness::child::{DEBUG_LOG, drain};
+use crate::harness::command::in_parallel;
 use crate::harness::{Child, Deployment, WAIT_LIMIT};
 use crate::operations::on_both;
 
@@ -49,7 +50,7 @@ async fn relay_crash_before_publishing_causes_no_loss_or_duplicate() {
         assert_eq!(deployment.read_audit_queue().await, [], "{point}");
         assert_eq!(count_duplicates(&recover(&deployment).await), 0, "{point}");
     };
-    tokio::join!(crash_at("claim.after_commit"), crash_at("publish.before_first_byte"));
+    in_parallel!(crash_at("claim.after_commit"), crash_at("publish.before_first_byte"));
 }
 
 /// rabbitmq/rabbitmq-server#1399. The relay crashes after a confirm, or after it has collected the results and
@@ -68,7 +69,7 @@ async fn relay_crash_before_settling_republishes_the_same_events() {
             assert!(copies[id].len() > 1, "{point}: {id} was never settled and is sent again");
         }
     };
-    tokio::join!(crash_at("publish.after_outcome"), crash_at("settle.before_update"));
+    in_parallel!(crash_at("publish.after_outcome"), crash_at("settle.before_update"));
 }
 
 /// A committed result is final, even if the relay never saw the commit return.

@@ -2,7 +2,7 @@
 //! `crates/consign/tests/it` has the same rules for Rust handlers.
 
 use crate::harness::command::{
-    doctor_finding, run_command, run_json, set_up, until_no_problem, until_problem,
+    doctor_finding, in_parallel, run_command, run_json, set_up, until_no_problem, until_problem,
 };
 use crate::harness::config::base_config;
 use crate::harness::{Broker, Child, Deployment, WAIT_LIMIT, assert_contains};
@@ -169,7 +169,7 @@ async fn a_reused_id_is_a_conflict_for_sql_and_push(queue: Queue) {
     let handler = Handler::start().await;
     let push = format!("push_to = '{}'", handler.url);
 
-    let (sql, _push) = tokio::join!(
+    let [sql, _push] = in_parallel!(
         a_reused_id_is_a_conflict(&queue, SQL_CONSUMER),
         a_reused_id_is_a_conflict(&queue, &push)
     );

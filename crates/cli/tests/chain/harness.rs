@@ -8,7 +8,11 @@
 //!
 //! The servers are shared, so a test may only break its own proxies and processes.
 
-#![allow(dead_code, reason = "two test binaries include this module, and each uses only part of it")]
+#![allow(
+    dead_code,
+    unused_macros,
+    reason = "two test binaries include this module, and each uses only part of it"
+)]
 
 #[path = "harness/audit.rs"]
 pub mod audit;

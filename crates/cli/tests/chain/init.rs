@@ -57,7 +57,7 @@ async fn check(name: &str, case: &toml::Value, sql: &Sql, database: &str, folder
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs MySQL, MariaDB, PostgreSQL and RabbitMQ"]
+#[ignore = "needs MySQL, MariaDB, PostgreSQL and RabbitMQ (--full)"]
 async fn each_case_gets_a_working_config_or_an_error_that_says_what_to_do() {
     for (name, case) in &include_str!("init.toml").parse::<toml::Table>().unwrap() {
         let folder = tempfile::tempdir().unwrap();
@@ -108,7 +108,7 @@ async fn the_first_event_of_a_new_outbox_reaches_a_queue_and_doctor_has_no_warni
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs RabbitMQ and the script program"]
+#[ignore = "needs RabbitMQ and the script program (--full)"]
 async fn on_a_terminal_init_asks_again_for_a_server_that_fails_and_proposes_order() {
     let folder = tempfile::tempdir().unwrap();
     let answers = "mysql://app@127.0.0.1:$CLOSED/shop\nsqlite:shop.db\nperhaps\n\namqp://127.0.0.1:$CLOSED\n\n\
@@ -128,7 +128,7 @@ async fn on_a_terminal_init_asks_again_for_a_server_that_fails_and_proposes_orde
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs PostgreSQL, RabbitMQ and the script program"]
+#[ignore = "needs PostgreSQL, RabbitMQ and the script program (--full)"]
 async fn enter_writes_the_config_of_the_yes_flag_and_holding_back_selects_ordered_mode() {
     let database = postgres::TestDatabase::new().await;
     let init = |answers: &str, flags: &str| {

@@ -185,7 +185,7 @@ async fn a_consumer_that_is_killed_in_a_transaction_applies_each_record_once() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs PostgreSQL and Kafka"]
+#[ignore = "needs PostgreSQL and Kafka (--full)"]
 async fn init_writes_a_config_that_works_on_a_single_node() {
     let deployment = Deployment::kafka_example(&[]).await;
     let url = environment("CONSIGN_TEST_KAFKA_URL");

@@ -3,14 +3,13 @@
 //!
 //! One RabbitMQ version is enough, because the broker tests cover the differences between versions.
 
-use std::process::Command;
-
+use consign_testkit::process::isolated;
 use serde_json::Value;
 
 use crate::harness::{Broker, environment};
 
 fn lab(flag: &str, variable: &str, only: &[&str]) -> (Vec<Value>, bool) {
-    let output = Command::new(env!("CARGO_BIN_EXE_consign"))
+    let output = isolated(env!("CARGO_BIN_EXE_consign"))
         .args(["lab", "--json", "--only", "rabbitmq"])
         .args(only.iter().flat_map(|only| ["--only", only]))
         .args([flag, &environment(variable), "--rabbitmq", &Broker::RabbitMq4.url()])
@@ -39,7 +38,7 @@ fn every_scenario_fails_without_consign_and_passes_with_it() {
 }
 
 #[test]
-#[ignore = "needs PostgreSQL, RabbitMQ and Redis"]
+#[ignore = "needs PostgreSQL, RabbitMQ and Redis (--full)"]
 fn scenarios_run_on_postgres() {
     let only = ["commit-then-send", "lost-ack-without-marker", "purge-before-horizon"];
 

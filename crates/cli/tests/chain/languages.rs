@@ -73,7 +73,7 @@ fn ask(toolchain: &str, url: &str, requests: &str) -> String {
 
 /// `cargo xtask test` lists the installed toolchains in `CONSIGN_TEST_LANGUAGES`.
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs MySQL, RabbitMQ and the toolchains of the examples"]
+#[ignore = "needs MySQL, RabbitMQ and the toolchains of the examples (--full)"]
 async fn each_language_runs_a_request_once_and_replays_what_the_others_answered() {
     let deployment = Deployment::unmigrated().await;
     let config = deployment.folder.path().join("api.toml");

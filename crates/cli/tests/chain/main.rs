@@ -4,7 +4,7 @@
 //!   `many_relays`, `shards`, `tenants`, `shards_bench`, `deployment`, `reloading`
 //! - Consumer: `consumer`, `consumer_options`, `shared_queue`, `statement_checks`
 //! - Faults: `crash`, `consumer_kills`, `lost_confirms`, `recovery`, `row_locks`, `constraints`, `clock`,
-//!   `signals`
+//!   `signals`, `slow_servers`
 //! - Systemic failures: `route_circuit`, `consumer_circuit`
 //! - Existing systems and data: `init`, `source_rows`, `pollers`, `preview`, `interop`, `upgrade`, `migrate`, `languages`,
 //!   `old_servers`
@@ -67,6 +67,7 @@ mod shards;
 mod shards_bench;
 mod shared_queue;
 mod signals;
+mod slow_servers;
 mod source_relays;
 mod source_rows;
 mod source_sequence;

@@ -4,7 +4,9 @@
 //! after `$ ` is repeated until it prints the lines below it, in which `...` stands for any text.
 
 use std::path::Path;
-use std::process::{Command, Output};
+use std::process::Output;
+
+use consign_testkit::process::isolated;
 
 use crate::harness::command::run_command;
 use crate::harness::config::catch_all_config;
@@ -36,7 +38,7 @@ async fn follow(page: &str, deployment: &Deployment, environment: &[(&str, &str)
     let programs = Path::new(env!("CARGO_BIN_EXE_consign")).parent().unwrap();
     let path = format!("{}:{}", programs.display(), std::env::var("PATH").unwrap());
     let shell = |script: &str| -> Output {
-        let mut shell = Command::new("sh");
+        let mut shell = isolated("sh");
         shell.args(["-ec", script]).current_dir(folder).env("PATH", &path).envs(environment.iter().copied());
         shell.output().unwrap()
     };
@@ -74,7 +76,7 @@ async fn follow(page: &str, deployment: &Deployment, environment: &[(&str, &str)
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs MySQL and RabbitMQ"]
+#[ignore = "needs MySQL and RabbitMQ (--full)"]
 async fn the_tutorial_prints_what_it_shows() {
     let deployment = Deployment::unmigrated().await;
 
@@ -84,7 +86,7 @@ async fn the_tutorial_prints_what_it_shows() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs RabbitMQ and the sqlite3 program"]
+#[ignore = "needs RabbitMQ and the sqlite3 program (--full)"]
 async fn the_guide_on_replacing_a_poller_prints_what_it_shows() {
     // `examples/frameworks` tests the recipes.
     let (steps, _) = POLLER_GUIDE.split_once("\n## Recipes\n").unwrap();
@@ -122,7 +124,7 @@ async fn the_readme_publishes_an_event_from_an_empty_database() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs PostgreSQL and RabbitMQ"]
+#[ignore = "needs PostgreSQL and RabbitMQ (--full)"]
 async fn doctor_has_no_warning_for_the_first_config_of_a_guide() {
     for (guide, page) in [
         ("rabbitmq", include_str!("../../../../docs/guides/rabbitmq.md")),

@@ -176,7 +176,7 @@ async fn a_consumer_without_its_broker_or_queue_is_not_ready() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs MySQL and RabbitMQ"]
+#[ignore = "needs MySQL and RabbitMQ (--full)"]
 async fn the_health_command_reports_the_state_of_a_running_process() {
     let deployment = Deployment::migrated().await;
     let config = deployment.prepare(deployment.config_builder().raw(LISTEN));
@@ -203,7 +203,7 @@ async fn the_health_command_reports_the_state_of_a_running_process() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs MySQL and RabbitMQ"]
+#[ignore = "needs MySQL and RabbitMQ (--full)"]
 async fn systemd_is_notified_of_startup_reloads_and_shutdown() {
     let deployment = Deployment::prepared().await;
     let path = deployment.folder.path().join("notify.sock");
@@ -260,7 +260,7 @@ async fn systemd_is_notified_at_an_abstract_socket() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs MySQL and RabbitMQ"]
+#[ignore = "needs MySQL and RabbitMQ (--full)"]
 async fn an_address_in_use_is_reported_with_a_fix() {
     let deployment = Deployment::migrated().await;
     let config = deployment.prepare(deployment.config_builder().raw(LISTEN));

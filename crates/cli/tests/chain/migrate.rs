@@ -24,7 +24,7 @@ async fn a_rebuild_is_announced_and_a_script_continues_unless_it_asks_for_an_onl
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs MySQL and RabbitMQ"]
+#[ignore = "needs MySQL and RabbitMQ (--full)"]
 async fn a_row_size_error_is_not_reported_as_a_missing_setup() {
     let deployment = Deployment::unmigrated().await;
     deployment.run("ALTER TABLE outbox_event MODIFY payload VARCHAR(15500) CHARSET utf8mb4").await;
@@ -38,7 +38,7 @@ async fn a_row_size_error_is_not_reported_as_a_missing_setup() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs MySQL and RabbitMQ"]
+#[ignore = "needs MySQL and RabbitMQ (--full)"]
 async fn a_printed_statement_has_its_header_and_can_be_prepared() {
     let deployment = Deployment::unmigrated().await;
     let config =

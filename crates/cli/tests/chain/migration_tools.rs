@@ -1,6 +1,6 @@
 //! `consign migrate --print --dialect`, and the recipes of `docs/guides/migrations.md`.
 
-use std::process::Command;
+use consign_testkit::process::isolated;
 
 use crate::harness::command::{run_command, run_without_config};
 use crate::harness::{Broker, Database, Deployment};
@@ -167,7 +167,7 @@ async fn after_each_recipe_neither_the_tool_nor_consign_wants_a_change() {
         ("flyway", Database::Postgres, SCHEMA),
     ] {
         let deployment = Deployment::new(database, Broker::Embedded).await;
-        let mut recipe = Command::new(format!("{EXAMPLES}/run"));
+        let mut recipe = isolated(format!("{EXAMPLES}/run"));
         recipe
             .arg(tool)
             .env("CONSIGN", env!("CARGO_BIN_EXE_consign"))

@@ -61,14 +61,14 @@ async fn assert_only_failures_name_the_version(
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs PostgreSQL"]
+#[ignore = "needs PostgreSQL (--full)"]
 async fn a_failure_on_an_old_postgres_names_its_version_and_the_minimum() {
     let expected = ["error: the database server is PostgreSQL 13,", "PostgreSQL 14 and later"];
     assert_only_failures_name_the_version(Database::Postgres, "SHOW server_version", "13", &expected).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs MySQL"]
+#[ignore = "needs MySQL (--full)"]
 async fn a_failure_on_an_old_mysql_names_its_version_and_the_minimum() {
     let expected = ["error: the database server is MySQL 5.7.", "MySQL 8.0.17 and later"];
     assert_only_failures_name_the_version(Database::MySql, "SELECT VERSION()", "5.7.2", &expected).await;

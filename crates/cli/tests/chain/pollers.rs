@@ -143,7 +143,7 @@ async fn on_rabbitmq() -> Deployment {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs RabbitMQ"]
+#[ignore = "needs RabbitMQ (--full)"]
 async fn init_accepts_only_a_destination_that_exists_and_that_the_rows_do_not_contradict() {
     let deployment = on_rabbitmq().await;
     let init = |flags| init(&deployment, &deployment.broker.url(), flags);
@@ -181,7 +181,7 @@ async fn init_accepts_only_a_destination_that_exists_and_that_the_rows_do_not_co
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs RabbitMQ"]
+#[ignore = "needs RabbitMQ (--full)"]
 async fn the_rows_of_another_job_need_no_destination_and_are_not_previewed() {
     let deployment = on_rabbitmq().await;
     let name = &deployment.name;
@@ -205,7 +205,7 @@ async fn the_rows_of_another_job_need_no_destination_and_are_not_previewed() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs RabbitMQ"]
+#[ignore = "needs RabbitMQ (--full)"]
 async fn doctor_reports_a_route_to_a_missing_queue_until_its_key_is_corrected() {
     let deployment = on_rabbitmq().await;
     let config = &deployment.config;
@@ -223,7 +223,7 @@ async fn doctor_reports_a_route_to_a_missing_queue_until_its_key_is_corrected() 
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs RabbitMQ"]
+#[ignore = "needs RabbitMQ (--full)"]
 async fn a_table_that_gets_consigns_columns_needs_its_destination_too() {
     let deployment = on_rabbitmq().await;
     deployment.run("ALTER TABLE outbox ADD status TEXT DEFAULT 'NEW'; UPDATE outbox SET status = 'SENT' WHERE id = 'a'").await;
@@ -261,7 +261,7 @@ async fn only_the_types_of_an_optional_route_are_sent_without_a_subscriber() {
 
 #[cfg(feature = "kafka")]
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs Kafka"]
+#[ignore = "needs Kafka (--full)"]
 async fn compare_reads_the_pollers_records_from_the_topic_and_not_consigns_own() {
     let deployment = Deployment::on_sqlite(Broker::Kafka);
     deployment.run(TABLE).await;
@@ -281,7 +281,7 @@ async fn compare_reads_the_pollers_records_from_the_topic_and_not_consigns_own()
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs RocketMQ"]
+#[ignore = "needs RocketMQ (--full)"]
 async fn an_existing_rocketmq_topic_is_used_as_it_is() {
     let deployment = Deployment::on_sqlite(Broker::RocketMq);
     deployment.run(TABLE).await;

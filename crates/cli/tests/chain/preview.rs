@@ -121,7 +121,7 @@ async fn the_suggested_settings_remove_the_differences_on_sqlite() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs MySQL and PostgreSQL"]
+#[ignore = "needs MySQL and PostgreSQL (--full)"]
 async fn the_suggested_settings_remove_the_differences_on_servers() {
     for (database, payload_type) in [
         (Database::MySql, "JSON"),
@@ -199,7 +199,7 @@ async fn an_ordinary_outbox_is_previewed_on_sqlite() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs MySQL and PostgreSQL"]
+#[ignore = "needs MySQL and PostgreSQL (--full)"]
 async fn an_ordinary_outbox_is_previewed_on_servers() {
     consigns_own_table_is_previewed_before_and_after_its_creation(Database::MySql).await;
     consigns_own_table_is_previewed_before_and_after_its_creation(Database::Postgres).await;

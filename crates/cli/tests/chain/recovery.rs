@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use consign_conformance::proxy::{Cut, Direction, Flow};
+use consign_testkit::waiting::poll;
 use sqlx::{AssertSqlSafe, MySql, Transaction};
 
 use crate::harness::audit::{count_duplicates, group_by_event};
@@ -243,10 +244,23 @@ async fn consumer_that_drains_commits_and_acknowledges_what_it_has_begun() {
     deployment.assert_sent_and_applied_once(ORDERS).await;
 }
 
-/// When its channel closes, a quorum queue can lose acks that follow a burst of requeues.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RabbitMQ"]
 async fn consumers_that_drain_under_load_cause_no_duplicates() {
+    assert_eq!(count_duplicates_of_drains("classic").await, 0);
+}
+
+/// When a channel closes, RabbitMQ discards the acks that it has buffered for a busy quorum queue, so duplicates are
+/// possible. `docs/guides/rabbitmq.md` states this limit.
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
+async fn consumers_that_drain_under_load_lose_nothing_in_a_quorum_queue() {
+    count_duplicates_of_drains("quorum").await;
+}
+
+/// Stops several busy consumers, and asserts that every order is applied once. Returns the number of applied messages
+/// that were seen again, in the queue or by a consumer.
+async fn count_duplicates_of_drains(queue_type: &str) -> i64 {
     const ORDERS: u32 = 1_000;
     const DRAINS: u32 = 5;
     /// Maximum number of orders that each consumer can apply, however late its signal arrives.
@@ -254,13 +268,16 @@ async fn consumers_that_drain_under_load_cause_no_duplicates() {
     let deployment = Deployment::migrated().await;
     // Use small batches, so that some deliveries have not been started when the drain begins.
     let config = deployment.config_builder().set("consumer.0.batch", "4").set("consumer.1.batch", "4");
-    let config = deployment.prepare(config);
+    let queue_type = format!("'{queue_type}'");
+    let config = config.set("destination.main.queue.0.type", &queue_type);
+    let config = deployment.prepare(config.set("destination.main.queue.1.type", &queue_type));
     deployment.insert_paid_events(ORDERS).await;
     let _relay = Child::start("relay", &config, &[]);
     deployment.until_sent(DEADLINE, ORDERS).await;
     let rabbitmq = RabbitMqClient::open(Broker::RabbitMq).await;
     let queue = format!("{}-points", deployment.name);
 
+    let mut duplicates = 0;
     for drain in 1..=DRAINS {
         let before = markers(&deployment).await;
         let rest = hold_markers(&deployment, drain * SHARE + 1..=ORDERS).await;
@@ -272,12 +289,18 @@ async fn consumers_that_drain_under_load_cause_no_duplicates() {
         rest.rollback().await.unwrap();
         assert!(consumer.wait(DEADLINE).await.success(), "{}", consumer.log());
 
-        let done = markers(&deployment).await;
-        let whole = async || done + i64::from(rabbitmq.count_ready(&queue).await) == i64::from(ORDERS);
-        deployment
-            .eventually(DEADLINE, &format!("drain {drain} has requeued the unprocessed deliveries"), whole)
-            .await;
-        assert!(!consumer.log().contains("processed=Duplicate"), "{}", consumer.log());
+        let unapplied = i64::from(ORDERS) - markers(&deployment).await;
+        let mut queued = 0;
+        let requeued = poll(DEADLINE, Duration::from_millis(400), async || {
+            queued = i64::from(rabbitmq.count_ready(&queue).await);
+            (queued >= unapplied).then_some(())
+        });
+        assert!(
+            requeued.await.is_some(),
+            "after drain {drain}, {queued} of {unapplied} unapplied orders are queued"
+        );
+        duplicates += queued - unapplied;
+        duplicates += i64::try_from(consumer.log().matches("processed=Duplicate").count()).unwrap();
     }
     assert!(
         markers(&deployment).await < i64::from(ORDERS),
@@ -286,6 +309,7 @@ async fn consumers_that_drain_under_load_cause_no_duplicates() {
     let _last = Child::start("consume", &config, &[]);
     deployment.until_sent_and_consumed(DEADLINE, ORDERS).await;
     deployment.assert_sent_and_applied_once(ORDERS).await;
+    duplicates
 }
 
 /// The deployment's config with a second broker, which gets `OrderCreated`.

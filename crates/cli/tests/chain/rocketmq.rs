@@ -114,7 +114,7 @@ async fn a_consumer_crash_between_commit_and_ack_applies_each_effect_once() {
 
 /// One process runs the relay, the consumers and the transaction checker.
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs MySQL and RocketMQ"]
+#[ignore = "needs MySQL and RocketMQ (--full)"]
 async fn one_process_runs_the_whole_chain_over_rocketmq() {
     const ORDERS: u32 = 30;
     let deployment = Deployment::prepared_on_rocketmq().await;
@@ -132,7 +132,7 @@ async fn one_process_runs_the_whole_chain_over_rocketmq() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs MySQL and RocketMQ"]
+#[ignore = "needs MySQL and RocketMQ (--full)"]
 async fn the_topology_is_checked_and_created() {
     let deployment = Deployment::rocketmq_example(|_| {}).await;
 
@@ -161,7 +161,7 @@ async fn the_topology_is_checked_and_created() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs MySQL and RocketMQ"]
+#[ignore = "needs MySQL and RocketMQ (--full)"]
 async fn topology_commands_report_a_missing_name_server() {
     let deployment = Deployment::rocketmq_example(|table| {
         section_mut(section_mut(table, "destination"), "points").remove("name_servers");

@@ -31,7 +31,7 @@ fn stuck(config: &std::path::Path) -> Vec<Value> {
     status["stuck"].as_array().expect("a list").clone()
 }
 
-/// Two relays run, and one of them is killed and restarted.
+/// Two relays run, and the one that opens the circuit is killed and restarted.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RabbitMQ"]
 async fn events_wait_for_a_missing_binding_and_none_goes_dead() {
@@ -40,14 +40,13 @@ async fn events_wait_for_a_missing_binding_and_none_goes_dead() {
     let config = unbound(&deployment);
     deployment.insert_paid_events(EVENTS).await;
     let short = [("CONSIGN__RELAY__LEASE_SECONDS", "10"), ("CONSIGN__RELAY__PUBLISH_DEADLINE_SECONDS", "5")];
-    let mut doomed = Child::start("relay", &config, &short);
-    let other = Child::start("relay", &config, &[]);
+    let mut relays = [Child::start("relay", &config, &short), Child::start("relay", &config, &short)];
     // Either relay may open the circuit. The second logs it only after a probe, which it may never get to send.
     let opened = |relay: &Child| relay.log().contains("events of many aggregates are failing");
-    let logged = async || opened(&doomed) || opened(&other);
+    let logged = async || relays.iter().any(opened);
     deployment.eventually(WAIT_LIMIT, "a relay logs the open circuit", logged).await;
 
-    doomed.kill();
+    relays.iter_mut().find(|relay| opened(relay)).unwrap().kill();
     let _again = Child::start("relay", &config, &[]);
     let age = "SELECT TIMESTAMPDIFF(SECOND, MIN(began_at), UTC_TIMESTAMP(6)) FROM consign_trouble";
     deployment.until_at_least(WAIT_LIMIT, age, LASTS).await;

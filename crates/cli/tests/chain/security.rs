@@ -90,7 +90,7 @@ async fn a_world_readable_password_is_reported_until_the_file_mode_is_fixed() {
 
 /// Without a limit in bytes, the consumer would hold up to 200 unacknowledged deliveries of any size.
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs MySQL and RabbitMQ"]
+#[ignore = "needs MySQL and RabbitMQ (--full)"]
 async fn a_backlog_of_long_messages_fits_into_the_memory() {
     const MESSAGES: u32 = 75;
     const MIB: usize = 1 << 20;

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use crate::harness::child::drain;
-use crate::harness::command::{doctor_finding, set_up, until_no_problem, until_problem};
+use crate::harness::command::{doctor_finding, in_parallel, set_up, until_no_problem, until_problem};
 use crate::harness::config::base_config;
 use crate::harness::rabbitmq::RabbitMqClient;
 use crate::harness::{Broker, Child, Database, Deployment, WAIT_LIMIT, assert_contains};
@@ -68,9 +68,9 @@ async fn check_relays(database: Database, spelling: &str, retry_table: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs PostgreSQL"]
+#[ignore = "needs PostgreSQL (--full)"]
 async fn relays_with_different_pending_settings_are_reported_until_they_agree() {
-    tokio::join!(
+    in_parallel!(
         check_relays(Database::Postgres, "public.outbox", "other_retry"),
         check_relays(Database::Sqlite, "OUTBOX", "retry"),
     );
@@ -172,7 +172,7 @@ async fn a_backlog_for_a_full_queue_does_not_hold_up_another_queue() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs PostgreSQL and RabbitMQ"]
+#[ignore = "needs PostgreSQL and RabbitMQ (--full)"]
 async fn a_relay_that_cannot_reach_its_broker_is_reported_until_it_can() {
     let deployment = deploy(Database::Postgres).await.with_broker(Broker::RabbitMq);
     let (proxy, url) = deployment.start_broker_proxy().await;

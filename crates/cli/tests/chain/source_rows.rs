@@ -105,7 +105,7 @@ async fn each_contradiction_is_reported_until_it_is_answered_on_sqlite() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs PostgreSQL"]
+#[ignore = "needs PostgreSQL (--full)"]
 async fn each_contradiction_is_reported_until_it_is_answered_on_postgres() {
     check_cases(Database::Postgres).await;
 }
@@ -173,7 +173,7 @@ async fn migrate_questions_the_name_of_a_source_table_only_if_it_is_missing() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs PostgreSQL"]
+#[ignore = "needs PostgreSQL (--full)"]
 async fn an_unreadable_column_is_reported_until_it_is_accepted() {
     let deployment = Deployment::new(Database::Postgres, Broker::Embedded).await;
     let role = &deployment.name;
@@ -197,7 +197,7 @@ async fn an_unreadable_column_is_reported_until_it_is_accepted() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs PostgreSQL"]
+#[ignore = "needs PostgreSQL (--full)"]
 async fn times_in_the_zone_of_the_database_are_no_question() {
     let deployment = Deployment::new(Database::Postgres, Broker::Embedded).await;
     let zone = format!("ALTER DATABASE {} SET timezone = 'Asia/Tokyo'", deployment.name);

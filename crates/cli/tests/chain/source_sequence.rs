@@ -67,7 +67,7 @@ async fn a_table_without_a_sequence_has_no_order_and_no_warning() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs RabbitMQ"]
+#[ignore = "needs RabbitMQ (--full)"]
 async fn init_says_which_order_the_default_mode_keeps() {
     for (columns, notes) in [
         (
@@ -139,14 +139,14 @@ async fn a_time_as_the_sequence_is_reported_on_sqlite() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs MySQL and PostgreSQL"]
+#[ignore = "needs MySQL and PostgreSQL (--full)"]
 async fn a_time_as_the_sequence_is_reported_on_servers() {
     a_time_is_reported_until_the_suggested_column_is_mapped(Database::MySql).await;
     a_time_is_reported_until_the_suggested_column_is_mapped(Database::Postgres).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs PostgreSQL"]
+#[ignore = "needs PostgreSQL (--full)"]
 async fn a_cached_sequence_is_reported_even_if_the_column_does_not_own_it() {
     let deployment = Deployment::new(Database::Postgres, Broker::Embedded).await;
     deployment.run(r#"CREATE SEQUENCE "Shared Ids" CACHE 20"#).await;
@@ -160,7 +160,7 @@ async fn a_cached_sequence_is_reported_even_if_the_column_does_not_own_it() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs MySQL"]
+#[ignore = "needs MySQL (--full)"]
 async fn ids_that_start_again_after_a_truncate_are_reported() {
     let deployment = Deployment::new(Database::MySql, Broker::Embedded).await;
     let config = &deployment.config;

@@ -62,7 +62,7 @@ async fn a_table_that_loses_or_hides_a_consumers_rows_is_reported() {
 
 /// `mosamlife/wpmgr#96`.
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs PostgreSQL"]
+#[ignore = "needs PostgreSQL (--full)"]
 async fn a_policy_that_needs_a_setting_is_reported_for_a_statement_and_for_a_running_relay() {
     let secure = |table: &str| {
         format!(
@@ -84,7 +84,7 @@ async fn a_policy_that_needs_a_setting_is_reported_for_a_statement_and_for_a_run
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs PostgreSQL"]
+#[ignore = "needs PostgreSQL (--full)"]
 async fn a_missing_privilege_of_a_statement_is_reported() {
     let deployment = consumer_of("REVOKE UPDATE ON points_account FROM {name}", AWARD).await;
 
@@ -95,7 +95,7 @@ async fn a_missing_privilege_of_a_statement_is_reported() {
 
 /// `18F/piipan#1107`.
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs PostgreSQL"]
+#[ignore = "needs PostgreSQL (--full)"]
 async fn a_missing_privilege_on_the_sequence_of_a_serial_column_is_reported() {
     let setup = "CREATE TABLE upload (id serial, amount int)";
     let deployment = consumer_of(setup, "INSERT INTO upload (amount) VALUES (:amount)").await;
@@ -119,7 +119,7 @@ async fn a_consumers_table_without_transactions_is_reported() {
 
 /// `telefonicaid/fiware-cygnus#1779`.
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs PostgreSQL"]
+#[ignore = "needs PostgreSQL (--full)"]
 async fn a_json_array_for_an_array_column_is_reported_with_the_expression_that_works() {
     let deployment = consumer_of("CREATE TABLE post (tags text[])", "INSERT INTO post VALUES (:tags)").await;
     let fix = fix(&deployment, "statement-parameter-type");
@@ -134,7 +134,7 @@ async fn a_json_array_for_an_array_column_is_reported_with_the_expression_that_w
 
 /// `kevinrivm/vocero-crm#58`.
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs PostgreSQL"]
+#[ignore = "needs PostgreSQL (--full)"]
 async fn the_time_zone_of_the_database_is_reported_until_it_is_configured() {
     let setup = "ALTER DATABASE {name} SET timezone = 'Asia/Tokyo'; CREATE TABLE sale (day date)";
     let deployment = consumer_of(setup, "INSERT INTO sale VALUES (CAST(:at AS timestamptz)::date)").await;
@@ -149,7 +149,7 @@ async fn the_time_zone_of_the_database_is_reported_until_it_is_configured() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs PostgreSQL"]
+#[ignore = "needs PostgreSQL (--full)"]
 async fn another_order_of_day_and_month_is_reported_until_the_statement_names_its_format() {
     let setup = "ALTER ROLE {name} SET DateStyle = 'SQL, DMY'; CREATE TABLE sale (day date)";
     let deployment = consumer_of(setup, "INSERT INTO sale VALUES (:at)").await;
@@ -161,7 +161,7 @@ async fn another_order_of_day_and_month_is_reported_until_the_statement_names_it
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs PostgreSQL"]
+#[ignore = "needs PostgreSQL (--full)"]
 async fn a_type_whose_operators_are_outside_the_search_path_is_reported() {
     let setup = "CREATE SCHEMA extensions; GRANT USAGE ON SCHEMA extensions TO {name};
         CREATE EXTENSION citext SCHEMA extensions; CREATE TABLE member (email extensions.citext, seen boolean);

@@ -13,7 +13,7 @@ const TRACE: &str = "4bf92f3577b34da6a3ce929d0e0e4736";
 const SPAN: &str = "00f067aa0ba902b7";
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs MySQL and RabbitMQ"]
+#[ignore = "needs MySQL and RabbitMQ (--full)"]
 async fn sampled_events_get_linked_spans_and_every_context_travels_unchanged() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let endpoint = format!("http://{}/otlp/", listener.local_addr().unwrap());

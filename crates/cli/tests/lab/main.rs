@@ -8,6 +8,7 @@ use std::path::Path;
 use std::process::{Command, Output};
 use std::sync::{Mutex, PoisonError};
 
+use consign_testkit::process::isolated;
 use serde_json::Value;
 
 /// The scenarios that run on the embedded backend.
@@ -63,7 +64,7 @@ const SERVERS: [&str; 6] = [
 static WHOLE_RUN: Mutex<()> = Mutex::new(());
 
 fn command(arguments: &[&str]) -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_consign"));
+    let mut command = isolated(env!("CARGO_BIN_EXE_consign"));
     command.arg("lab").args(arguments).env_remove("CONSIGN_CONFIG");
     command
 }

@@ -109,7 +109,7 @@ fn tear_a_record(topic: &str) {
 /// restarted cleanly while the consumers are idle (apache/rocketmq#9170). The relay and the consumers are
 /// never restarted.
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs MySQL and RocketMQ (--full)"]
+#[ignore = "needs MySQL and RocketMQ"]
 async fn rocketmq_that_is_killed_under_load_and_then_restarted_loses_nothing() {
     const WAITING: u32 = 3_000;
     const KILLED: u32 = WAITING + 50;

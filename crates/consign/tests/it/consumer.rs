@@ -162,7 +162,7 @@ async fn a_conflict_stops_the_consumer_when_the_policy_says_so_and_stays_in_the_
 
 #[tokio::test]
 async fn a_handler_that_panics_or_hangs_is_rolled_back_and_other_deliveries_are_applied() {
-    for (bad, limit) in [(PANICS, LONG), (HANGS, Duration::from_millis(300))] {
+    for (bad, limit) in [(PANICS, LONG), (HANGS, Duration::from_secs(12))] {
         let world = World::new().await;
         for order in 0..10 {
             world.publish(&paid(order, if order == 5 { bad } else { 5 })).await;
@@ -170,8 +170,11 @@ async fn a_handler_that_panics_or_hangs_is_rolled_back_and_other_deliveries_are_
 
         let consumer = world.consumer_within(false, limit).await;
         let consumer = world.start(consumer, |settings| settings.attempts_max = 1).await;
-        world.until(DEAD, 1).await;
-        // On a busy machine another message may also time out, and is then parked for a retry.
+        // Each hang moves the clock forward.
+        consign_testkit::waiting::eventually(Duration::from_mins(3), || async {
+            world.number(DEAD).await == 1
+        })
+        .await;
         world.until(AWARDS, 9).await;
         world.until_queued(0).await;
         let end = consumer.drain().await;

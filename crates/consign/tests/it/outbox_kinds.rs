@@ -8,12 +8,11 @@
 //! A test runs one behaviour on one database, for all of its kinds concurrently. An event's id is its key and its
 //! version, such as `a-2`.
 
-/// Expands each behaviour into a test for each of the named databases. MariaDB shares MySQL's driver, so most
-/// behaviours name `mariadb_in_full`.
+/// Expands each behaviour into a test for each of the named databases. MariaDB shares MySQL's driver, so it
+/// repeats them only with `--full`.
 macro_rules! behaviours {
     (@test mysql $($rest:tt)+) => { behaviours!(@define mysql MySql ["needs MySQL"] $($rest)+); };
-    (@test mariadb $($rest:tt)+) => { behaviours!(@define mariadb MariaDb ["needs MariaDB"] $($rest)+); };
-    (@test mariadb_in_full $($rest:tt)+) => { behaviours!(@define mariadb MariaDb ["needs MariaDB (--full)"] $($rest)+); };
+    (@test mariadb $($rest:tt)+) => { behaviours!(@define mariadb MariaDb ["needs MariaDB (--full)"] $($rest)+); };
     (@test postgres $($rest:tt)+) => { behaviours!(@define postgres Postgres ["needs PostgreSQL"] $($rest)+); };
     (@test sqlite $($rest:tt)+) => { behaviours!(@define sqlite Sqlite [] $($rest)+); };
     (@define $database:ident $product:ident [$($reason:literal)?] $behaviour:ident $kinds:ident) => {

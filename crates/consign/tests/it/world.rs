@@ -230,7 +230,7 @@ impl World {
         } else {
             keyed
         };
-        keyed.handle(|tx, event| {
+        keyed.handle(move |tx, event| {
             Box::pin(async move {
                 let Paid { order, user, amount, version } = event.payload.clone();
                 let values = [amount.into(), user.into()];
@@ -238,6 +238,12 @@ impl World {
                     tx.execute("UPDATE account SET points = points + ? WHERE user = ?", &values).await?;
                 assert_ne!(amount, PANICS, "this handler panics");
                 if amount == HANGS {
+                    // Skip to the timeout, so that it can be long enough for the healthy handlers.
+                    tokio::spawn(async move {
+                        tokio::time::pause();
+                        tokio::time::advance(limit).await;
+                        tokio::time::resume();
+                    });
                     std::future::pending::<()>().await;
                 }
                 let values = [order.into(), version.into()];

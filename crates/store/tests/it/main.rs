@@ -1,10 +1,10 @@
 //! Integration tests of the stores, against real servers and SQLite files.
 
 /// Expands behaviours that take a [`Place`](crate::site::Place) into one test for each of the named databases.
+/// MariaDB shares MySQL's driver, so it repeats them only with `--full`.
 macro_rules! on {
     (@test mysql $behaviour:ident) => { on!(@define mysql MYSQL $behaviour "needs MySQL"); };
-    (@test mariadb $behaviour:ident) => { on!(@define mariadb MARIADB $behaviour "needs MariaDB"); };
-    (@test mariadb_in_full $behaviour:ident) => { on!(@define mariadb MARIADB $behaviour "needs MariaDB (--full)"); };
+    (@test mariadb $behaviour:ident) => { on!(@define mariadb MARIADB $behaviour "needs MariaDB (--full)"); };
     (@test postgres $behaviour:ident) => { on!(@define postgres POSTGRES $behaviour "needs PostgreSQL"); };
     (@test sqlite $behaviour:ident) => { on!(@define sqlite SQLITE $behaviour); };
     (@define $database:ident $place:ident $behaviour:ident $($reason:literal)?) => {
@@ -23,10 +23,9 @@ macro_rules! on {
     ($($database:ident),+: $($behaviour:ident),+ $(,)?) => { on!(@each [$($database),+] $($behaviour)+); };
 }
 
-/// Runs behaviours on every database. MariaDB shares MySQL's driver, so it repeats them only with `--full`. Where the
-/// two differ, as in locking, JSON and migrations, use one of the other macros.
+/// Runs behaviours on every database.
 macro_rules! on_every_database {
-    ($($behaviours:tt)+) => { on!(mysql, mariadb_in_full, postgres, sqlite: $($behaviours)+); };
+    ($($behaviours:tt)+) => { on!(mysql, mariadb, postgres, sqlite: $($behaviours)+); };
 }
 
 /// Runs behaviours on the databases that lock rows and so support several relays.
@@ -43,7 +42,7 @@ macro_rules! on_both_servers {
             })*
         }
         mod mariadb {
-            $(#[test] #[ignore = "needs MariaDB"] fn $behaviour() {
+            $(#[test] #[ignore = "needs MariaDB (--full)"] fn $behaviour() {
                 consign_conformance::waiting::run(super::$behaviour($crate::mysql::server::Server::MariaDb));
             })*
         }
@@ -82,6 +81,7 @@ mod postgres;
 mod publications;
 mod race;
 mod rejected_rows;
+mod round_trips;
 mod site;
 mod source_table;
 mod sql_injection;

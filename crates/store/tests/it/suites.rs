@@ -25,7 +25,7 @@ macro_rules! suites {
     )*)*};
 }
 
-// Without `--full`, each suite runs on each database, and each table layout is used at least once.
+// Without `--full`, each suite runs once on MySQL and once on PostgreSQL.
 // In the `mapped` tables, the status column holds the application's own values (TryGhost/Ghost#25286).
 suites! {
     store_suite:
@@ -33,7 +33,7 @@ suites! {
         sqlite_bytes SQLITE BYTES,
         sqlite_deleting SQLITE DELETING,
         mapped_sqlite_numbers SQLITE NUMBERS,
-        mysql_contract MYSQL CONTRACT "needs MySQL",
+        mysql_contract MYSQL CONTRACT "needs MySQL (--full)",
         mysql_json MYSQL JSON "needs MySQL",
         mysql_bytes MYSQL BYTES "needs MySQL (--full)",
         mysql_deleting MYSQL DELETING "needs MySQL (--full)",
@@ -41,13 +41,13 @@ suites! {
         mapped_mysql_numbers MYSQL NUMBERS "needs MySQL (--full)",
         mysql_order_index MYSQL ORDER_INDEX "needs MySQL (--full)",
         mariadb_order_index MARIADB ORDER_INDEX "needs MariaDB (--full)",
-        mariadb_bytes MARIADB BYTES "needs MariaDB",
+        mariadb_bytes MARIADB BYTES "needs MariaDB (--full)",
         mariadb_contract MARIADB CONTRACT "needs MariaDB (--full)",
         mariadb_json MARIADB JSON "needs MariaDB (--full)",
         mapped_mariadb_texts MARIADB TEXTS "needs MariaDB (--full)",
-        postgres_contract_pooled POSTGRES POOLED "needs PgBouncer",
-        postgres_json POSTGRES JSON "needs PostgreSQL",
-        mapped_postgres_enum POSTGRES ENUM "needs PostgreSQL",
+        postgres_contract_pooled POSTGRES POOLED "needs PgBouncer (--full)",
+        postgres_json POSTGRES JSON "needs PostgreSQL (--full)",
+        mapped_postgres_enum POSTGRES ENUM "needs PostgreSQL (--full)",
         postgres_order_index POSTGRES ORDER_INDEX "needs PostgreSQL",
         postgres_bytes POSTGRES BYTES "needs PostgreSQL (--full)",
         postgres_deleting POSTGRES DELETING "needs PostgreSQL (--full)";
@@ -56,10 +56,10 @@ suites! {
         sqlite_inbox_contract SQLITE CONTRACT,
         mysql_inbox MYSQL JSON "needs MySQL",
         mysql_inbox_contract MYSQL CONTRACT "needs MySQL (--full)",
-        mariadb_inbox_contract MARIADB CONTRACT "needs MariaDB",
+        mariadb_inbox_contract MARIADB CONTRACT "needs MariaDB (--full)",
         mariadb_inbox MARIADB JSON "needs MariaDB (--full)",
         postgres_inbox POSTGRES JSON "needs PostgreSQL",
-        postgres_inbox_contract_pooled POSTGRES POOLED "needs PgBouncer";
+        postgres_inbox_contract_pooled POSTGRES POOLED "needs PgBouncer (--full)";
     ordered_suite:
         sqlite_ordered SQLITE ORDERED,
         sqlite_ordered_contract SQLITE CONTRACT,
@@ -67,9 +67,9 @@ suites! {
         mysql_ordered MYSQL ORDERED "needs MySQL",
         mysql_ordered_contract MYSQL CONTRACT "needs MySQL (--full)",
         mapped_mysql_ordered_numbers MYSQL NUMBERS "needs MySQL (--full)",
-        mysql_ordered_order_index MYSQL BOTH_INDEXES "needs MySQL",
+        mysql_ordered_order_index MYSQL BOTH_INDEXES "needs MySQL (--full)",
         mariadb_ordered_order_index MARIADB BOTH_INDEXES "needs MariaDB (--full)",
-        mariadb_ordered_contract MARIADB CONTRACT "needs MariaDB",
+        mariadb_ordered_contract MARIADB CONTRACT "needs MariaDB (--full)",
         mariadb_ordered MARIADB ORDERED "needs MariaDB (--full)",
         mapped_mariadb_ordered_enum MARIADB ENUM "needs MariaDB (--full)",
         postgres_ordered POSTGRES ORDERED "needs PostgreSQL",

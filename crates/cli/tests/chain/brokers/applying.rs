@@ -7,7 +7,7 @@ use super::{V3, V4, apply_topology, check_topology, delete_object};
 use crate::harness::{Broker, Deployment};
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs RabbitMQ"]
+#[ignore = "needs RabbitMQ (--full)"]
 async fn a_topology_with_errors_is_refused_and_nothing_of_it_is_created() {
     let bound = |kind: &str, key: &str| {
         exchange(&format!("type = '{kind}'")) + &tasks(&format!("bindings = ['{key}']"))
@@ -44,7 +44,7 @@ async fn a_topology_with_errors_is_refused_and_nothing_of_it_is_created() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs RabbitMQ"]
+#[ignore = "needs RabbitMQ (--full)"]
 async fn a_dead_letter_exchange_that_another_destination_creates_is_no_error() {
     let deployment = Deployment::on_sqlite(Broker::RabbitMqAt(V4));
     let topology = "url = 'URL'\nqueue = [{ name = 'NAME-tasks', dead_letter_exchange = 'NAME-dead' }]\n\

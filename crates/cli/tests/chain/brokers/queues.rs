@@ -7,7 +7,7 @@ use super::{V3, V4, V43};
 const RECREATE: &str = "delete it when it is empty and run consign topology apply";
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs RabbitMQ"]
+#[ignore = "needs RabbitMQ (--full)"]
 async fn fixes_create_missing_objects() {
     const APPLY: &str = "run consign topology apply";
     const TAKE_OVER: &str = "remove declared_elsewhere = true and run consign topology apply";
@@ -28,7 +28,7 @@ async fn fixes_create_missing_objects() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs RabbitMQ"]
+#[ignore = "needs RabbitMQ (--full)"]
 async fn fixes_resolve_differences_between_config_and_broker() {
     const ALTERNATE: &str = r#"arguments = { "alternate-exchange" = "NAME-lost" }"#;
     const TTL: &str = r#"arguments = { "x-message-ttl" = 86400000 }"#;
@@ -114,7 +114,7 @@ async fn fixes_replace_objects_that_lose_messages() {
 
 /// Covers arguments that are unknown to the RabbitMQ version, or invalid for the queue type.
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs RabbitMQ"]
+#[ignore = "needs RabbitMQ (--full)"]
 async fn fixes_remove_unsupported_arguments() {
     const CODE: &str = "queue-argument-unsupported";
     const BALANCED: &str = "arguments = { x-queue-leader-locator = 'balanced' }";
@@ -132,7 +132,7 @@ async fn fixes_remove_unsupported_arguments() {
 
 /// Settings that no RabbitMQ version supports are config errors, which name the key and the fix.
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs RabbitMQ"]
+#[ignore = "needs RabbitMQ (--full)"]
 async fn fixes_correct_invalid_queue_settings() {
     const REJECT: &str = r#"write overflow = "reject-publish""#;
     let rejecting = || unlimited("max_length = 5, overflow = 'reject-publish'");

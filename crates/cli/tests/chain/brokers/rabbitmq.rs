@@ -11,7 +11,7 @@ const PLAIN: &str = r#"queue = [{ name = "NAME-tasks", delivery_limit = -1 }]"#;
 
 /// Both `topology check` and `topology apply` name the fix for each kind of connection failure.
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs RabbitMQ"]
+#[ignore = "needs RabbitMQ (--full)"]
 async fn an_unreachable_broker_is_reached_after_the_fix() {
     let deployment = Deployment::on_sqlite(Broker::RabbitMqAt(V4));
     let broker_url = deployment.broker.url();
@@ -41,7 +41,7 @@ async fn an_unreachable_broker_is_reached_after_the_fix() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs RabbitMQ"]
+#[ignore = "needs RabbitMQ (--full)"]
 async fn a_broker_with_a_private_ca_is_reached_after_the_fix() {
     let deployment = Deployment::on_sqlite(Broker::RabbitMqAt("CONSIGN_TEST_RABBITMQ4_TLS_URL"));
     let authority = environment("CONSIGN_TEST_TLS_CA");
@@ -56,7 +56,7 @@ async fn a_broker_with_a_private_ca_is_reached_after_the_fix() {
 
 /// RabbitMQ's own tools give the timeout in milliseconds.
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs RabbitMQ"]
+#[ignore = "needs RabbitMQ (--full)"]
 async fn the_fix_converts_a_timeout_from_milliseconds_to_seconds() {
     let deployment = Deployment::on_sqlite(Broker::RabbitMqAt(V4));
     let checked = |timeout: &str| {
@@ -70,7 +70,7 @@ async fn the_fix_converts_a_timeout_from_milliseconds_to_seconds() {
 
 /// Covers an exclusive queue, a server-named queue and an auto-delete queue.
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs RabbitMQ"]
+#[ignore = "needs RabbitMQ (--full)"]
 async fn queues_of_other_programs_can_be_used_after_the_fix() {
     const FIX: &str = "ask its owner to declare it without exclusive";
     for &server in rabbitmq_variables() {
@@ -137,7 +137,7 @@ async fn the_fix_replaces_a_queue_that_drops_requeued_messages() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs RabbitMQ"]
+#[ignore = "needs RabbitMQ (--full)"]
 async fn a_rejected_topology_is_applied_after_the_fix() {
     let others = r#"queue = [{ name = "NAME-tasks", declared_elsewhere = true }]"#;
     let elsewhere = r##"
@@ -173,7 +173,7 @@ async fn a_rejected_topology_is_applied_after_the_fix() {
 
 /// An auto-delete exchange must be declared by the application that owns it.
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs RabbitMQ"]
+#[ignore = "needs RabbitMQ (--full)"]
 async fn the_fix_marks_an_auto_delete_exchange_as_external() {
     for &server in rabbitmq_variables() {
         let deployment = Deployment::on_sqlite(Broker::RabbitMqAt(server));

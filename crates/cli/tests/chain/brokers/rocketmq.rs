@@ -34,7 +34,7 @@ fn name_server() -> String {
 }
 
 fn admin() -> Admin {
-    Admin::new(AdminOptions::new(&name_server()).unwrap())
+    consign_rocketmq::internal::for_lookups(Admin::new(AdminOptions::new(&name_server()).unwrap()))
 }
 
 fn check_cluster(deployment: &Deployment, text: &str) -> Checked {
@@ -101,7 +101,7 @@ async fn mqadmin(fix: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs RocketMQ"]
+#[ignore = "needs RocketMQ (--full)"]
 async fn topics_and_groups_are_made_as_the_fix_says() {
     let deployment = Deployment::on_sqlite(Broker::RocketMq);
 
@@ -116,7 +116,7 @@ async fn topics_and_groups_are_made_as_the_fix_says() {
 
 /// `mqadmin` resets every omitted option to its default, so the fix must name all options that matter.
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs RocketMQ"]
+#[ignore = "needs RocketMQ (--full)"]
 async fn a_group_is_as_configured_after_the_command_of_each_fix() {
     let deployment = Deployment::on_sqlite(Broker::RocketMq);
     create_topology(&deployment, FIFO).await;
@@ -148,7 +148,7 @@ async fn a_group_is_as_configured_after_the_command_of_each_fix() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs RocketMQ"]
+#[ignore = "needs RocketMQ (--full)"]
 async fn a_topic_is_as_configured_after_the_command_of_each_fix() {
     let deployment = Deployment::on_sqlite(Broker::RocketMq);
     create_topology(&deployment, FIFO).await;
@@ -175,7 +175,7 @@ async fn a_topic_is_as_configured_after_the_command_of_each_fix() {
 
 /// A broker accepts mixed-type topics only with `enableMixedMessageType`.
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs RocketMQ"]
+#[ignore = "needs RocketMQ (--full)"]
 async fn a_rejected_topic_is_created_after_the_fix() {
     let deployment = Deployment::on_sqlite(Broker::RocketMq);
     let mixed = FIFO.replace("fifo", "mixed");
@@ -210,7 +210,7 @@ async fn fixes_make_the_cluster_visible_and_reachable() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs RocketMQ"]
+#[ignore = "needs RocketMQ (--full)"]
 async fn a_url_that_is_no_proxy_is_an_error_until_it_is_removed() {
     let deployment = Deployment::on_sqlite(Broker::RocketMq);
     let url = format!("url = \"rocketmq://{}\"", name_server());
@@ -230,7 +230,7 @@ async fn a_url_that_is_no_proxy_is_an_error_until_it_is_removed() {
 
 /// These findings come from the config alone, without a request to the cluster.
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs RocketMQ"]
+#[ignore = "needs RocketMQ (--full)"]
 async fn fixes_correct_rocketmq_config_errors() {
     let deployment = Deployment::on_sqlite(Broker::RocketMq);
     let plain = deployment.broker.url().replace("rocketmq://", "");

@@ -8,7 +8,7 @@ use super::topology::{DEAD, DEAD_QUEUE, RELIABLE, classic, exchange, queues, tas
 const CATCH_ALL: &str = "delivery_limit = -1, bindings = ['#']";
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs RabbitMQ"]
+#[ignore = "needs RabbitMQ (--full)"]
 async fn dead_letters_arrive_after_the_fix() {
     const BIND: &str = "bind a durable queue to it";
     let to_dead = format!("dead_letter_exchange = 'NAME-dead', {RELIABLE}");
@@ -31,7 +31,7 @@ async fn dead_letters_arrive_after_the_fix() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs RabbitMQ"]
+#[ignore = "needs RabbitMQ (--full)"]
 async fn dead_letters_are_moved_with_confirms_after_the_fix() {
     const TO_FANOUT: &str = "dead_letter_exchange = 'amq.fanout'";
     let reliable = || tasks(&format!("{TO_FANOUT}, {RELIABLE}"));
@@ -53,7 +53,7 @@ async fn dead_letters_are_moved_with_confirms_after_the_fix() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs RabbitMQ"]
+#[ignore = "needs RabbitMQ (--full)"]
 async fn fixes_correct_bindings_that_do_not_fit_the_exchange_type() {
     let bound = |kind: &str, binding: &str| {
         exchange(&format!("type = '{kind}'")) + &unlimited(&format!("bindings = [{binding}]"))
@@ -77,7 +77,7 @@ async fn fixes_correct_bindings_that_do_not_fit_the_exchange_type() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs RabbitMQ"]
+#[ignore = "needs RabbitMQ (--full)"]
 async fn a_full_queue_is_alone_on_its_exchange_after_the_fix() {
     let bound = |binding: &str| {
         let full = format!(
@@ -93,7 +93,7 @@ async fn a_full_queue_is_alone_on_its_exchange_after_the_fix() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs RabbitMQ"]
+#[ignore = "needs RabbitMQ (--full)"]
 async fn consumers_and_routes_fit_their_queues_after_the_fix() {
     let consumed = |keys, attempts: u32| format!("{}CONSUMER\nattempts_max = {attempts}", tasks(keys));
     // No test server has the plugin for this exchange type. The check only tests that an external

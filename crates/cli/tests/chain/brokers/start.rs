@@ -5,7 +5,7 @@ use crate::harness::config::section_mut;
 use crate::harness::{Child, Deployment, WAIT_LIMIT};
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs MySQL and RabbitMQ"]
+#[ignore = "needs MySQL and RabbitMQ (--full)"]
 async fn a_process_without_its_rabbitmq_topology_works_after_the_fix() {
     let deployment = Deployment::migrated().await;
     let config = deployment.config_builder().write("consign.toml");
@@ -24,7 +24,7 @@ async fn a_process_without_its_rabbitmq_topology_works_after_the_fix() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs MySQL, RabbitMQ and RocketMQ"]
+#[ignore = "needs MySQL, RabbitMQ and RocketMQ (--full)"]
 async fn a_process_without_its_rocketmq_topology_works_after_the_fix() {
     const FIX: &str = "if the topic or the group is missing, run consign topology apply";
     let on_start =

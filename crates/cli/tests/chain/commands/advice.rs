@@ -27,7 +27,7 @@ const DOCTOR: [&str; 2] = ["doctor", "--json"];
 const CHECK: [&str; 3] = ["consume", "--check", "--json"];
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs MySQL and RabbitMQ"]
+#[ignore = "needs MySQL and RabbitMQ (--full)"]
 async fn config_findings_disappear_after_their_fix() {
     let deployment = Deployment::migrated().await;
     let good = points(&deployment, &Broker::RabbitMq.url());
@@ -83,7 +83,7 @@ async fn config_findings_disappear_after_their_fix() {
 
 /// The same errors stop a relay or a consumer at startup.
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs MySQL and RabbitMQ"]
+#[ignore = "needs MySQL and RabbitMQ (--full)"]
 async fn a_command_that_rejects_its_tables_works_after_the_fix() {
     const MIGRATE: &str = "run `consign migrate`";
     let deployment = Deployment::migrated().await;

@@ -8,7 +8,7 @@ use crate::harness::rabbitmq::connect;
 use crate::harness::{Broker, Deployment, assert_contains};
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs MySQL and RabbitMQ"]
+#[ignore = "needs MySQL and RabbitMQ (--full)"]
 async fn doctor_passes_a_correct_setup() {
     let deployment = Deployment::migrated().await;
     let config = points_config(&deployment);
@@ -78,7 +78,7 @@ async fn doctor_reports_risks_of_loss_or_duplicates_with_fixes() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs MySQL and RabbitMQ"]
+#[ignore = "needs MySQL and RabbitMQ (--full)"]
 async fn topology_is_applied_checked_and_its_differences_are_named() {
     let deployment = Deployment::unmigrated().await;
     let name = deployment.name.clone();

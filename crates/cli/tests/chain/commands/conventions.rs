@@ -1,22 +1,22 @@
 //! The conventions of command-line tools: variables, colour, pipes, JSON logs, completions and man pages.
 
 use std::path::Path;
-use std::process::Command;
 
+use consign_testkit::process::isolated;
 use serde_json::Value;
 
 /// Runs a bash script with only `DATABASE_URL` for a config, and returns its stdout.
 fn bash(folder: &Path, script: &str) -> String {
     let programs = Path::new(env!("CARGO_BIN_EXE_consign")).parent().unwrap();
     let path = format!("{}:/usr/bin:/bin", programs.display());
-    let mut bash = Command::new("bash");
+    let mut bash = isolated("bash");
     bash.env_clear().envs([("PATH", &*path), ("DATABASE_URL", "jdbc:sqlite:a.db"), ("TERM", "xterm")]);
     let output = bash.args(["-c", script]).current_dir(folder).output().unwrap();
     String::from_utf8(output.stdout).unwrap()
 }
 
 #[test]
-#[ignore = "needs bash and util-linux's script"]
+#[ignore = "needs bash and util-linux's script (--full)"]
 fn commands_behave_as_shell_users_expect() {
     let folder = tempfile::tempdir().unwrap();
     // `script` runs a command on a terminal.

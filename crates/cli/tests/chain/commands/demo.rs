@@ -2,10 +2,9 @@
 
 use std::convert::Infallible;
 use std::path::Path;
-use std::process::Command;
 use std::time::Duration;
 
-use consign_testkit::process::{Process, Signal};
+use consign_testkit::process::{Process, Signal, isolated};
 use consign_testkit::waiting::{PATIENCE, wait_for, wait_until};
 use sqlx::sqlite::{SqliteConnectOptions, SqlitePool};
 use tokio::task::spawn_blocking;
@@ -67,7 +66,7 @@ fn processes_with(argument: &str) -> usize {
 async fn the_serving_demo_shows_dead_letters_purges_old_orders_and_leaves_no_process() {
     for signal in [Signal::INT, Signal::KILL] {
         let folder = tempfile::tempdir().unwrap();
-        let mut command = Command::new(env!("CARGO_BIN_EXE_consign"));
+        let mut command = isolated(env!("CARGO_BIN_EXE_consign"));
         command.args(["demo", "--serve", "--listen", "127.0.0.1:0", "--events", "20"]);
         command
             .envs([("TMPDIR", path_text(folder.path())), ("CONSIGN__STORE__URL", "sqlite:missing/real.db")]);

@@ -47,7 +47,7 @@ async fn check_passes_a_correct_setup_and_consumes_nothing() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs MySQL and RabbitMQ"]
+#[ignore = "needs MySQL and RabbitMQ (--full)"]
 async fn check_reports_consumer_errors_with_fixes() {
     let deployment = Deployment::migrated().await;
     let good = points(&deployment, &Broker::RabbitMq.url());
@@ -91,7 +91,7 @@ async fn check_reports_consumer_errors_with_fixes() {
 
 /// Brokers do not report their message size limit, so only a limit in the config can be checked.
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs MySQL and RabbitMQ"]
+#[ignore = "needs MySQL and RabbitMQ (--full)"]
 async fn check_warns_if_messages_can_exceed_the_database_packet_limit() {
     let deployment = Deployment::migrated().await;
     let text = points(&deployment, &Broker::RabbitMq.url());
@@ -138,7 +138,7 @@ async fn dry_run_shows_what_a_message_would_do_and_leaves_no_trace() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs MySQL and RabbitMQ"]
+#[ignore = "needs MySQL and RabbitMQ (--full)"]
 async fn dry_run_distinguishes_duplicates_conflicts_and_failures() {
     let deployment = Deployment::migrated().await;
     let config = deployment.write_file("points.toml", &points(&deployment, "amqp://guest@127.0.0.1:1/%2f"));
@@ -170,7 +170,7 @@ async fn dry_run_distinguishes_duplicates_conflicts_and_failures() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs MySQL and RabbitMQ"]
+#[ignore = "needs MySQL and RabbitMQ (--full)"]
 async fn dry_run_evaluates_the_guard() {
     let deployment = Deployment::migrated().await;
     let text = format!(

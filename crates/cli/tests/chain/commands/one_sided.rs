@@ -35,7 +35,7 @@ fn complaints(config: &Path) -> Vec<String> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs MySQL and RabbitMQ"]
+#[ignore = "needs MySQL and RabbitMQ (--full)"]
 async fn the_unused_side_has_no_findings_on_mysql() {
     // The expected finding concerns the test account's privileges.
     for half in [PRODUCING, CONSUMING] {

@@ -40,7 +40,7 @@ fn errors(document: &Value) -> Vec<String> {
 
 /// celery/kombu#824, MassTransit/MassTransit#3464, codalab/codabench#1473.
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs MySQL and RabbitMQ"]
+#[ignore = "needs MySQL and RabbitMQ (--full)"]
 async fn all_commands_agree_about_a_queue_with_arguments_and_its_fix_satisfies_them_all() {
     let deployment = Deployment::migrated_on(Broker::RabbitMq4).await;
     let channel = connect(Broker::RabbitMq4).await.open_channel().await.unwrap();
@@ -85,7 +85,7 @@ async fn all_commands_agree_about_a_queue_with_arguments_and_its_fix_satisfies_t
 
 /// Other teams own the queues, and possibly the exchange.
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs MySQL and RabbitMQ"]
+#[ignore = "needs MySQL and RabbitMQ (--full)"]
 async fn doctor_has_no_queue_findings_for_a_service_that_only_publishes() {
     let deployment = Deployment::migrated_on(Broker::RabbitMq4).await;
     let channel = connect(Broker::RabbitMq4).await.open_channel().await.unwrap();

@@ -69,7 +69,7 @@ async fn errors_never_contain_passwords() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs MySQL and RabbitMQ"]
+#[ignore = "needs MySQL and RabbitMQ (--full)"]
 async fn an_unavailable_database_fails_the_command_with_a_clear_error() {
     let deployment = Deployment::unmigrated().await;
     let port = closed_port();
@@ -101,7 +101,7 @@ async fn an_unavailable_database_fails_the_command_with_a_clear_error() {
 
 /// A locked table simulates a table that is too large to count, because both queries time out.
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs MySQL and RabbitMQ"]
+#[ignore = "needs MySQL and RabbitMQ (--full)"]
 async fn status_names_a_count_that_timed_out_and_shows_the_others() {
     let deployment = Deployment::migrated().await;
     let config = points_config(&deployment);
@@ -123,7 +123,7 @@ async fn status_names_a_count_that_timed_out_and_shows_the_others() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs MySQL and RabbitMQ"]
+#[ignore = "needs MySQL and RabbitMQ (--full)"]
 async fn an_unavailable_broker_fails_checks_but_not_status() {
     let deployment = Deployment::migrated().await;
     let port = closed_port();

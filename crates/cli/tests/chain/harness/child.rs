@@ -3,10 +3,10 @@
 use std::io::{BufRead, BufReader, Read};
 use std::os::unix::process::ExitStatusExt;
 use std::path::Path;
-use std::process::{Command, ExitStatus, Output, Stdio};
+use std::process::{ExitStatus, Output, Stdio};
 use std::time::Duration;
 
-use consign_testkit::process::{Process, Signal};
+use consign_testkit::process::{Process, Signal, isolated};
 use consign_testkit::waiting::{QUICKLY, poll};
 use rustix::process::{Pid, kill_process};
 
@@ -36,7 +36,9 @@ impl Child {
 
     pub fn with_arguments(arguments: &[&str], config: &Path, environment: &[(&str, &str)]) -> Self {
         let log = config.with_file_name(format!("{}-{}.log", arguments[0], random_name()));
-        let mut command = Command::new(PROGRAM);
+        let mut command = isolated(PROGRAM);
+        // A page gives each lookup a fifth of this time, and any process may stall for ten seconds.
+        command.env("CONSIGN_LOOKUP_TIMEOUT", "1m");
         // Tests share the machine, and so cannot all use the address that `consign init` writes.
         if std::fs::read_to_string(config).is_ok_and(|text| text.contains("listen = \"127.0.0.1:9185\"")) {
             command.env("CONSIGN__DASHBOARD__LISTEN", "127.0.0.1:0");
@@ -108,7 +110,7 @@ pub async fn drain(mut child: Child) {
 /// Runs a command and sends it SIGINT as soon as its standard error contains `progress`. Returns the
 /// standard error up to that line, and the rest of the output.
 pub fn run_and_interrupt(arguments: &[&str], config: &Path, progress: &str) -> (String, Output) {
-    let mut command = Command::new(PROGRAM);
+    let mut command = isolated(PROGRAM);
     command.args(arguments).arg("--config").arg(config).stdin(Stdio::null());
     let mut child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
     let mut stderr = BufReader::new(child.stderr.take().unwrap());

@@ -1,9 +1,10 @@
 //! Runs short consign commands and checks their output.
 
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 use std::time::Duration;
 
+use consign_testkit::process::isolated;
 use consign_testkit::waiting::poll;
 use serde_json::Value;
 
@@ -67,40 +68,41 @@ impl CommandOutput {
     }
 }
 
-/// Runs a short command with a config, and waits for it to exit.
+/// Runs each future on a thread of its own, and returns an array of their results. Unlike in `join!`, a command in one
+/// of them does not stall the others.
+macro_rules! in_parallel {
+    ($($future:expr),+ $(,)?) => {{
+        let runtime = tokio::runtime::Handle::current();
+        std::thread::scope(|scope| {
+            [$(scope.spawn(|| runtime.block_on($future))),+]
+                .map(|thread| thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
+        })
+    }};
+}
+#[allow(unused_imports, reason = "the outage tests do not use it")]
+pub(crate) use in_parallel;
+
+/// Runs a short command with a config, and waits for it to exit. This blocks the other branches of a `join!`, so
+/// run scenarios side by side with [`in_parallel!`].
 pub fn run_command(arguments: &[&str], config: &Path) -> CommandOutput {
     run_without_config(&[arguments, &["--config", path_text(config)]].concat())
 }
 
 /// Like [`run_command`], with exactly these arguments.
-///
-/// `topology`, `doctor` and `init --force` give RocketMQ five seconds per request, and a busy machine can stall for
-/// longer. They are safe to repeat, so they run again if a request timed out.
 pub fn run_without_config(arguments: &[&str]) -> CommandOutput {
-    const REPEATS_MAX: usize = 3;
-    let is_repeatable = matches!(arguments, ["topology" | "doctor", ..])
-        || arguments.starts_with(&["init"]) && arguments.contains(&"--force");
-    let mut output = run_once(arguments, &[]);
-    for _ in 0..REPEATS_MAX {
-        if is_repeatable && output.mentions("did not answer the request") {
-            output = run_once(arguments, &[]);
-        }
-    }
-    output
+    run(arguments, &[])
 }
 
 /// Like [`run_command`], with further environment variables.
 pub fn run_with_variables(arguments: &[&str], config: &Path, variables: &[(&str, &str)]) -> CommandOutput {
-    run_once(&[arguments, &["--config", path_text(config)]].concat(), variables)
+    run(&[arguments, &["--config", path_text(config)]].concat(), variables)
 }
 
-fn run_once(arguments: &[&str], variables: &[(&str, &str)]) -> CommandOutput {
-    let output = Command::new(PROGRAM)
-        .args(arguments)
-        .envs(variables.iter().copied())
-        .stdin(Stdio::null())
-        .output()
-        .expect("cannot run consign");
+fn run(arguments: &[&str], variables: &[(&str, &str)]) -> CommandOutput {
+    let mut command = isolated(PROGRAM);
+    command.args(arguments).envs(variables.iter().copied()).stdin(Stdio::null());
+    // The test's proxies and handlers need the threads of the runtime meanwhile.
+    let output = tokio::task::block_in_place(|| command.output()).expect("cannot run consign");
     CommandOutput {
         command: arguments.join(" "),
         code: output.status.code().expect("the command was killed by a signal"),
@@ -115,6 +117,11 @@ pub fn run_json(arguments: &[&str], config: &Path, code: i32) -> Value {
     let output = run_command(&[arguments, &["--json"]].concat(), config);
     output.assert_stdout(code, &[]);
     output.json()
+}
+
+/// Runs `trace --json`.
+pub fn run_trace(arguments: &[&str], config: &Path) -> CommandOutput {
+    run_command(&[&["trace", "--json"], arguments].concat(), config)
 }
 
 /// Runs `migrate` and `topology apply`.

@@ -37,17 +37,8 @@ impl Deployment {
 
     /// Writes consign.toml, declares its exchange and queues, and returns its path.
     pub fn prepare(&self, config: Config) -> PathBuf {
-        const TRIES: usize = 3;
         config.write("consign.toml");
-        let apply = || run_command(&["topology", "apply"], &self.config);
-        let mut output = apply();
-        for _ in 1..TRIES {
-            // On a busy machine, the first handshake with the broker can time out.
-            if output.stderr.contains("connection timed out after") {
-                output = apply();
-            }
-        }
-        output.assert_success();
+        run_command(&["topology", "apply"], &self.config).assert_success();
         self.config.clone()
     }
 

@@ -160,7 +160,7 @@ async fn a_skipped_message_is_not_dead_lettered() {
 
 /// MySQL counts an updated row of an upsert twice, so the count of a multi-row upsert is ambiguous.
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs MySQL and RabbitMQ"]
+#[ignore = "needs MySQL and RabbitMQ (--full)"]
 async fn an_ambiguous_row_count_is_reported_until_expect_rows_is_a_lower_bound() {
     let deployment = deploy().await;
     let text = std::fs::read_to_string(&deployment.config).unwrap();

@@ -51,7 +51,7 @@ async fn rows_with_a_custom_status_are_reported_until_it_is_mapped() {
 
 /// Without the index, each claim sorts the whole backlog. The relay must warn about that, as `doctor` does.
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs MySQL and RabbitMQ"]
+#[ignore = "needs MySQL and RabbitMQ (--full)"]
 async fn a_relay_says_that_its_table_lacks_the_index() {
     let deployment = Deployment::unmigrated().await;
     deployment.run("ALTER TABLE outbox_event DROP KEY idx_pending").await;

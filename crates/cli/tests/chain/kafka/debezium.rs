@@ -60,7 +60,7 @@ async fn a_column_chooses_the_partition_and_an_event_for_a_missing_partition_fai
 
 /// The record is that of `debezium/debezium-examples`, whose connector names no converter.
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs PostgreSQL and Kafka"]
+#[ignore = "needs PostgreSQL and Kafka (--full)"]
 async fn doctor_compares_the_last_record_with_the_converters() {
     const KEY: &str = r#"{"schema":{"type":"string","optional":false},"payload":"0"}"#;
     const VALUE: &str = r#"{"schema":{"type":"string","optional":true,"name":"io.debezium.data.Json","version":1},"payload":"{}"}"#;
@@ -85,7 +85,7 @@ async fn doctor_compares_the_last_record_with_the_converters() {
 
 /// `davidwmartines/microservices-django-kafka`.
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs PostgreSQL and Kafka"]
+#[ignore = "needs PostgreSQL and Kafka (--full)"]
 async fn a_column_that_debezium_converts_is_reported_until_its_type_is_configured() {
     let deployment = debezium_example(&[]).await;
     start_service(&deployment).await.drain(PATIENCE).await;
@@ -108,7 +108,7 @@ async fn a_column_that_debezium_converts_is_reported_until_its_type_is_configure
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs PostgreSQL and Kafka"]
+#[ignore = "needs PostgreSQL and Kafka (--full)"]
 async fn init_keeps_debeziums_ids_and_column_types_and_doctor_reports_a_prefix() {
     let deployment = debezium_example(&[]).await;
     deployment.run("CREATE TABLE outbox (id bigserial PRIMARY KEY, aggregatetype text, aggregateid bigint, type text, payload bytea)")

@@ -76,7 +76,7 @@ async fn the_relay_and_the_consumers_use_a_new_token() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs PostgreSQL and Kafka"]
+#[ignore = "needs PostgreSQL and Kafka (--full)"]
 async fn a_key_file_that_is_not_pem_is_named_with_the_command_that_converts_it() {
     let deployment = Deployment::kafka_example(&[]).await;
     start_service(&deployment).await.drain(PATIENCE).await;

@@ -7,7 +7,7 @@ use consign_testkit::waiting::{PATIENCE, wait_until};
 use super::{POINTS, paid, start_service};
 use crate::harness::command::run_command;
 use crate::harness::kafka::{EXAMPLE, kcat};
-use crate::harness::{Deployment, environment};
+use crate::harness::{Deployment, assert_contains, environment};
 use crate::web::Client;
 
 const EXTERNAL: &str =
@@ -28,13 +28,9 @@ async fn an_operator_sees_the_lag_finds_a_record_skips_it_and_accepts_a_loss() {
             ["skip", "--consumer", consumer, "--partition", "0", "--reason", "too big", "--actor", "ana"];
         run_command(&[&arguments, more].concat(), &deployment.config)
     };
-    // These commands give the cluster only seconds, so repeat them.
-    let shows = async |arguments: &[&str], parts: &[&str]| {
-        let output = || {
-            run_command(arguments, &deployment.config).stdout.split_whitespace().collect::<Vec<_>>().join(" ")
-        };
-        let has_all = |text: String| parts.iter().all(|part| text.contains(part));
-        wait_until(&format!("{arguments:?} shows {parts:?}"), async || has_all(output())).await;
+    let shows = |arguments: &[&str], parts: &[&str]| {
+        let output = run_command(arguments, &deployment.config).stdout;
+        assert_contains(&output.split_whitespace().collect::<Vec<_>>().join(" "), parts);
     };
     let mut program = start_service(&deployment).await;
     deployment
@@ -44,6 +40,7 @@ async fn an_operator_sees_the_lag_finds_a_record_skips_it_and_accepts_a_loss() {
         )
         .await;
     deployment.until(PATIENCE, POINTS, 10).await;
+    deployment.until_sent(PATIENCE, 1).await;
 
     // The external consumer is a member of its group, and commits nothing.
     let mut service = kcat(&[
@@ -60,7 +57,7 @@ async fn an_operator_sees_the_lag_finds_a_record_skips_it_and_accepts_a_loss() {
     wait_until("the service has joined", async || service.log().contains("assigned:")).await;
     skip("billing", &["--offset", "0"]).assert_stderr(1, &["stop all its consumers"]);
     service.signal(Signal::TERM).unwrap();
-    shows(&["trace", "e-1"], &["partition 0, at offset 0", "the group has not reached it yet"]).await;
+    shows(&["trace", "e-1"], &["partition 0, at offset 0", "the group has not reached it yet"]);
     let client = Client::of(&program).await;
     client.until("/metrics", "consign_queue_messages{consumer=\"billing\"} 1").await;
     client.until("/metrics", "consign_queue_partitions{consumer=\"billing\",state=\"lost\"} 0").await;
@@ -81,7 +78,7 @@ async fn an_operator_sees_the_lag_finds_a_record_skips_it_and_accepts_a_loss() {
         .assert_stdout(0, &["skipped by ana: too big", "consign-record-offset"]);
 
     wait_until("the service has left", async || admin.commit(&sms, topic, 0, 99).await.is_ok()).await;
-    shows(&["status"], &[&format!("{award} {topic} 1 0"), &format!("{sms} 0 99 0 3"), "recreated"]).await;
+    shows(&["status"], &[&format!("{award} {topic} 1 0"), &format!("{sms} 0 99 0 3"), "recreated"]);
     run_command(&["doctor"], &deployment.config).assert_stdout(1, &["--partition 0 --lost"]);
     skip("billing", &["--lost"]).assert_stdout(0, &["continues at offset 0"]);
     let audit =

@@ -21,7 +21,7 @@ async fn keyed_by_message_id(keys: &str) -> Deployment {
 
 /// `dotnetcore/CAP#1561`.
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs PostgreSQL and Kafka"]
+#[ignore = "needs PostgreSQL and Kafka (--full)"]
 async fn a_key_from_a_records_position_is_reported_until_the_id_header_is_named() {
     let deployment = keyed_by_message_id("type_header = 'cap-msg-name'").await;
     let produce_twice = |id: &str| {

@@ -6,7 +6,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
 use super::POINTS;
-use crate::harness::command::{run_command, until_no_problem, until_problem};
+use crate::harness::command::{in_parallel, run_command, until_no_problem, until_problem};
 use crate::harness::{Child, Deployment, assert_contains};
 use crate::web::Client;
 
@@ -108,7 +108,7 @@ async fn a_consumer_is_not_ready_until_it_may_read_its_topic_and_join_its_group(
         wait_until("the consumer is ready", async || health.get("/readyz").await.status() == 200).await;
         until_no_problem(&deployment.config).await;
     };
-    tokio::join!(
+    in_parallel!(
         without_read(TOPIC, "", "Topic authorization failed"),
         without_read(GROUP, "-award", "Group authorization failed")
     );
@@ -131,14 +131,10 @@ async fn consuming_and_tracing_need_no_producer_and_no_further_group() {
     allow(USER, READ, TOPIC, &deployment.name).await;
     let config = deployment.config.with_file_name("user.toml");
 
-    // `trace` gives Kafka two seconds, which a busy machine can exceed. No try may be denied.
-    let finds_record = async || {
-        let trace = run_command(&["trace", "e-1"], &config).stdout;
-        assert!(!trace.contains("uthorization"), "{trace}");
-        trace.contains("offset 0")
-    };
+    // The denial of the placeholder group races with the search, so one run proves little.
     for _ in 0..8 {
-        deployment.eventually(PATIENCE, "trace finds the record", &finds_record).await;
+        let trace = run_command(&["trace", "e-1"], &config).stdout;
+        assert!(trace.contains("offset 0") && !trace.contains("uthorization"), "{trace}");
     }
     let consumer = Child::start("consume", &config, &[("CONSIGN_LOG", "debug")]);
     deployment.until(PATIENCE, POINTS, 5).await;

@@ -71,7 +71,7 @@ async fn an_oversized_event_alone_is_dead_and_its_neighbours_lose_no_attempt() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs PostgreSQL and Kafka"]
+#[ignore = "needs PostgreSQL and Kafka (--full)"]
 async fn doctor_reports_a_topic_whose_size_limit_is_lower() {
     let deployment =
         without_consumers(("type = \"kafka\"", "type = \"kafka\"\nmessage_bytes_max = 2000000")).await;

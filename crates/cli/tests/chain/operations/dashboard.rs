@@ -289,7 +289,7 @@ async fn pagination_skips_no_events_with_equal_timestamps(deployment: Deployment
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs MySQL and RabbitMQ"]
+#[ignore = "needs MySQL and RabbitMQ (--full)"]
 async fn pages_read_few_rows_and_are_not_blocked_by_other_clients() {
     const READ: &str = "SELECT SUM(count_fetch) FROM performance_schema.table_io_waits_summary_by_table WHERE object_schema = DATABASE()";
     let deployment = Deployment::on_mysql_and_rabbitmq().await;
@@ -342,7 +342,7 @@ async fn pages_read_few_rows_and_are_not_blocked_by_other_clients() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs MySQL and RabbitMQ"]
+#[ignore = "needs MySQL and RabbitMQ (--full)"]
 async fn every_page_shows_when_a_database_outage_began() {
     const UNAVAILABLE: &str = "store has been unavailable since ";
     let deployment = Deployment::migrated().await;

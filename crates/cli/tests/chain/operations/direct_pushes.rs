@@ -3,8 +3,7 @@
 use std::os::unix::fs::PermissionsExt;
 
 use super::pushes::Handler;
-use super::trace::run_trace;
-use crate::harness::command::{run_command, run_json};
+use crate::harness::command::{run_command, run_json, run_trace};
 use crate::harness::config::base_config;
 use crate::harness::{Broker, Child, Database, Deployment, WAIT_LIMIT, assert_contains};
 use crate::init::complaints;
@@ -83,8 +82,8 @@ async fn a_rejected_event_is_a_dead_letter_of_its_consumer() {
         assert_eq!(listed["dead"][0]["reason"], "the handler failed with status 422");
     }
     assert_eq!(run_json(&["dead", "list", "--consumer", "other"], config, 0)["dead"], serde_json::json!([]));
-    run_trace(&["good"], config, 0).assert_stdout(0, &["the handler accepted the push"]);
-    run_trace(&["bad"], config, 0).assert_stdout(3, &["the handler rejected the push"]);
+    run_trace(&["good"], config).assert_stdout(0, &["the handler accepted the push"]);
+    run_trace(&["bad"], config).assert_stdout(3, &["the handler rejected the push"]);
     let reconcile = ["reconcile", "--check", "billing", "--grace", "0s"];
     run_command(&reconcile, config).assert_stdout(3, &["the push was dead-lettered"]);
 
@@ -122,8 +121,8 @@ async fn the_markers_of_a_client_package_are_traced_and_reconciled() {
         )
         .await;
 
-    run_trace(&["sale:1"], config, 0).assert_stdout(0, &["sale:1 was applied by the push p-1"]);
-    run_trace(&["sale:2"], config, 0).assert_stdout(3, &["sale:2 was partly applied"]);
+    run_trace(&["sale:1"], config).assert_stdout(0, &["sale:1 was applied by the push p-1"]);
+    run_trace(&["sale:2"], config).assert_stdout(3, &["sale:2 was partly applied"]);
     run_command(&["reconcile", "--check", "billing"], config).assert_stdout(3, &["sale:2", "partly applied"]);
 }
 
@@ -246,7 +245,7 @@ async fn only_the_handlers_marker_proves_an_accepted_push() {
     deployment.insert_event("e-1", "Billed", "{}").await;
     let _program = Child::start("run", &deployment.config, &[]);
     deployment.until_sent(WAIT_LIMIT, 1).await;
-    let trace = || run_trace(&["e-1"], &deployment.config, 0);
+    let trace = || run_trace(&["e-1"], &deployment.config);
 
     let unmarked = trace();
     unmarked.assert_stdout(0, &["marker was not seen"]);

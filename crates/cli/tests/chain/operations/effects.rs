@@ -8,9 +8,8 @@ use consign_stub::Stub;
 use serde_json::json;
 
 use super::on_both;
-use super::trace::run_trace;
 use crate::harness::child::{DEBUG_LOG, drain};
-use crate::harness::command::{run_command, run_json};
+use crate::harness::command::{run_command, run_json, run_trace};
 use crate::harness::{Child, Deployment, WAIT_LIMIT, assert_contains};
 use crate::web::Client;
 
@@ -110,7 +109,7 @@ async fn a_provider_with_idempotency_keys_charges_once_under_every_fault(deploym
         deployment.lines("SELECT event_id FROM consign_effect_result WHERE body_cut ORDER BY event_id").await,
         ["e-3", "e-7"]
     );
-    let traced = run_trace(&["e-1"], &deployment.config, 0);
+    let traced = run_trace(&["e-1"], &deployment.config);
     assert_eq!(traced.code, 0, "{}{}", traced.stdout, traced.stderr);
     let trace = traced.stdout.parse::<serde_json::Value>().unwrap().to_string();
     assert_contains(&trace, &["reference ch_", "follow-up Done"]);
@@ -159,7 +158,7 @@ async fn an_in_doubt_call_is_looked_up_or_left_to_an_operator(deployment: Deploy
         run_json(&["dead", "requeue", "e-1"], &deployment.config, 1).to_string().contains("--new-effect")
     );
     assert_eq!(run_command(&["replay", "--id", "e-4"], &deployment.config).code, 2);
-    assert!(run_trace(&["e-1"], &deployment.config, 0).stdout.contains("\"doubtful\""));
+    assert!(run_trace(&["e-1"], &deployment.config).stdout.contains("\"doubtful\""));
     run_json(&["replay", "--id", "e-4", "--force"], &deployment.config, 0);
     run_json(&["dead", "requeue", "e-3"], &deployment.config, 0);
     deployment.run("UPDATE outbox_event SET status = 'NEW' WHERE event_id IN ('e-1', 'e-5')").await;
@@ -270,7 +269,7 @@ async fn a_reused_id_is_dead_lettered_and_sent_on_request(deployment: Deployment
     deployment.insert_event("e-1", "blind", &json!({ "order": 2, "quirks": [] }).to_string()).await;
 
     assert_eq!(dead(&deployment).await, ["e-1"]);
-    assert!(!run_trace(&["e-1"], &deployment.config, 0).stdout.contains("the provider confirmed"));
+    assert!(!run_trace(&["e-1"], &deployment.config).stdout.contains("the provider confirmed"));
     assert!(
         run_json(&["dead", "resolve", "e-1", "--done", "x"], &deployment.config, 1)
             .to_string()

@@ -4,7 +4,7 @@ use consign_failpoint::internal::READ_FAILED;
 
 use super::pushes::Handler;
 use crate::harness::child::drain;
-use crate::harness::command::{run_command, run_with_variables, set_up};
+use crate::harness::command::{run_command, run_trace, run_with_variables, set_up};
 use crate::harness::{Broker, Child, Database, Deployment, WAIT_LIMIT, assert_contains};
 use crate::web::Client;
 
@@ -58,12 +58,10 @@ async fn fail_each_read(subject: &str, fault: &str, run: impl AsyncFn(&str) -> R
     let mut runs = Vec::new();
     let healthy = loop {
         let run = run(&format!("{fault}@{}", runs.len() + 1)).await;
-        if run.has_failed {
-            runs.push(run);
-        } else if !run.text.contains("no answer within") {
-            // On a stalled machine, a lookup of `trace` can time out by itself. Such a run is repeated.
+        if !run.has_failed {
             break run;
         }
+        runs.push(run);
     };
     assert!(healthy.is_success && !runs.is_empty(), "{subject}:\n{}", healthy.text);
     for (Run { text, is_success, .. }, nth) in runs.iter().zip(1..) {
@@ -176,7 +174,7 @@ async fn a_forbidden_table_is_not_shown_as_empty(database: Database) {
 
     let [status, dead] =
         [&["status"][..], &["dead", "list"]].map(|arguments| run_command(arguments, &config));
-    let trace = super::trace::run_trace(&["e-1"], &config, 0);
+    let trace = run_trace(&["e-1"], &config);
 
     deployment.run(&remove).await;
     for (output, code) in [(status, 1), (dead, 1), (trace, 3)] {
@@ -216,9 +214,9 @@ async fn trace_shows_why_a_source_row_is_not_published(database: Database) {
         run_command(&["migrate"], &deployment.config).assert_success();
 
         for (id, reason) in cases {
-            super::trace::run_trace(&[id], &deployment.config, 0).assert_stdout(3, &[reason]);
+            run_trace(&[id], &deployment.config).assert_stdout(3, &[reason]);
         }
-        super::trace::run_trace(&["other"], &deployment.config, 0).assert_stdout(3, &["no row has this"]);
+        run_trace(&["other"], &deployment.config).assert_stdout(3, &["no row has this"]);
     }
 }
 
@@ -228,7 +226,7 @@ async fn trace_shows_why_a_source_row_is_not_published_on_sqlite() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs PostgreSQL"]
+#[ignore = "needs PostgreSQL (--full)"]
 async fn trace_shows_why_a_source_row_is_not_published_on_postgres() {
     trace_shows_why_a_source_row_is_not_published(Database::Postgres).await;
 }

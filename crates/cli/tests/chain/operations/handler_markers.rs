@@ -1,9 +1,8 @@
 //! What `trace` and `reconcile` say about the markers that the client packages write.
 
 use super::pushes::{Handler, SENT_PUSHES, pushing};
-use super::trace::run_trace;
 use crate::harness::child::drain;
-use crate::harness::command::run_command;
+use crate::harness::command::{run_command, run_trace};
 use crate::harness::{Child, Database, Deployment, WAIT_LIMIT};
 
 const RECONCILE: [&str; 5] = ["reconcile", "--check", "billing", "--grace", "0s"];
@@ -15,7 +14,7 @@ async fn assert_partly_applied(deployment: &Deployment, name: &str, keys: &[&str
     deployment.run(&update).await;
 
     for key in keys {
-        let traced = run_trace(&[key], &deployment.config, 0);
+        let traced = run_trace(&[key], &deployment.config);
         traced.assert_stdout(3, &["was partly applied"]);
         assert!(!traced.mentions("was applied"), "{}", traced.stdout);
     }
@@ -32,7 +31,7 @@ async fn the_marker_of_a_push_handler_is_traced_by_its_key_and_may_be_partial() 
     deployment.until_sent(WAIT_LIMIT, 2).await;
     drain(program).await;
     let effects_proved = || {
-        let facts = run_trace(&["e-1"], config, 0).json()["facts"].take();
+        let facts = run_trace(&["e-1"], config).json()["facts"].take();
         facts
             .as_array()
             .unwrap()
@@ -49,7 +48,7 @@ async fn the_marker_of_a_push_handler_is_traced_by_its_key_and_may_be_partial() 
     deployment.run(&mark("'sale:1'")).await;
 
     let parts = ["billing:pushed", "sale:1 was applied by the push", "Billed"];
-    run_trace(&["sale:1"], config, 0).assert_stdout(0, &parts);
+    run_trace(&["sale:1"], config).assert_stdout(0, &parts);
     run_command(&RECONCILE, config).assert_success();
 
     // A handler without a business key deduplicates by the id of the push.
@@ -76,7 +75,7 @@ async fn a_provisional_marker_of_an_external_consumer_is_not_applied() {
     assert_partly_applied(&deployment, "billing", &["e-1"]).await;
 
     deployment.run("DELETE FROM outbox_event").await;
-    run_trace(&["e-1"], &deployment.config, 0).assert_stdout(3, &["was partly applied"]);
+    run_trace(&["e-1"], &deployment.config).assert_stdout(3, &["was partly applied"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -89,7 +88,7 @@ async fn a_consumer_with_its_own_table_is_not_expected_to_have_a_marker() {
     deployment.insert_event("e-1", "Billed", "{}").await;
     deployment.run("UPDATE outbox_event SET status = 'SENT'").await;
 
-    let traced = run_trace(&["e-1"], &deployment.config, 0);
+    let traced = run_trace(&["e-1"], &deployment.config);
 
     traced.assert_stdout(3, &["records are in done", "consign reconcile --check billing"]);
     assert!(!traced.mentions("missing"), "{}", traced.stdout);

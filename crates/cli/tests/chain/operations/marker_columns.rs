@@ -52,7 +52,7 @@ async fn a_required_column_is_reported_until_it_allows_null_on_sqlite() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs MySQL and PostgreSQL"]
+#[ignore = "needs MySQL and PostgreSQL (--full)"]
 async fn a_required_column_is_reported_until_it_allows_null_on_servers() {
     a_required_column_is_reported_until_it_allows_null(Database::MySqlExactCollation).await;
     a_required_column_is_reported_until_it_allows_null(Database::Postgres).await;

@@ -1,9 +1,8 @@
 //! `trace` and `reconcile` across the databases of several services.
 
 use super::reconcile::{counts, lines, reconcile};
-use super::trace::run_trace;
 use crate::harness::child::DEBUG_LOG;
-use crate::harness::command::{run_command, run_with_variables, set_up};
+use crate::harness::command::{run_command, run_trace, run_with_variables, set_up};
 use crate::harness::config::base_config;
 use crate::harness::{Broker, Child, Database, Deployment, WAIT_LIMIT};
 
@@ -39,7 +38,7 @@ async fn events_are_followed_into_the_database_of_another_service_from_either_en
     drop(processes);
     erp.run("DELETE FROM consumed_operation WHERE event_id = 'e-2'").await;
 
-    let traced = run_trace(&["sale 1"], &deployment.config, 0);
+    let traced = run_trace(&["sale 1"], &deployment.config);
     let checks = reconcile(&deployment, "--grace 0s", 3)["checks"].take();
     let from_there = run_command(&["reconcile", "--grace", "0s", "--check", "sync"], &config);
 
@@ -68,7 +67,7 @@ async fn events_are_followed_into_the_database_of_another_service_from_either_en
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs MySQL and RabbitMQ"]
+#[ignore = "needs MySQL and RabbitMQ (--full)"]
 async fn collation_time_zone_and_number_format_of_either_side_change_nothing() {
     let deployment = Deployment::on_sqlite_and_embedded().await;
     let erp = Deployment::unmigrated().await;

@@ -3,9 +3,8 @@
 use consign_conformance::waiting::eventually;
 use consign_stub::Stub;
 
-use super::trace::run_trace;
 use crate::harness::child::{DEBUG_LOG, drain};
-use crate::harness::command::run_command;
+use crate::harness::command::{run_command, run_trace};
 use crate::harness::config::base_config;
 use crate::harness::{Child, Deployment, WAIT_LIMIT, assert_contains};
 
@@ -80,7 +79,7 @@ async fn a_pushed_message_has_one_effect_although_both_sides_are_killed(deployme
         0,
         "no push reached the broker"
     );
-    run_trace(&["e-2"], &deployment.config, 0)
+    run_trace(&["e-2"], &deployment.config)
         .assert_stdout(0, &["pushes to service", "the handler accepted the push"]);
     run_command(&["reconcile", "--grace", "0s"], &deployment.config).assert_stdout(0, &["billing"]);
 }
@@ -101,7 +100,7 @@ async fn an_external_consumer_is_traced_and_reconciled_but_never_run(deployment:
     deployment.insert_payment("e-2", 2, 7, 10).await;
     deployment.run("UPDATE outbox_event SET status = 'SENT'").await;
     run_command(&reconcile, &deployment.config).assert_stdout(3, &["e-2"]);
-    run_trace(&["e-1"], &deployment.config, 0).assert_stdout(0, &["e-1 was applied by this event"]);
+    run_trace(&["e-1"], &deployment.config).assert_stdout(0, &["e-1 was applied by this event"]);
     run_command(&["consume", "--dry-run", "-", "--consumer", "billing"], &deployment.config)
         .assert_rejected(1, &["external = true"]);
     run_command(&["purge", "--markers", "--older-than", "90d"], &deployment.config)

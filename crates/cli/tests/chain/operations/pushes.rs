@@ -8,9 +8,8 @@ use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
 
-use super::trace::run_trace;
 use crate::harness::child::drain;
-use crate::harness::command::{run_command, run_json, set_up};
+use crate::harness::command::{in_parallel, run_command, run_json, run_trace, set_up};
 use crate::harness::config::base_config;
 use crate::harness::{Broker, Child, Database, Deployment, WAIT_LIMIT, assert_contains};
 use crate::web::Client;
@@ -198,7 +197,7 @@ async fn a_text_column_holds_a_text_payload_unchanged() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL, MariaDB and PostgreSQL"]
 async fn a_payload_arrives_byte_for_byte_through_any_column() {
-    tokio::join!(
+    in_parallel!(
         payloads_arrive_byte_for_byte(Database::MySql, "SELECT 1"),
         payloads_arrive_byte_for_byte(Database::MariaDb, "SELECT 1"),
         payloads_arrive_byte_for_byte(Database::Postgres, "SELECT 1"),
@@ -243,9 +242,9 @@ async fn a_rejected_push_is_a_dead_letter_of_its_consumer(database: Database) {
         assert_eq!(listed["dead"][0]["reason"], "the handler failed with status 422");
     }
     assert_eq!(run_json(&["dead", "list", "--consumer", "other"], config, 0)["dead"], json!([]));
-    run_trace(&["good"], config, 0)
+    run_trace(&["good"], config)
         .assert_stdout(0, &["good was accepted, but the handler's marker was not seen"]);
-    let traced = run_trace(&["bad"], config, 0);
+    let traced = run_trace(&["bad"], config);
     traced.assert_stdout(3, &["bad is not applied: the push is a dead letter"]);
     assert!(!traced.mentions("was applied"), "{}", traced.stdout);
     let reconcile = ["reconcile", "--check", "billing", "--grace", "0s"];
@@ -273,9 +272,8 @@ async fn a_rejected_push_is_a_dead_letter_of_its_consumer_on_sqlite() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and PostgreSQL"]
 async fn a_rejected_push_is_a_dead_letter_of_its_consumer_on_servers() {
-    let [mysql, postgres] =
-        [Database::MySql, Database::Postgres].map(a_rejected_push_is_a_dead_letter_of_its_consumer);
-    tokio::join!(mysql, postgres);
+    let check = a_rejected_push_is_a_dead_letter_of_its_consumer;
+    in_parallel!(check(Database::MySql), check(Database::Postgres));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -298,7 +296,7 @@ async fn a_failing_handler_is_not_in_doubt_and_uses_up_the_attempts_of_its_consu
         ["given up after 4 attempts: the handler failed with status 500"]
     );
     assert_eq!(run_json(&["status"], &deployment.config, 0)["effects"][0]["in_doubt"], 0);
-    assert!(!run_trace(&["bad"], &deployment.config, 0).mentions("may have been executed"));
+    assert!(!run_trace(&["bad"], &deployment.config).mentions("may have been executed"));
 }
 
 /// Lets a gateway answer all pushes with `status` until one was repeated twice, and then lets them through.
@@ -332,7 +330,7 @@ async fn a_redirect_to_a_login_page_does_not_apply_a_push() {
 /// Django answers 400 to every request whose host is not in `ALLOWED_HOSTS`.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_gateway_that_rejects_all_pushes_dead_letters_none() {
-    tokio::join!(pushes_outlast_a_gateway_that_answers(400), pushes_outlast_a_gateway_that_answers(402));
+    in_parallel!(pushes_outlast_a_gateway_that_answers(400), pushes_outlast_a_gateway_that_answers(402));
 }
 
 #[tokio::test(flavor = "multi_thread")]

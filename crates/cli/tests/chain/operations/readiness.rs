@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use crate::harness::child::{DEBUG_LOG, drain};
-use crate::harness::command::{doctor_finding, until_no_problem, until_problem};
+use crate::harness::command::{doctor_finding, in_parallel, until_no_problem, until_problem};
 use crate::harness::{Child, Database, Deployment, WAIT_LIMIT, assert_contains};
 use crate::metrics::LISTEN;
 use crate::source_relays;
@@ -77,7 +77,7 @@ async fn check_source_table_stall() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_relay_is_not_ready_while_its_claims_or_settles_keep_failing() {
-    tokio::join!(
+    in_parallel!(
         check_outbox_stall("SENDING", "DELETE FROM missing", &["keeps failing to claim events", "missing"]),
         check_outbox_stall("SENT", "SELECT RAISE(ABORT, 'frozen')", REJECTED_SENT),
         check_source_table_stall(),

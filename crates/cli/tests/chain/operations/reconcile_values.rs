@@ -287,7 +287,7 @@ async fn outbox_rows_that_no_relay_can_publish_are_compared_or_reported(deployme
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs MySQL and RabbitMQ"]
+#[ignore = "needs MySQL and RabbitMQ (--full)"]
 async fn a_case_insensitive_consumer_name_column_is_an_error() {
     let deployment = Deployment::on_mysql_and_rabbitmq().await;
     deployment.append_config(WORK);

@@ -1,8 +1,7 @@
 //! A producer that has lost commits uses keys and versions again, for other operations.
 
-use super::trace::run_trace;
 use crate::harness::child::DEBUG_LOG;
-use crate::harness::command::{run_command, set_up};
+use crate::harness::command::{run_command, run_trace, set_up};
 use crate::harness::config::base_config;
 use crate::harness::{Broker, Child, Deployment, WAIT_LIMIT};
 use crate::manual::blocks;
@@ -110,7 +109,7 @@ async fn a_reused_version_is_a_conflict_that_can_be_applied(deployment: Deployme
     deployment.until_sent(WAIT_LIMIT, 3).await;
     assert_eq!(deployment.number(EFFECTS).await, 1);
     run_command(&["conflicts", "show", "1"], config).assert_stdout(0, &["version 2 of order:1"]);
-    run_trace(&["cancelled"], config, 0).assert_stdout(3, &["a conflict", "conflicts show"]);
+    run_trace(&["cancelled"], config).assert_stdout(3, &["a conflict", "conflicts show"]);
     reprocess(&deployment).await;
     deployment.until(WAIT_LIMIT, EFFECTS, 11).await;
 
@@ -129,7 +128,7 @@ async fn a_reused_version_is_skipped_with_a_warning_by_default(deployment: Deplo
     program.until_lines(WAIT_LIMIT, &["WARN", "cancelled", "on_reused_version"], 1).await;
     assert_eq!([deployment.number(EFFECTS).await, deployment.number(CONFLICTS).await], [1, 0]);
     deployment.until_sent(WAIT_LIMIT, 2).await;
-    assert!(run_trace(&["cancelled"], &deployment.config, 0).mentions("reused the version"));
+    assert!(run_trace(&["cancelled"], &deployment.config).mentions("reused the version"));
 }
 
 async fn a_reprocessed_version_never_overwrites_a_newer_one(deployment: Deployment) {

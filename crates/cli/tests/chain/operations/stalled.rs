@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use consign_testkit::waiting::{QUICKLY, poll};
 
-use crate::harness::command::run_command;
+use crate::harness::command::{in_parallel, run_command};
 use crate::harness::{Child, Database, Deployment, WAIT_LIMIT};
 use crate::source_relays;
 use crate::web::Client;
@@ -53,7 +53,7 @@ async fn break_and_repair(deployment: &Deployment, relay: &Child, damage: &str, 
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs PostgreSQL"]
+#[ignore = "needs PostgreSQL (--full)"]
 async fn an_outbox_is_stalled_by_a_renamed_column_a_revoked_right_or_a_read_only_database() {
     let check = async |damage: &str, repair: &str| {
         let deployment = source_relays::deploy(Database::Postgres).await;
@@ -81,7 +81,7 @@ async fn an_outbox_is_stalled_by_a_renamed_column_a_revoked_right_or_a_read_only
     // Only the relay's own sessions become read-only, because other tests share the server.
     let read_only = "BEGIN; ALTER USER {user} SET default_transaction_read_only = on; COMMIT; \
                      SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = '{user}'";
-    tokio::join!(
+    in_parallel!(
         check("ALTER TABLE outbox RENAME sent_at TO done_at", "ALTER TABLE outbox RENAME done_at TO sent_at"),
         check("REVOKE ALL ON outbox FROM {user}", "GRANT ALL ON outbox TO {user}"),
         check(read_only, "ALTER USER {user} RESET default_transaction_read_only"),
@@ -108,7 +108,7 @@ async fn a_consumer_is_stalled_by_several_failing_messages_but_not_by_one_or_by_
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs MySQL and RabbitMQ"]
+#[ignore = "needs MySQL and RabbitMQ (--full)"]
 async fn an_unreachable_broker_stalls_everything_that_is_not_paused() {
     let deployment = Deployment::prepared().await;
     let (broker, url) = deployment.start_broker_proxy().await;

@@ -1,8 +1,9 @@
 //! `consign status` with several outboxes, with a missing table, and with reconciliation checks.
 
 use std::fs::File;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
+use consign_testkit::process::isolated;
 use consign_testkit::waiting::{QUICKLY, poll};
 use serde_json::json;
 use sqlx::sqlite::{SqliteConnectOptions, SqlitePool};
@@ -82,7 +83,7 @@ async fn outboxes_may_be_in_several_files() {
 async fn watch_continues_after_a_table_was_missing(deployment: Deployment) {
     let printed = deployment.config.with_file_name("told");
     let failed = deployment.config.with_file_name("failed");
-    let mut watch = Command::new(env!("CARGO_BIN_EXE_consign"))
+    let mut watch = isolated(env!("CARGO_BIN_EXE_consign"))
         .args(["status", "--watch", "--json", "--config", path_text(&deployment.config)])
         .stdin(Stdio::null())
         .stdout(File::create(&printed).unwrap())

@@ -137,7 +137,7 @@ async fn an_event_without_a_route_is_reported_until_the_route_is_added() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs MySQL and RabbitMQ"]
+#[ignore = "needs MySQL and RabbitMQ (--full)"]
 async fn an_event_is_reported_while_its_broker_is_down_no_relay_runs_or_no_queue_is_bound() {
     let deployment = Deployment::migrated().await;
     let (proxy, broker) = proxied(&Broker::RabbitMq.url()).await;

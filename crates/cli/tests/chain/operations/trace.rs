@@ -1,13 +1,12 @@
 //! `consign trace`: the evidence that an event was written, confirmed by the broker and applied.
 
 use std::path::Path;
-use std::time::Instant;
 
 use serde_json::Value;
 
 use super::on_both;
 use crate::harness::child::{DEBUG_LOG, drain};
-use crate::harness::command::{CommandOutput, run_command};
+use crate::harness::command::{CommandOutput, run_command, run_trace};
 use crate::harness::{Broker, Child, Deployment, WAIT_LIMIT, assert_contains, proxied};
 
 on_both! {
@@ -64,20 +63,8 @@ impl Traced {
     }
 }
 
-/// Repeats a trace until at most `silent` sources time out, or until the deadline. Each source has a fixed
-/// timeout of two seconds, which a slow machine can miss.
-pub fn run_trace(arguments: &[&str], config: &Path, silent: usize) -> CommandOutput {
-    let end = Instant::now() + WAIT_LIMIT;
-    loop {
-        let ended = run_command(&[&["trace", "--json"], arguments].concat(), config);
-        if ended.stdout.matches("\"gave_up\"").count() <= silent || Instant::now() >= end {
-            return ended;
-        }
-    }
-}
-
 fn trace(deployment: &Deployment, arguments: &[&str]) -> Traced {
-    Traced::new(&run_trace(arguments, &deployment.config, 0))
+    Traced::new(&run_trace(arguments, &deployment.config))
 }
 
 /// The reason reported for the audit queue, which has no consumer in the config.
@@ -201,7 +188,7 @@ async fn an_unknown_event_lists_the_searched_sources_and_their_retention(deploym
     let deleting = deployment.copy_config("deleting.toml", |text| {
         format!("{text}\n[[outbox]]\non_sent = \"delete\"\n\n[inbox]\nretention_days = 60\n")
     });
-    let deleted = Traced::new(&run_trace(&["e-404"], &deleting, 0));
+    let deleted = Traced::new(&run_trace(&["e-404"], &deleting));
 
     for traced in [&kept, &deleted] {
         traced.assert_facts(3, &["intent missing", "effect missing"]);
@@ -319,11 +306,11 @@ async fn tables_without_the_optional_columns_are_read_with_select_alone() {
     let store = deployment.store_url().replacen("root", &user, 1);
     let reading = deployment.config_builder().set("store.url", &format!("{store:?}")).write("reading.toml");
 
-    let waiting = Traced::new(&run_trace(&["e-1"], &reading, 0));
+    let waiting = Traced::new(&run_trace(&["e-1"], &reading));
     let mut consumers = Child::start("consume", &config, &[]);
     deployment.until(WAIT_LIMIT, "SELECT COUNT(*) FROM consumed_operation", 2).await;
     consumers.drain(WAIT_LIMIT).await;
-    let done = Traced::new(&run_trace(&["e-1"], &reading, 0));
+    let done = Traced::new(&run_trace(&["e-1"], &reading));
     deployment.run(&format!("DROP USER '{user}'@'%'")).await;
 
     assert_eq!(waiting.code, 3);
@@ -349,17 +336,17 @@ async fn a_failing_source_is_unknown_and_does_not_hide_the_others() {
         .set("destination.main.queue.0.external", "true")
         .set("destination.main.queue.0.bindings", "[]")
         .write("unbound.toml");
-    let trace = |path, silent| Traced::new(&run_trace(&["e-1"], path, silent));
+    let trace = |path| Traced::new(&run_trace(&["e-1"], path));
 
-    let without_broker = trace(&away, 0);
-    let without_bindings = trace(&unbound, 0);
+    let without_broker = trace(&away);
+    let without_bindings = trace(&unbound);
     let mut holder = deployment.mysql_pool().acquire().await.unwrap();
     sqlx::raw_sql("LOCK TABLES consumed_operation WRITE").execute(&mut *holder).await.unwrap();
     // Both consumers keep their markers in the locked table.
-    let locked = trace(&deployment.config, 2);
+    let locked = trace(&deployment.config);
     sqlx::raw_sql("UNLOCK TABLES").execute(&mut *holder).await.unwrap();
     deployment.run("DROP TABLE consumed_operation").await;
-    let unfit = trace(&deployment.config, 0);
+    let unfit = trace(&deployment.config);
 
     for (traced, reason) in
         [(without_broker, "away"), (without_bindings, "unbound"), (locked, "gave_up"), (unfit, "unfit")]

@@ -20,14 +20,6 @@ fn run(deployment: &Deployment, timeout: &str) -> CommandOutput {
     run_command(&["run", "--until-idle", "--timeout", timeout], &deployment.config)
 }
 
-/// Returns the output of a run that times out. On a slow machine, the timeout can end before the database is open.
-async fn run_until_timeout(deployment: &Deployment) -> CommandOutput {
-    let mut output = None;
-    let has_opened = async || !output.insert(run(deployment, "1s")).mentions("the database did not answer");
-    deployment.eventually(WAIT_LIMIT, "a run opens the database", has_opened).await;
-    output.unwrap()
-}
-
 async fn it_ends_when_all_due_events_are_applied(deployment: Deployment) {
     for order in 0..=30 {
         deployment.insert_payment(&format!("e-{order}"), order, 7, 1).await;
@@ -66,7 +58,7 @@ async fn unfinished_work_is_named_after_the_timeout(deployment: Deployment) {
     let postpone = format!("available_at = {LATER}, attempts = 1, last_error = 'refused'");
     deployment.run(&format!("UPDATE outbox_event SET {postpone} WHERE event_id = 'retry'")).await;
 
-    run_until_timeout(&deployment).await.assert_stdout(
+    run(&deployment, "1s").assert_stdout(
         3,
         &[
             "not idle after 1s",
@@ -77,7 +69,7 @@ async fn unfinished_work_is_named_after_the_timeout(deployment: Deployment) {
     );
 
     deployment.run("UPDATE outbox_event SET status = 'ODD' WHERE event_id = 'retry'").await;
-    run_until_timeout(&deployment).await.assert_stdout(3, &["ODD"]);
+    run(&deployment, "1s").assert_stdout(3, &["ODD"]);
 }
 
 async fn a_parked_message_of_an_unhandled_type_is_unfinished(deployment: Deployment) {
@@ -88,7 +80,7 @@ async fn a_parked_message_of_an_unhandled_type_is_unfinished(deployment: Deploym
     let _program = Child::start("run", &deployment.config, &[]);
     deployment.until(WAIT_LIMIT, "SELECT COUNT(*) FROM consign_parked_delivery", 1).await;
 
-    run_until_timeout(&deployment).await.assert_stdout(3, &["1 parked message"]);
+    run(&deployment, "1s").assert_stdout(3, &["1 parked message"]);
 }
 
 async fn a_signal_does_not_look_like_success(deployment: Deployment) {
@@ -116,7 +108,7 @@ async fn an_event_that_waits_behind_a_scheduled_one_is_unfinished() {
     let _relay = Child::start("relay", &deployment.config, &[]);
     deployment.until(WAIT_LIMIT, "SELECT COUNT(consign_delay) FROM outbox_event", 1).await;
 
-    run_until_timeout(&deployment).await.assert_stdout(3, &["1 unsent event, such as \"follower\""]);
+    run(&deployment, "1s").assert_stdout(3, &["1 unsent event, such as \"follower\""]);
 }
 
 /// RabbitMQ reports an empty queue while the consumer holds the message.

@@ -54,7 +54,7 @@ async fn a_local_message_table_is_published_without_a_proxy() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs RocketMQ"]
+#[ignore = "needs RocketMQ (--full)"]
 async fn a_new_ordered_outbox_gets_an_ordinary_topic_and_doctor_looks_up_other_topics() {
     let deployment = Deployment::on_sqlite(Broker::RocketMq);
     let topic = deployment.topic();

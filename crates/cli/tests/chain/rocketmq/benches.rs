@@ -11,7 +11,7 @@ fn bench(deployment: &Deployment, arguments: &[&str]) -> Json {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs MySQL, RabbitMQ and RocketMQ"]
+#[ignore = "needs MySQL, RabbitMQ and RocketMQ (--full)"]
 async fn the_transaction_bench_sends_each_message_once_and_cleans_up() {
     const TRANSACTIONS: u64 = 400;
     const WARM_UP: u64 = 200;
@@ -54,7 +54,7 @@ async fn the_transaction_bench_sends_each_message_once_and_cleans_up() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs MySQL, RabbitMQ and RocketMQ"]
+#[ignore = "needs MySQL, RabbitMQ and RocketMQ (--full)"]
 async fn the_transaction_bench_reports_missing_prerequisites() {
     let bare = Deployment::rocketmq_example(|table| drop(table.remove("transaction"))).await;
     let unnamed = Deployment::rocketmq_example(|table| {
@@ -77,7 +77,7 @@ async fn the_transaction_bench_reports_missing_prerequisites() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs MySQL, RabbitMQ and RocketMQ"]
+#[ignore = "needs MySQL, RabbitMQ and RocketMQ (--full)"]
 async fn benches_that_consume_reject_rocketmq() {
     let deployment = Deployment::rocketmq_example(|_| {}).await;
 

@@ -24,7 +24,7 @@ use sqlx::MySqlTransaction;
 use toml::Table;
 
 use super::DEADLINE;
-use crate::harness::command::{run_command, set_up};
+use crate::harness::command::{in_parallel, run_command, set_up};
 use crate::harness::config::section_mut;
 use crate::harness::{Child, Deployment, environment, proxied};
 
@@ -157,7 +157,7 @@ async fn a_killed_producers_message_is_delivered_only_if_it_committed() {
     }
     let deployment = deploy_for_check_backs().await;
     // Either relay may receive a check-back, and both may receive one for the same transaction.
-    let (relay, other) = tokio::join!(start_answering_relay(&deployment), start_answering_relay(&deployment));
+    let [relay, other] = in_parallel!(start_answering_relay(&deployment), start_answering_relay(&deployment));
 
     let abandoned = kill_producer_at(0, &deployment, [&relay, &other]).await;
     let fenced = async || count_markers(&deployment, &abandoned, "state = 'ROLLED_BACK'").await == 1;
@@ -335,7 +335,7 @@ fn doctor(deployment: &Deployment) -> String {
 
 /// The test runs the SQL statement from the guide that the finding links to.
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs MySQL and RocketMQ"]
+#[ignore = "needs MySQL and RocketMQ (--full)"]
 async fn transaction_findings_disappear_after_their_fix() {
     const PAGE: &str = include_str!("../../../../../docs/guides/rocketmq-transactions.md");
     let (_, rest) =

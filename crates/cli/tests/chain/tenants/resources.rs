@@ -100,7 +100,7 @@ async fn schemas_with_different_column_types_share_connections_and_one_listener(
 
 /// Tests share the server, so functions that hide PostgreSQL's own simulate its product and its limit.
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs PostgreSQL"]
+#[ignore = "needs PostgreSQL (--full)"]
 async fn doctor_reports_a_distributed_engine_and_a_low_limit_of_connections() {
     let deployment = Deployment::new(Database::Postgres, Broker::Embedded).await;
     deployment.write_config(&config(&deployment, "schema = \"public, pg_catalog\"\nconnections = 20\n"));

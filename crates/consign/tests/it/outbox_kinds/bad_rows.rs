@@ -4,13 +4,13 @@ use consign_core::outcome::Outcome;
 
 use super::case::{Case, PAYLOAD_BYTES_MAX, events, ids};
 
-behaviours! { on [postgres, mysql, mariadb_in_full, sqlite]:
+behaviours! { on [postgres, mysql, mariadb, sqlite]:
     a_row_that_a_trigger_rejects_blocks_no_other_key for each_mode,
     an_oversized_payload_is_kept_and_never_published for each_mode,
     a_poison_event_becomes_a_dead_letter for each_mode,
 }
 // SQLite cannot add a constraint, and a trigger that names a missing table fails there for every row.
-behaviours! { on [postgres, mysql, mariadb_in_full]:
+behaviours! { on [postgres, mysql, mariadb]:
     a_row_that_a_constraint_rejects_blocks_no_other_key for each_mode,
     a_schema_error_for_one_row_blocks_no_other_key for each_mode,
 }

@@ -4,7 +4,7 @@ use super::broker::refused;
 use super::case::{Case, FUTURE, PAST, events, ids};
 use super::kind::Mode;
 
-behaviours! { on [postgres, mysql, mariadb_in_full, sqlite]:
+behaviours! { on [postgres, mysql, mariadb, sqlite]:
     an_edit_in_flight_loses_no_event for each_mode,
     a_reused_id_is_a_new_event for each_mode,
     a_retry_publishes_the_corrected_row for modes_that_keep_rows,

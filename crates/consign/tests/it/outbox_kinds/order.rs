@@ -3,11 +3,11 @@
 use super::broker::refused;
 use super::case::{Case, WINDOW, events, key_and_version};
 
-behaviours! { on [postgres, mysql, mariadb_in_full, sqlite]:
+behaviours! { on [postgres, mysql, mariadb, sqlite]:
     a_backlog_of_mixed_sizes_arrives_once_and_in_order for each_mode_and_sequence,
     only_events_in_flight_overtake_a_refused_one for kinds_that_keep_order,
 }
-behaviours! { on [postgres, mysql, mariadb_in_full]:
+behaviours! { on [postgres, mysql, mariadb]:
     a_commit_behind_a_backlog_is_not_overtaken for kinds_that_keep_order,
 }
 

@@ -3,7 +3,7 @@
 use super::broker::{Broker, queue_full};
 use super::case::{Case, PAST, events};
 
-behaviours! { on [postgres, mysql, mariadb_in_full, sqlite]:
+behaviours! { on [postgres, mysql, mariadb, sqlite]:
     an_outage_loses_nothing_and_needs_no_write_per_row for each_mode_and_sequence,
     an_outage_of_one_destination_does_not_stop_the_other for each_mode_and_sequence,
     a_full_queue_does_not_stop_the_other_routes for each_mode,

@@ -9,7 +9,7 @@ behaviours! { on [postgres, mysql, mariadb]:
     a_locked_row_blocks_no_other_key for each_mode,
     a_late_commit_is_published_and_a_rollback_is_not for each_mode,
 }
-behaviours! { on [postgres, mysql, mariadb_in_full]:
+behaviours! { on [postgres, mysql, mariadb]:
     a_lost_commit_reply_causes_no_duplicate for each_mode,
 }
 

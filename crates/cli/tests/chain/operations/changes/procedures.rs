@@ -1,7 +1,8 @@
 //! Runs the code blocks of the page "Change a running system", and checks the effects at the consumers.
 
 use std::path::Path;
-use std::process::Command;
+
+use consign_testkit::process::isolated;
 
 use super::{
     NAME, NEW_NAME, NONE, PARKED, POINTS, empty_shop, park_message, pay, route_to_provider, shop, start,
@@ -24,7 +25,7 @@ fn section<const N: usize>(heading: &str) -> [&'static str; N] {
 
 fn shell(shop: &Deployment, script: &str) {
     let programs = Path::new(env!("CARGO_BIN_EXE_consign")).parent().unwrap();
-    let mut shell = Command::new("/bin/sh");
+    let mut shell = isolated("/bin/sh");
     let output =
         shell.args(["-ec", script]).current_dir(&shop.folder).env("PATH", programs).output().unwrap();
     assert!(output.status.success(), "{script} failed: {output:?}");

@@ -10,7 +10,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 
 use crate::harness::child::{DEBUG_LOG, drain};
-use crate::harness::command::run_command;
+use crate::harness::command::{in_parallel, run_command};
 use crate::harness::{Child, Deployment, WAIT_LIMIT};
 use crate::web::Client;
 
@@ -106,7 +106,7 @@ async fn failing_events_go_dead_while_others_are_sent(mode: &str) {
 #[ignore = "needs MySQL and RabbitMQ"]
 async fn failing_events_go_dead_while_others_are_sent_in_every_mode() {
     let run = failing_events_go_dead_while_others_are_sent;
-    tokio::join!(run("competing"), run("ordered"), run("exclusive"));
+    in_parallel!(run("competing"), run("ordered"), run("exclusive"));
 }
 
 #[tokio::test(flavor = "multi_thread")]
