@@ -44,6 +44,7 @@ usage: cargo xtask <command>
   services urls                print the URLs of running servers as NAME=value lines
   services fetch [NAME...]     download and unpack without starting
   services wipe NAME...        stop the server and delete its data, but keep its programs
+  services reset               stop all servers and delete their data
   services ctl NAME ARG...     run psql against PostgreSQL, or rabbitmqctl against a RabbitMQ node
         NAME: mysql mysql80 mariadb postgres pgbouncer postgres-replica redis nats
         rabbitmq rabbitmq4 rabbitmq4b rabbitmq43 rabbitmq-cluster (the nodes rabbitmqc1 rabbitmqc2 rabbitmqc3)
@@ -53,16 +54,19 @@ usage: cargo xtask <command>
         kafka kafka36 kafka-cluster (the nodes kafkac1 kafkac2 kafkac3) sqs sns
         `up` and `fetch` default to: mysql mariadb postgres pgbouncer rabbitmq rabbitmq4
 
-  test [--full] [--strict] [--only STEP]... [--skip STEP]... [--keep]
+  test [--full [--fresh]] [--strict] [--only STEP]... [--skip STEP]... [--jobs N] [--keep]
         run the checks; if they pass, run the tests that `cargo test` ignores on one server of each product
-        STEP: checks (which are fmt tidy deny clippy api) alerts test clients examples browser torture,
-              and with --full: features semver sim fuzz frameworks
-        --full adds further server versions, table layouts and sizes; --keep leaves the servers running
+        STEP: checks (which are fmt tidy deny clippy api) alerts lint test clients torture,
+              and with --full: features semver sim fuzz examples frameworks browser
+        --full adds further servers, table layouts and sizes, and the tests of advice; it resumes, and so
+               omits what has passed with --full on exactly these files, unless you add --fresh
+        --jobs sets how many tests run at once (1-64, default 6); --keep leaves the servers running
         --strict fails the run on a warning, for example if the tool of a check is missing
-  test [--full] [--keep] FILTER...
+  test [--full [--fresh]] [--jobs N] [--keep] FILTER...
         run the tests, ignored or not, whose name has every word of a FILTER; start only their servers
   test [--keep] --failed       repeat the tests and steps whose latest result is a failure
   flags                        print the arguments with which `cargo test` shares the build of `test`
+  in-memory COMMAND...         run a command with its temporary files in memory, which speeds up SQLite
   api                          rewrite the lists in api/, and the generated parts of the reference pages
   kafka-toolchain              check for the packages that the feature `kafka` needs; install them as root
   model [--ci | --full] [--json] [--trace GUARD]
@@ -125,6 +129,7 @@ fn main() -> ExitCode {
             println!("{}", test::build::flags().join(" "));
             Ok(ExitCode::SUCCESS)
         }
+        ["in-memory", program, arguments @ ..] => test::scratch::run(program, arguments),
         ["kafka-toolchain"] => services::host::kafka_toolchain().map(|()| ExitCode::SUCCESS),
         ["tidy"] => tidy::run(),
         ["model", rest @ ..] => model::run(rest),

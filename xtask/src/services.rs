@@ -53,7 +53,7 @@ pub fn progress(message: &str) {
 pub fn run(words: &[&str]) -> Result<ExitCode> {
     let Some((&action, names)) = words.split_first() else {
         eprintln!(
-            "xtask: `services` needs a command: up down kill pause resume promote status urls fetch wipe ctl"
+            "xtask: `services` needs a command: up down kill pause resume promote status urls fetch wipe reset ctl"
         );
         return Ok(ExitCode::from(2));
     };
@@ -77,6 +77,8 @@ pub fn run(words: &[&str]) -> Result<ExitCode> {
         "promote" if names.is_empty() => server::promote(&site).map(|()| ExitCode::SUCCESS)?,
         "promote" => bail!("`services promote` takes no arguments"),
         "wipe" => each(&named(names)?, |service| server::wipe(&site, service)),
+        "reset" if names.is_empty() => reset(&site).map(|()| ExitCode::SUCCESS)?,
+        "reset" => bail!("`services reset` takes no arguments; use `services wipe` for single servers"),
         "status" => status(&site, names)?,
         "urls" => urls(&site, &or(parse(names)?, &Service::ALL)),
         "ctl" => control(&site, names)?,
@@ -85,6 +87,16 @@ pub fn run(words: &[&str]) -> Result<ExitCode> {
             ExitCode::from(2)
         }
     })
+}
+
+/// Wipes every server that has data, including those of the outage tests.
+fn reset(site: &Site) -> Result<()> {
+    for site in [site, &site.isolated()] {
+        for service in Service::ALL.into_iter().rev().filter(|&service| site.data(service).exists()) {
+            server::wipe(site, service)?;
+        }
+    }
+    Ok(())
 }
 
 /// Returns the environment variables through which tests find a service.

@@ -13,13 +13,14 @@ mod needs;
 mod options;
 mod pytest;
 mod runner;
-mod scratch;
+pub mod scratch;
 mod selection;
 mod semver;
 mod servers;
 mod summary;
+mod tree;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::process::{Command, ExitCode};
 use std::thread;
 use std::time::Duration;
@@ -32,7 +33,7 @@ use crate::services::site::{FLUSH, Site};
 use crate::services::{self, host, program};
 use crate::{api, dependencies, fuzz, simulate, tidy, torture, workspace};
 use build::Build;
-use history::History;
+use history::{History, Verdict};
 use options::{Options, Step};
 use runner::{Finished, Job};
 use scratch::Scratch;
@@ -55,8 +56,11 @@ const TORTURED: [Service; 3] = [Service::Mysql, Service::Postgres, Service::Rabb
 
 pub fn run(words: &[&str]) -> Result<ExitCode> {
     let mut options = Options::parse(words)?;
-    let mut history =
-        History { file: workspace::target_folder()?.join("test-results.tsv"), is_full: options.full };
+    let mut history = History {
+        file: workspace::target_folder()?.join("test-results.tsv"),
+        is_full: options.full,
+        tree: tree::digest()?,
+    };
     if options.repeats_failures {
         let failures = history.failures()?;
         if failures.ids.is_empty() {
@@ -66,7 +70,9 @@ pub fn run(words: &[&str]) -> Result<ExitCode> {
         options.select_failures(failures);
         history.is_full = options.full;
     }
-    let mut run = Run { options, history, summary: Summary::default() };
+    let passed = if options.resumes() { history.passed_in_full()? } else { BTreeSet::new() };
+    let mut run = Run { options, history, passed, summary: Summary::default() };
+    run.skip_passed_steps();
     if let Some(build) = run.check_and_build() {
         run.test_without_servers()?;
         run.test_on_servers(&build)?;
@@ -79,13 +85,35 @@ pub fn run(words: &[&str]) -> Result<ExitCode> {
 struct Run {
     options: Options,
     history: History,
+    /// The ids of the tests and steps that a resumed run omits.
+    passed: BTreeSet<String>,
     summary: Summary,
 }
 
 impl Run {
-    /// Runs a step if it is selected. Returns `None` if the step failed or did not run.
-    fn step<T>(&mut self, step: Step, work: impl FnOnce() -> Result<T>) -> Option<T> {
-        if self.options.includes(step) { self.summary.step(step.name(), work) } else { None }
+    fn skip_passed_steps(&mut self) {
+        for step in Step::ALL {
+            if self.options.includes(step) && step.result_ids().is_some_and(|ids| ids.is_subset(&self.passed))
+            {
+                self.options.skip(step);
+                self.summary.passed_earlier += 1;
+            }
+        }
+    }
+
+    /// Runs a step if it is selected.
+    fn step(&mut self, step: Step, work: impl FnOnce() -> Result<()>) {
+        self.step_with_warnings(step, || work().map(|()| None));
+    }
+
+    fn step_with_warnings<W: IntoIterator<Item = String>>(
+        &mut self,
+        step: Step,
+        work: impl FnOnce() -> Result<W>,
+    ) {
+        if self.options.includes(step) {
+            self.summary.saved_step(step.name(), &self.history, || work().map(Vec::from_iter));
+        }
     }
 
     /// Runs each cheap check as early as possible. Returns `None` if the run must stop.
@@ -96,8 +124,7 @@ impl Run {
             return None;
         }
         // This step downloads all dependencies.
-        let unchecked = self.step(Step::Deny, dependencies::check);
-        self.summary.warnings.extend(unchecked.unwrap_or_default());
+        self.step_with_warnings(Step::Deny, dependencies::check);
         if self.summary.has_failure() {
             return None;
         }
@@ -118,19 +145,24 @@ impl Run {
         if self.options.includes_any(&[Step::Semver, Step::Features]) {
             host::kafka_toolchain()?;
         }
-        let unchecked = self.step(Step::Semver, semver::check);
-        self.summary.warnings.extend(unchecked.flatten());
+        self.step_with_warnings(Step::Semver, semver::check);
         self.step(Step::Features, features::check);
         self.step(Step::Simulate, simulate::run);
         self.step(Step::Fuzz, fuzz::run_briefly);
-        let untested = self.step(Step::Alerts, || alerts::test(&Site::from_environment()?));
-        self.summary.warnings.extend(untested.flatten());
+        self.step_with_warnings(Step::Alerts, || alerts::test(&Site::from_environment()?));
         // The ignored tests include the browser test.
         if !self.options.runs_ignored_tests() {
             self.step(Step::Browser, run_browser_test);
         }
         for suite in pytest::linted(&self.options) {
-            self.summary.step(suite.build_step, || suite.build_and_lint());
+            // A suite's tests need its build, whatever has passed before.
+            if self.passed.contains(suite.build_step) && !self.options.includes(suite.step) {
+                self.summary.passed_earlier += 1;
+            } else {
+                self.summary.saved_step(suite.build_step, &self.history, || {
+                    suite.build_and_lint().map(|()| Vec::new())
+                });
+            }
         }
         Ok(())
     }
@@ -158,6 +190,7 @@ impl Run {
         let Selection { mut tests, skipped } =
             selection::select(&build.tests, &self.options.filter, self.options.full)?;
         self.summary.tests.skipped = skipped;
+        self.summary.passed_earlier += tests.extract_if(.., |test| self.passed.contains(&test.id())).count();
         match &self.options.filter {
             Filter::Ignored => self.remove_tests_of_unavailable_servers(site, &mut tests)?,
             Filter::Patterns(_) => {}
@@ -196,7 +229,7 @@ impl Run {
     }
 
     fn start_servers_and_test(&mut self, site: &Site, tests: &[Test]) -> Result<()> {
-        let Self { options, history, summary } = self;
+        let Self { options, history, summary, .. } = self;
         let mut needed: Vec<_> = tests.iter().flat_map(Test::shared_services).collect();
         needed.extend(pytest::selected(options).flat_map(|suite| suite.services(options.full)));
         let scratch = Scratch::new();
@@ -219,17 +252,32 @@ impl Run {
             }
             servers.start(site, &needed, options.full)
         });
+        let lacks_toolchain = !warnings.is_empty();
         summary.warnings.append(&mut warnings);
         summary.servers.clone_from(&servers.used);
         if ready.is_some() {
+            let by_id: BTreeMap<_, _> = tests.iter().map(|test| (test.id(), test)).collect();
+            let warning = |result: &Finished| check_reason(site, by_id.get(&result.id())?, result);
+            let record = |result: &Finished| {
+                let id = result.id();
+                let needs_toolchains = by_id.get(&id).is_some_and(|test| test.needs.mentions("toolchains"));
+                let verdict = match result.failure {
+                    Some(_) => Verdict::Failed,
+                    None if needs_toolchains && lacks_toolchain || warning(result).is_some() => {
+                        Verdict::Warned
+                    }
+                    None => Verdict::Passed,
+                };
+                history.record(&id, verdict, result.took, result.cpu);
+            };
             let mut finished = Vec::new();
             summary.step(Step::Test.name(), || {
-                finished = run_tests(options, tests, site, &servers, history)?;
+                finished = run_tests(options, tests, site, &servers, &record)?;
                 let failed = finished.iter().filter(|test| test.failure.is_some()).count();
                 ensure!(failed == 0, "{failed} of {} tests failed", finished.len());
                 Ok(())
             });
-            summary.warnings.extend(find_incomplete_reasons(site, tests, &finished));
+            summary.warnings.extend(finished.iter().filter_map(warning));
             summary.tests.finished = finished;
         }
         if !options.keep_servers {
@@ -239,11 +287,17 @@ impl Run {
     }
 
     fn finish(mut self) -> Result<ExitCode> {
+        self.summary.failed_first = self.history.failed_first()?;
+        if self.options.full && tree::digest()? != self.history.tree {
+            self.history.discard_passes()?;
+            self.summary
+                .warnings
+                .push("the files changed during the run, so its passes are not saved".into());
+        }
         if self.options.strict {
             self.summary.fail_on_warnings();
         }
         self.summary.print();
-        self.summary.save_steps(&self.history);
         self.history.compact(&[])?;
         Ok(if self.summary.has_failure() { ExitCode::FAILURE } else { ExitCode::SUCCESS })
     }
@@ -254,7 +308,7 @@ fn run_tests(
     tests: &[Test],
     site: &Site,
     servers: &Servers,
-    history: &History,
+    record: &(impl Fn(&Finished) + Sync),
 ) -> Result<Vec<Finished>> {
     let mut shared_jobs = Vec::new();
     let mut outage_jobs = Vec::new();
@@ -275,7 +329,7 @@ fn run_tests(
     thread::scope(|scope| {
         // The outage tests run one at a time, on a second set of servers.
         let outages = scope.spawn(|| {
-            let finished = runner::run(outage_jobs, 1, &logs, history);
+            let finished = runner::run(outage_jobs, 1, &logs, record);
             if !finished.is_empty() {
                 // An idle RocketMQ uses a tenth of a core. The final shutdown reports any error.
                 let unused: Vec<_> =
@@ -284,21 +338,17 @@ fn run_tests(
             }
             finished
         });
-        let mut finished = runner::run(shared_jobs, PARALLEL_TESTS, &logs, history);
+        let mut finished = runner::run(shared_jobs, options.jobs.unwrap_or(PARALLEL_TESTS), &logs, record);
         finished.extend(outages.join().expect("the runner returns failures instead of panicking"));
         Ok(finished)
     })
 }
 
-/// Returns a warning for each test that would miss a server if a filter selected only that test.
-fn find_incomplete_reasons(site: &Site, tests: &[Test], finished: &[Finished]) -> Vec<String> {
-    let results: BTreeMap<_, _> = finished.iter().map(|result| (result.id(), result)).collect();
-    let warn = |test: &Test| {
-        let id = test.id();
-        let names = servers::undeclared(site, test, &results.get(&id)?.variables_read).join(", ");
-        (!names.is_empty()).then(|| format!("{id} uses servers that its `ignore` reason must name: {names}"))
-    };
-    tests.iter().filter(|test| !test.breaks_servers()).filter_map(warn).collect()
+/// Returns a warning if the test would miss a server when a filter selects only this test.
+fn check_reason(site: &Site, test: &Test, result: &Finished) -> Option<String> {
+    let names = servers::undeclared(site, test, &result.variables_read).join(", ");
+    (!test.breaks_servers() && !names.is_empty())
+        .then(|| format!("{} uses servers that its `ignore` reason must name: {names}", test.id()))
 }
 
 fn install_chromium() -> Result<()> {

@@ -12,9 +12,9 @@ mod statements;
 mod text;
 
 use std::path::{Path, PathBuf};
-use std::process::{Command, ExitCode};
+use std::process::ExitCode;
 
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Result, bail};
 
 use crate::workspace;
 
@@ -27,7 +27,7 @@ pub fn run() -> Result<ExitCode> {
 /// Prints every finding and fails if there are any.
 pub fn check() -> Result<()> {
     let root = workspace::root();
-    let files = files(&root)?;
+    let files = workspace::files(&root)?;
     let mut findings = arrows::check()?;
     // Skip binary files and files that are deleted but not yet committed.
     let read = |file| Some((file, std::fs::read_to_string(root.join(file)).ok()?));
@@ -45,14 +45,4 @@ pub fn check() -> Result<()> {
         bail!("tidy failed (problems listed above: {})", findings.len());
     }
     Ok(())
-}
-
-/// Returns all tracked and unignored files, relative to the root.
-fn files(root: &Path) -> Result<Vec<PathBuf>> {
-    let arguments = ["ls-files", "-z", "--cached", "--others", "--exclude-standard"];
-    let output = Command::new("git").args(arguments).current_dir(root).output().context("cannot run git")?;
-    let message = String::from_utf8_lossy(&output.stderr);
-    ensure!(output.status.success(), "git cannot list the files of {}: {}", root.display(), message.trim());
-    let names = String::from_utf8(output.stdout).context("a file name is not UTF-8")?;
-    Ok(names.split_terminator('\0').map(PathBuf::from).collect())
 }

@@ -1,5 +1,6 @@
 //! Locates the repository, this executable and cargo.
 
+use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -24,7 +25,12 @@ pub fn runner() -> PathBuf {
 
 /// Returns a cargo command that runs in the workspace root, using the cargo that started xtask.
 pub fn cargo() -> Command {
-    let mut command = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
+    command(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()))
+}
+
+/// Returns a command that runs in the workspace root, and that may start cargo.
+pub fn command(program: impl AsRef<OsStr>) -> Command {
+    let mut command = Command::new(program);
     command.current_dir(root());
     // Remove the variables that cargo set for xtask, which would make build scripts rerun needlessly.
     for (name, _) in std::env::vars_os() {
@@ -44,6 +50,16 @@ pub fn target_folder() -> Result<PathBuf> {
     let metadata: Value = serde_json::from_slice(&output.stdout)?;
     let folder = metadata["target_directory"].as_str().context("cargo metadata lists no target directory")?;
     Ok(folder.into())
+}
+
+/// Returns all tracked and unignored files, relative to the root.
+pub fn files(root: &Path) -> Result<Vec<PathBuf>> {
+    let arguments = ["ls-files", "-z", "--cached", "--others", "--exclude-standard"];
+    let output = Command::new("git").args(arguments).current_dir(root).output().context("cannot run git")?;
+    let message = String::from_utf8_lossy(&output.stderr);
+    ensure!(output.status.success(), "git cannot list the files of {}: {}", root.display(), message.trim());
+    let names = String::from_utf8(output.stdout).context("a file name is not UTF-8")?;
+    Ok(names.split_terminator('\0').map(PathBuf::from).collect())
 }
 
 fn is_root(folder: &Path) -> bool {

@@ -33,12 +33,7 @@ pub fn present(site: &Site, package: &Package) -> Option<Program> {
     // The programs contain absolute paths, so a moved or copied folder is unusable.
     let is_here = manifest["folder"].as_str().map(Path::new) == Some(&folder);
     let version = manifest["version"].as_str()?.to_owned();
-    let is_wanted = match &package.origin {
-        Origin::Debian(_) => true,
-        Origin::Maven(artifacts) => version == artifacts.version,
-        Origin::Python(requirements) => version == python::version(requirements),
-        Origin::Conda { version: wanted, .. } => version == *wanted,
-    };
+    let is_wanted = manifest["origin"] == describe_origin(package);
     (is_here && is_wanted).then_some(Program { folder, version })
 }
 
@@ -56,7 +51,7 @@ pub fn fetch(site: &Site, package: &'static Package) -> Result<Program> {
         Origin::Python(requirements) => python::fetch(package.name, requirements, &folder)?,
         Origin::Conda { package, version } => conda::fetch(package, version, &folder)?,
     };
-    let content = json!({ "folder": folder, "version": version, "content": content });
+    let content = json!({ "folder": folder, "origin": describe_origin(package), "version": version, "content": content });
     fs::write(manifest(&folder), format!("{content:#}\n"))?;
     progress(&format!(
         "{}: fetched version {version} in {:.1} s",
@@ -86,6 +81,11 @@ fn from_archive(
         .map(|deb| json!({ "name": deb.name, "version": deb.version, "sha256": deb.sha256 }))
         .collect();
     Ok((version, json!({ "suite": debian.suite, "debs": listed })))
+}
+
+/// Returns the package's entry in the catalog. After any change to it, the package is fetched again.
+fn describe_origin(package: &Package) -> String {
+    format!("{:?}", package.origin)
 }
 
 fn manifest(folder: &Path) -> PathBuf {

@@ -18,7 +18,7 @@ pub fn interpreter(folder: &Path) -> PathBuf {
 }
 
 /// Returns the version that the first requirement pins.
-pub fn version<'a>(requirements: &[&'a str]) -> &'a str {
+fn version<'a>(requirements: &[&'a str]) -> &'a str {
     requirements.first().and_then(|first| first.split_once("==")).map_or("", |(_, version)| version)
 }
 

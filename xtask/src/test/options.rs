@@ -1,5 +1,7 @@
 //! The command line of `cargo xtask test`.
 
+use std::collections::BTreeSet;
+
 use anyhow::{Context, Result, bail, ensure};
 
 use super::history::Failures;
@@ -18,6 +20,8 @@ pub enum Step {
     Simulate,
     Fuzz,
     Alerts,
+    /// Builds and lints all code in other languages.
+    Lint,
     Test,
     Clients,
     Examples,
@@ -27,7 +31,7 @@ pub enum Step {
 }
 
 impl Step {
-    const ALL: [Self; 16] = [
+    pub const ALL: [Self; 17] = [
         Self::Format,
         Self::Tidy,
         Self::Deny,
@@ -38,6 +42,7 @@ impl Step {
         Self::Simulate,
         Self::Fuzz,
         Self::Alerts,
+        Self::Lint,
         Self::Test,
         Self::Clients,
         Self::Examples,
@@ -45,7 +50,15 @@ impl Step {
         Self::Browser,
         Self::Torture,
     ];
-    const FULL_ONLY: [Self; 5] = [Self::Features, Self::Semver, Self::Simulate, Self::Fuzz, Self::Frameworks];
+    const FULL_ONLY: [Self; 7] = [
+        Self::Features,
+        Self::Semver,
+        Self::Simulate,
+        Self::Fuzz,
+        Self::Examples,
+        Self::Frameworks,
+        Self::Browser,
+    ];
     /// The cheap steps, whose failure stops the run.
     const CHECKS: [Self; 5] = [Self::Format, Self::Tidy, Self::Deny, Self::Clippy, Self::Api];
     /// The steps that always need the build of the tests.
@@ -64,12 +77,25 @@ impl Step {
             Self::Simulate => "sim",
             Self::Fuzz => "fuzz",
             Self::Alerts => "alerts",
+            Self::Lint => "lint",
             Self::Test => "test",
             Self::Clients => "clients",
             Self::Examples => "examples",
             Self::Frameworks => "frameworks",
             Self::Browser => "browser",
             Self::Torture => "torture",
+        }
+    }
+
+    /// Returns the ids of the saved results that complete the step; `None` if its parts are resumed one by one.
+    pub fn result_ids(self) -> Option<BTreeSet<String>> {
+        let name = self.name();
+        match self {
+            Self::Test | Self::Lint => None,
+            Self::Clients | Self::Examples | Self::Frameworks => {
+                Some([format!("{name}: build and lint"), format!("{name} pytest")].into())
+            }
+            _ => Some([name.into()].into()),
         }
     }
 
@@ -107,6 +133,10 @@ pub struct Options {
     /// Fails the run on a warning, for example if the tool of a check is missing.
     pub strict: bool,
     pub keep_servers: bool,
+    /// With `full`, also runs what has already passed.
+    fresh: bool,
+    /// The number of tests that run at once, if it is not the default.
+    pub jobs: Option<usize>,
 }
 
 impl Options {
@@ -123,12 +153,20 @@ impl Options {
                 "--skip" => options.skipped.extend(steps()?),
                 "--failed" => options.repeats_failures = true,
                 "--full" => options.full = true,
+                "--fresh" => options.fresh = true,
+                "--jobs" => {
+                    let jobs = words
+                        .next()
+                        .and_then(|jobs| jobs.parse().ok())
+                        .filter(|jobs| (1..=64).contains(jobs));
+                    options.jobs = Some(jobs.context("--jobs needs a number from 1 to 64")?);
+                }
                 "--strict" => options.strict = true,
                 "--keep" => options.keep_servers = true,
                 "--" => {}
                 other if other.starts_with('-') => bail!(
-                    "unknown option `{other}` for `xtask test`; use --failed, --full, --strict, --only, --skip or \
-                     --keep, or select tests with a filter such as 'store claim'"
+                    "unknown option `{other}` for `xtask test`; use --failed, --full, --fresh, --strict, --only, \
+                     --skip, --jobs or --keep, or select tests with a filter such as 'store claim'"
                 ),
                 pattern => patterns.push(pattern.to_owned()),
             }
@@ -155,6 +193,15 @@ impl Options {
             self.only.push(Step::Test);
             self.filter = Filter::Ids(tests);
         }
+    }
+
+    /// Returns whether the run omits what has already passed.
+    pub fn resumes(&self) -> bool {
+        self.full && !self.fresh && !self.repeats_failures
+    }
+
+    pub fn skip(&mut self, step: Step) {
+        self.skipped.push(step);
     }
 
     pub fn includes(&self, step: Step) -> bool {
@@ -190,7 +237,7 @@ mod tests {
     #[test]
     fn the_checks_and_the_other_steps_can_run_separately() {
         assert_eq!(steps(&["--only", "checks"]), "fmt tidy deny clippy api");
-        assert_eq!(steps(&["--skip", "checks"]), "alerts test clients examples browser torture");
+        assert_eq!(steps(&["--skip", "checks"]), "alerts lint test clients torture");
     }
 
     #[test]
@@ -207,7 +254,7 @@ mod tests {
 
     #[test]
     fn feature_sets_and_the_long_simulation_run_only_on_request() {
-        assert_eq!(steps(&[]), "fmt tidy deny clippy api alerts test clients examples browser torture");
+        assert_eq!(steps(&[]), "fmt tidy deny clippy api alerts lint test clients torture");
         assert_eq!(steps(&["--full"]), Step::names());
         assert_eq!(steps(&["--only", "sim"]), "sim");
     }
@@ -220,8 +267,8 @@ mod tests {
 
     #[test]
     fn error_for_an_unknown_step_lists_the_known_steps() {
-        let error = Options::parse(&["--only", "lint"]).unwrap_err().to_string();
+        let error = Options::parse(&["--only", "style"]).unwrap_err().to_string();
 
-        assert!(error.contains("`lint`") && error.contains("clippy"), "{error}");
+        assert!(error.contains("`style`") && error.contains("clippy"), "{error}");
     }
 }

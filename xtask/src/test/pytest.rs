@@ -32,11 +32,8 @@ pub fn selected(options: &Options) -> impl Iterator<Item = Suite> {
     SUITES.into_iter().filter(|suite| options.includes(suite.step))
 }
 
-/// The step `examples` also lints the frameworks' consumers, so that CI checks them without running them.
 pub fn linted(options: &Options) -> impl Iterator<Item = Suite> {
-    SUITES.into_iter().filter(|suite| {
-        options.includes(suite.step) || (suite.step == Step::Frameworks && options.includes(Step::Examples))
-    })
+    SUITES.into_iter().filter(|suite| options.includes_any(&[suite.step, Step::Lint]))
 }
 
 pub fn given_binary() -> Option<PathBuf> {

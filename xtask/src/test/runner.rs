@@ -12,7 +12,6 @@ use anyhow::{Context, Result, ensure};
 use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, waitid};
 
 use super::cpu_time;
-use super::history::History;
 use crate::services::process::Leader;
 
 /// Names the file in which `servers::environment` of testkit lists the variables that a test reads.
@@ -89,11 +88,15 @@ pub fn empty_log_folder(folder: PathBuf) -> Result<PathBuf> {
     Ok(folder)
 }
 
-/// Starts the jobs in order, `parallel` at a time. A failed test is never retried.
-pub fn run(jobs: Vec<Job>, parallel: usize, logs: &Path, history: &History) -> Vec<Finished> {
+/// Starts the jobs in order, `parallel` at a time, and passes each result to `record` at once. A failed test is never retried.
+pub fn run(
+    jobs: Vec<Job>,
+    parallel: usize,
+    logs: &Path,
+    record: &(impl Fn(&Finished) + Sync),
+) -> Vec<Finished> {
     let waiting = Mutex::new(jobs.into_iter());
     let next = || waiting.lock().unwrap_or_else(PoisonError::into_inner).next();
-    let record = |test: &Finished| history.record(&test.id(), test.failure.is_none(), test.took, test.cpu);
     let work = || std::iter::from_fn(next).map(|job| job.run(logs)).inspect(record).collect::<Vec<_>>();
     thread::scope(|scope| {
         let workers: Vec<_> = (0..parallel).map(|_| scope.spawn(work)).collect();
@@ -171,11 +174,11 @@ mod tests {
             job("is_missing", "/nowhere/sh", "", long),
             job("passes", "sh", "exit 0", long),
         ];
-        let history = History { file: logs.join("history"), is_full: false };
+        let recorded = Mutex::new(Vec::new());
 
-        let finished = run(jobs, 1, &logs, &history);
+        let finished = run(jobs, 1, &logs, &|test| recorded.lock().unwrap().push(test.failure.is_none()));
 
-        assert_eq!(history.failures().unwrap().ids.len(), 3);
+        assert_eq!(*recorded.lock().unwrap(), [false, false, false, true]);
         fs::remove_dir_all(&logs).unwrap();
         let failure = |name: &str| finished.iter().find(|test| test.name == name).unwrap().failure.clone();
         assert!(failure("hangs").unwrap().starts_with("timed out after 50ms"));

@@ -1,14 +1,13 @@
 //! Times the steps of a test run, and prints their results at the end.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
 
 use super::cpu_time;
-use super::history::History;
-use super::options::Step;
+use super::history::{History, Verdict};
 use super::runner::Finished;
 
 const SLOWEST_TESTS: usize = 20;
@@ -21,6 +20,10 @@ pub struct Summary {
     pub servers: Vec<String>,
     /// Checks that could not run, and tests whose reason omits a server.
     pub warnings: Vec<String>,
+    /// The number of tests and steps that were omitted, because they have passed on the same files.
+    pub passed_earlier: usize,
+    /// The tests and steps that have passed only after a failure on the same files.
+    pub failed_first: BTreeSet<String>,
 }
 
 #[derive(Debug, Default)]
@@ -69,11 +72,22 @@ impl Summary {
         });
     }
 
-    /// Saves the results of the steps that `--failed` can repeat.
-    pub fn save_steps(&self, history: &History) {
-        for step in self.steps.iter().filter(|step| Step::of_result(step.name).is_some()) {
-            history.record(step.name, step.failure.is_none(), step.took, step.cpu);
-        }
+    /// Like [`Self::step`], for work that returns its warnings, and saves the result at once.
+    pub fn saved_step(
+        &mut self,
+        name: &'static str,
+        history: &History,
+        work: impl FnOnce() -> Result<Vec<String>>,
+    ) {
+        let warnings = self.step(name, work);
+        let verdict = match warnings.as_deref() {
+            Some([]) => Verdict::Passed,
+            Some(_) => Verdict::Warned,
+            None => Verdict::Failed,
+        };
+        let step = self.steps.last().expect("the step has run");
+        history.record(name, verdict, step.took, step.cpu);
+        self.warnings.extend(warnings.unwrap_or_default());
     }
 
     pub fn has_failure(&self) -> bool {
@@ -97,6 +111,15 @@ impl Summary {
             if let Some(failure) = failure {
                 println!("FAILED:   {group} {name}: {failure}");
             }
+        }
+        for id in &self.failed_first {
+            println!("FLAKY:    {id} failed first, and then passed on the same files");
+        }
+        if self.passed_earlier > 0 {
+            let count = self.passed_earlier;
+            println!(
+                "resumed:  {count} tests and steps had already passed on the same files; --fresh repeats them"
+            );
         }
         if !self.servers.is_empty() {
             println!("servers:  {}", self.servers.join(", "));
