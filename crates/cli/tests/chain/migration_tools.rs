@@ -109,7 +109,7 @@ async fn an_exclusive_outbox_keeps_order_after_the_script_or_migrate_or_the_stat
             assert!(report.stdout.contains(text), "{dialect}: {}{}", report.stdout, report.stderr);
         };
 
-        deployment.sql().run(&print_script(&[dialect, "--exclusive"])).await;
+        deployment.sql().run(&print_script(&[dialect])).await;
         assert_reported("exclusive mode keeps the order");
 
         deployment.sql().run("DROP TABLE outbox_event").await;
@@ -125,13 +125,32 @@ async fn an_exclusive_outbox_keeps_order_after_the_script_or_migrate_or_the_stat
 }
 
 #[test]
+fn only_a_new_outbox_gets_the_order_index_and_flags_can_omit_it() {
+    for (flags, has_index) in [
+        (&[][..], true),
+        (&["--exclusive"], true),
+        (&["--ordered", "--exclusive"], true),
+        (&["--ordered"], false),
+        (&["--no-order-index"], false),
+        (&["--from", "1"], false),
+        (&["--from", "4"], false),
+    ] {
+        assert_eq!(
+            print_script(&[&["mysql"], flags].concat()).contains("`idx_order`"),
+            has_index,
+            "{flags:?}"
+        );
+    }
+}
+
+#[test]
 fn the_script_names_its_version_and_rejects_an_unknown_one() {
-    assert!(print_script(&["postgres"]).starts_with("-- consign schema version 4 for postgres\n"));
+    assert!(print_script(&["postgres"]).starts_with("-- consign schema version 5 for postgres\n"));
     assert!(print_script(&["postgres", "--from", "3"]).contains("consign_copy"));
     assert_eq!(print_script(&["postgres", "--from", "4"]), "");
     for (flags, text) in [
         (["postgres", "--from", "2"], "use 0 for a new database, or 3"),
-        (["mysql", "--from", "5"], "no schema version 5"),
+        (["mysql", "--from", "6"], "no schema version 6"),
         (["mysql", "--schema", "own"], "applies only to --dialect postgres"),
         (["sqlite", "--ordered", "--exclusive"], "does not apply to SQLite"),
     ] {

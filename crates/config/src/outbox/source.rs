@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use consign_broker::internal::{AMQP_PROPERTIES, ROCKETMQ_PROPERTIES};
+use consign_core::finding::Finding;
 use consign_core::internal::{AMQP_PROPERTY_PREFIX, ROCKETMQ_PROPERTY_PREFIX};
 use consign_store::ids::IdSettings;
 use consign_store::mapping::Identifier;
@@ -284,6 +285,15 @@ pub fn check(checker: &mut Checker<'_>, outboxes: &[OutboxConfig], mode: &str) {
                 )
             };
             checker.reject("relay.mode", text);
+        }
+        if mode == "exclusive" && source.sequence.is_none() {
+            checker.add_finding(Finding::warning(
+                "outbox-exclusive-order",
+                "relay.mode",
+                format!("exclusive mode does not keep the order of events, because {key} has no columns.sequence"),
+                "describe the table in [outbox.source], and map a serial number to columns.sequence. If consumers \
+                 need no order, remove relay.mode: such a table has a leader in every mode",
+            ));
         }
         if source.keeps_rows() && outbox.on_sent == OnSent::Delete {
             let text =

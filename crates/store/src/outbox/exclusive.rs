@@ -245,7 +245,7 @@ impl<D: Backend> ExclusiveOutbox<D> {
         let dialect = self.outbox.dialect();
         let names = &prepared.names;
         let shape = &prepared.shape;
-        let keeps_order = prepared.has_order_index && !self.is_retry_table;
+        let keeps_order = prepared.order_index.keeps_order() && !self.is_retry_table;
         let render = |file, further: &[(Flag, bool)]| {
             let flags =
                 prepared.table_flags().chain([(Flag::UNCLAIMED, true), (Flag::IN_SEQUENCE, keeps_order)]);
@@ -263,11 +263,10 @@ impl<D: Backend> ExclusiveOutbox<D> {
             in_sequence: keeps_order.then(|| Arc::new(sequence::Statements::new(render))),
             prepared: Arc::clone(&prepared),
         };
-        if !keeps_order && !self.is_retry_table {
-            tracing::info!(
-                table = %self.outbox.mapping().table(),
-                "events are published in no order, because the table lacks the order index: see `consign doctor --all`"
-            );
+        if !self.is_retry_table
+            && let Some(warning) = prepared.order_index.warning(dialect, self.outbox.mapping())
+        {
+            tracing::warn!(table = warning.subject, fix = warning.fix, "{}", warning.text);
         }
         if !prepared.claims_whole && !keeps_order && !dialect.locks_all {
             tracing::warn!(

@@ -6,18 +6,22 @@ use consign_core::ports::StoreError;
 use futures_util::FutureExt;
 
 use crate::Database;
+use crate::driver::dialect::Dialect;
 use crate::driver::session::Session;
 use crate::driver::unit::UnitError;
 use crate::findings::fix_sql;
 use crate::outbox::Outbox;
 use crate::sql::INTROSPECT_ORDER_INDEX;
+use crate::statement::flag::Flag;
 use crate::table::introspection::{ColumnKind, TableShape, catalog};
 use crate::table::mapping::OutboxMapping;
 
 /// Whether an outbox has the order index.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum OrderIndex {
+pub(crate) enum OrderIndex {
     Present,
+    /// The index has its definition from before schema version 5. It keeps the order, but is slow with many scheduled rows.
+    Outdated,
     /// The table lacks only the index.
     Missing,
     /// The index would not be enough: the table is a view or on SQLite, or it lacks unique ids, precise due times or a suitable
@@ -50,8 +54,50 @@ impl OrderIndex {
         let select = catalog::table_query(session, INTROSPECT_ORDER_INDEX, mapping.table())
             .set("status", status.name.as_str())
             .set("sequence", sequence.name.as_str())
+            .set("available_at", shape.columns["available_at"].name.as_str())
             .set("word", mapping.statuses().word("NEW"));
-        Ok(if select.fetch_all(session).await?.is_empty() { Self::Missing } else { Self::Present })
+        let Some(index) = select.fetch_all(session).await?.pop() else { return Ok(Self::Missing) };
+        Ok(if index.get("has_due_time")? { Self::Present } else { Self::Outdated })
+    }
+
+    /// Whether the table has either definition. Its ids and sequence numbers are then unique.
+    pub(crate) const fn keeps_order(self) -> bool {
+        matches!(self, Self::Present | Self::Outdated)
+    }
+
+    /// Returns the flag for statements that name the index.
+    pub(super) const fn flag(self) -> (Flag, bool) {
+        (Flag::ORDER_INDEX, self.keeps_order())
+    }
+
+    /// Returns the warning for an outbox in exclusive mode, which `doctor` and the relay's log share.
+    pub(super) fn warning(self, dialect: Dialect, mapping: &OutboxMapping) -> Option<Finding> {
+        let (text, fix) = match self {
+            Self::Present => return None,
+            Self::Outdated => (
+                "the order index lacks available_at, so the leader reads every scheduled row for each backlog, and \
+                 tens of thousands of scheduled events can stop the outbox",
+                format!(
+                    "run this statement, which does not block writes: {}",
+                    fix_sql(dialect, mapping, &[], "@replace_order_index")
+                ),
+            ),
+            Self::Missing => (
+                "exclusive mode does not keep the order of events, because the table lacks the order index",
+                format!(
+                    "run this statement, which does not block writes, and then restart the relays: {}",
+                    fix_sql(dialect, mapping, &[], "@add_order_index")
+                ),
+            ),
+            Self::Unsupported => (
+                "exclusive mode does not keep the order of events: that needs a table with a NOT NULL \
+                 auto-increment or identity column sequence, a unique key on it and on event_id, milliseconds in \
+                 available_at, and the order index",
+                "set relay.mode = \"ordered\", which also works on a partitioned table, and run `consign migrate`"
+                    .to_owned(),
+            ),
+        };
+        Some(Finding::warning("outbox-exclusive-order", mapping.table().as_str(), text, fix))
     }
 }
 
@@ -64,11 +110,10 @@ async fn is_present(session: &mut Session<'_>, mapping: &OutboxMapping) -> Resul
     let Some(shape) = catalog::shape(session, OutboxMapping::TABLE, mapping.names()).await? else {
         return Ok(false);
     };
-    Ok(matches!(OrderIndex::read(session, mapping, &shape).await?, OrderIndex::Present))
+    Ok(OrderIndex::read(session, mapping, &shape).await?.keeps_order())
 }
 
 /// Reports whether exclusive mode keeps the order of this outbox's events; `None` if the table does not exist.
-/// An outbox without the order index gets no warning, because its config does not ask for order.
 pub async fn exclusive_order_finding(outbox: &Outbox) -> Result<Option<Finding>, StoreError> {
     let mapping = outbox.mapping().clone();
     outbox.store().read(move |session| async move { finding(session, &mapping).await }.boxed()).await
@@ -78,28 +123,14 @@ async fn finding(session: &mut Session<'_>, mapping: &OutboxMapping) -> Result<O
     let Some(shape) = catalog::shape(session, OutboxMapping::TABLE, mapping.names()).await? else {
         return Ok(None);
     };
-    let text = match OrderIndex::read(session, mapping, &shape).await? {
-        OrderIndex::Present => {
-            if let Some(warning) =
-                session.unordered_numbering(mapping.table(), &shape.columns["sequence"]).await?
-            {
-                return Ok(Some(warning));
-            }
-            "the table has the order index, with which exclusive mode keeps the order of events to a broker. \
-             Restart any relay that is older than the index"
-                .to_owned()
-        }
-        OrderIndex::Missing => format!(
-            "exclusive mode does not keep the order of events, because the table lacks the order index. If you \
-             need order, run this statement and then restart the relays: {}",
-            fix_sql(session.dialect(), mapping, &[], "@add_order_index")
-        ),
-        OrderIndex::Unsupported => {
-            "exclusive mode does not keep the order of events: that needs a table with a NOT NULL \
-             auto-increment or identity column sequence, a unique key on it and on event_id, milliseconds in \
-             available_at, and the order index"
-                .to_owned()
-        }
-    };
-    Ok(Some(Finding::fine("outbox-exclusive-order", mapping.table().as_str(), text)))
+    let index = OrderIndex::read(session, mapping, &shape).await?;
+    if let Some(warning) = index.warning(session.dialect(), mapping) {
+        return Ok(Some(warning));
+    }
+    let warning = session.unordered_numbering(mapping.table(), &shape.columns["sequence"]).await?;
+    let text = "the table has the order index, with which exclusive mode keeps the order of events to a broker. \
+                Restart any relay that is older than the index";
+    Ok(Some(
+        warning.unwrap_or_else(|| Finding::fine("outbox-exclusive-order", mapping.table().as_str(), text)),
+    ))
 }

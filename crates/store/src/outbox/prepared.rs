@@ -31,7 +31,6 @@ pub(crate) const PADDING_COLUMN: &str = "consign_room";
 
 /// The definition of an outbox table, and the statements rendered for it.
 #[derive(Debug)]
-#[expect(clippy::struct_excessive_bools, reason = "independent facts about the table")]
 pub(crate) struct Prepared {
     pub(crate) shape: TableShape,
     pub(crate) optional: OptionalColumns,
@@ -67,8 +66,7 @@ pub(crate) struct Prepared {
     pub(crate) sweep_dead: Sql,
     /// Whether a sent row is deleted.
     pub(crate) deletes_sent: bool,
-    /// Whether the table has the [`OrderIndex`]. Its ids and sequence numbers are then unique.
-    pub(crate) has_order_index: bool,
+    pub(crate) order_index: OrderIndex,
     /// The template flags that depend on the table, such as the timestamps that an UPDATE must preserve.
     pub(super) table_flags: Vec<(Flag, bool)>,
     /// `None` if a unique key prevents duplicate ids.
@@ -167,14 +165,14 @@ impl Prepared {
         };
         let is_view = catalog::is_view(session, mapping.table()).await?;
         let labels_publications = options.labels_publications && shape.records_replays();
-        let has_order_index = OrderIndex::read(session, mapping, &shape).await? == OrderIndex::Present;
+        let order_index = OrderIndex::read(session, mapping, &shape).await?;
         let mut table_flags = vec![
             log.inline_flag(),
             (Flag::ROOM, shape.others.contains_key(PADDING_COLUMN)),
             (Flag::WHOLE, whole),
             (Flag::LABELLED, labels_publications),
             (Flag::VIEW, is_view),
-            (Flag::ORDER_INDEX, has_order_index),
+            order_index.flag(),
             catalog::primary_key_flag(session, mapping.table(), &shape, &["event_id"]).await?,
             (Flag::ENUM_STATUS, status_column::declared(&shape.columns["status"]).is_some()),
         ];
@@ -209,7 +207,7 @@ impl Prepared {
             sweep_return: text(sql::SWEEP_RETURN),
             sweep_dead: text(sql::SWEEP_DEAD),
             deletes_sent,
-            has_order_index,
+            order_index,
             repeated_ids: (!catalog::has_unique_id(session, mapping, &shape).await?).then(|| RepeatedIds {
                 select: text(sql::DUPLICATE_SELECT),
                 postpone: text(sql::DUPLICATE_POSTPONE),

@@ -51,7 +51,7 @@ impl<D: Backend> Outbox<D> {
         part: Option<Flag>,
         limit: u32,
     ) -> Result<Vec<Option<WaitingEvent>>, StoreError> {
-        let flags = part.map(|part| (part, true));
+        let flags = part.map(|part| (part, true)).into_iter().chain([prepared.order_index.flag()]);
         let text = Sql::with_flags(self.dialect(), OUTBOX_SAMPLE, &prepared.names, &prepared.shape, flags);
         let select = query(&text).set("limit", limit);
         self.reset_if_stale(self.store().list(select, |row| event(row, prepared)).await)

@@ -97,7 +97,7 @@ impl SentIndex {
                 (&source.outbox, source.sent_range_query(sql::SOURCE_SENT_RANGE_COUNT, range).await?)
             }
         };
-        let counted = outbox.store().list(select, decode).await?.pop();
+        let counted = outbox.reset_if_stale(outbox.store().list(select, decode).await)?.pop();
         counted.ok_or_else(|| StoreError::Data("the count of sent events returned no row".into()))
     }
 
@@ -167,7 +167,7 @@ async fn read_own(outbox: &Outbox, range: &Range, limit: usize) -> Result<Page<S
 }
 
 fn range_query(outbox: &Outbox, prepared: &Prepared, file: File, Range { after, through }: &Range) -> Query {
-    let flags = [(Flag::AFTER, after.is_some())];
+    let flags = [(Flag::AFTER, after.is_some()), prepared.order_index.flag()];
     query(&Sql::with_flags(outbox.dialect(), file, &prepared.names, &prepared.shape, flags))
         .set("due_at", after.as_ref().map(|after| after.value.as_str()))
         .set("id", after.as_ref().map(|after| prepared.ids.bind(&after.event_id)))

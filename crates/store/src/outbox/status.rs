@@ -57,7 +57,8 @@ impl<D: Backend> Outbox<D> {
             return kept.oldest_pending().await;
         }
         let prepared = self.reset_if_stale(self.prepared().await)?;
-        let text = Sql::new(self.dialect(), OUTBOX_PENDING, &prepared.names, &prepared.shape);
+        let flags = [prepared.order_index.flag()];
+        let text = Sql::with_flags(self.dialect(), OUTBOX_PENDING, &prepared.names, &prepared.shape, flags);
         let reading = self.store().read(move |session| oldest(session, text).boxed());
         self.reset_if_stale(reading.await)
     }
@@ -86,7 +87,9 @@ impl<D: Backend> Outbox<D> {
         let dialect = self.dialect();
         let names = self.mapping().names();
         let rows = |status| self.search_query(OUTBOX_STATUS, &prepared, status_flags(status));
-        let pending = Sql::new(dialect, OUTBOX_PENDING, names, &prepared.shape);
+        let [pending, waiting] = [OUTBOX_PENDING, OUTBOX_WAITING].map(|file| {
+            Sql::with_flags(dialect, file, names, &prepared.shape, [prepared.order_index.flag()])
+        });
         let expired = Sql::new(dialect, OUTBOX_EXPIRED, names, &prepared.shape);
         let mut counter = Counter::new(self.store());
         let mut status = OutboxStatus {
@@ -110,8 +113,7 @@ impl<D: Backend> Outbox<D> {
                 counter.number("fenced", &fenced).await?
             };
         }
-        status.stuck =
-            self.stuck(&mut counter, &Sql::new(dialect, OUTBOX_WAITING, names, &prepared.shape)).await?;
+        status.stuck = self.stuck(&mut counter, &waiting).await?;
         status.gave_up = counter.gave_up;
         if let Some(kept) = &self.kept {
             kept.add_counts(&mut status).await?;

@@ -18,7 +18,7 @@ use crate::statement::flag::{Flag, enabled_flags};
 use crate::table::mapping::{Identifier, Names, OUTBOX_OPTIONAL, OUTBOX_REQUIRED};
 
 /// The version of the tables that this release creates. Version 0 is a database without them.
-pub const SCHEMA_VERSION: u32 = 4;
+pub const SCHEMA_VERSION: u32 = 5;
 
 /// Each table, with the version that added it. A driver that does not need a table has no file for it.
 const TABLES: [(u32, &str, File); 25] = [
@@ -125,7 +125,8 @@ impl Script {
         render(self.dialect, file, &self.names(table, table), &flags)
     }
 
-    /// Returns the changes to the tables that exist in version `from`.
+    /// Returns the changes to the tables that exist in version `from`. Version 5 changed only the order index of a new
+    /// outbox. No upgrade builds that index, because that takes long on a large table, and only exclusive mode needs it.
     fn upgrades(&self, from: u32) -> Vec<String> {
         let mut scripts = Vec::new();
         // The outbox gains consign's own columns. `present` lists what version `from` already has, and the

@@ -62,6 +62,7 @@ FOR UPDATE
 -- @define for_share
 FOR SHARE
 -- @define force_index(index)
+-- @define ignore_index(index)
 -- @define index_hint(alias, index)
 
 -- Begins a DELETE of rows that are listed by their primary key.

@@ -64,7 +64,7 @@ impl<D: Backend> Outbox<D> {
             tables.get(name).is_some_and(Option::is_some)
                 || prepared.as_ref().is_some_and(|prepared| {
                     prepared.shape.others.contains_key(name)
-                        || name == "order_index" && prepared.has_order_index
+                        || name == "order_index" && prepared.order_index.keeps_order()
                 })
         };
         // Renders one file. Returns `None` for DDL, and if the statement needs a table or column that is

@@ -1,10 +1,12 @@
 //! The order index: which tables get it, how it is recognised, and which statements read it.
 
 use consign_core::finding::Severity;
-use consign_store::internal::exclusive_order_finding;
+use consign_core::ports::{OutboxStore, StoreError};
+use consign_store::internal::{exclusive_order_finding, has_order_index};
 use consign_store::mapping::{Identifier, MarkerMapping, OutboxMapping, Statuses};
 use consign_store::{Outbox, PayloadColumn, Schema};
 
+use crate::mysql::server::{claim, ids, request};
 use crate::ordered::BLOCK;
 use crate::site::{Place, Site};
 
@@ -13,6 +15,11 @@ on_every_server!(
     a_similar_index_does_not_count,
     the_index_is_not_enough_without_a_unique_sequence_from_the_database,
 );
+on!(mysql, mariadb:
+    the_earlier_definition_counts_and_the_suggested_statement_replaces_it,
+);
+// On MySQL, the claim's hint overrides its IGNORE INDEX.
+on!(mariadb: a_competing_relay_continues_after_the_index_is_dropped);
 on!(postgres:
     the_statistics_do_not_change_which_index_a_statement_reads,
     the_listing_shows_that_the_leader_settles_by_sequence,
@@ -32,11 +39,34 @@ async fn new_exclusive_outbox(place: Place) -> (Site, Outbox) {
     (site, outbox)
 }
 
-/// Asserts that `doctor` reports `part` without a warning, and returns the whole text.
+/// Asserts that `doctor` reports `part`, as a warning unless the table keeps the order. Returns the fix.
 async fn assert_reported(outbox: &Outbox, part: &str) -> String {
     let finding = exclusive_order_finding(outbox).await.unwrap().expect("the table exists");
-    assert!(finding.severity == Severity::Fine && finding.text.contains(part), "{finding:?}");
-    finding.text
+    let severity = if part == KEEPS_ORDER { Severity::Fine } else { Severity::Warning };
+    assert!(finding.severity == severity && finding.text.contains(part), "{finding:?}");
+    finding.fix
+}
+
+async fn the_earlier_definition_counts_and_the_suggested_statement_replaces_it(place: Place) {
+    let (site, outbox) = new_exclusive_outbox(place).await;
+    site.run("ALTER TABLE outbox_event DROP KEY idx_order, ADD KEY idx_order (status, sequence)").await;
+
+    assert!(has_order_index(&site.database().await, OutboxMapping::default()).await.unwrap());
+    let fix = assert_reported(&outbox, "lacks available_at").await;
+    site.run(&fix[fix.find("ALTER TABLE").unwrap()..]).await;
+
+    assert_reported(&outbox, KEEPS_ORDER).await;
+}
+
+async fn a_competing_relay_continues_after_the_index_is_dropped(place: Place) {
+    let (site, outbox) = new_exclusive_outbox(place).await;
+    site.insert_all(&["a", "b"]).await;
+    assert_eq!(ids(&claim(&outbox, 1).await), ["a"]);
+
+    site.run("ALTER TABLE outbox_event DROP KEY idx_order").await;
+
+    assert!(matches!(outbox.claim(request(1)).await, Err(StoreError::Schema(_))));
+    assert_eq!(ids(&claim(&outbox, 1).await), ["b"]);
 }
 
 async fn an_existing_table_gets_the_index_only_from_the_suggested_statement(place: Place) {
@@ -52,8 +82,8 @@ async fn an_existing_table_gets_the_index_only_from_the_suggested_statement(plac
     let outbox = Outbox::new(database, mapping, "relay-test");
 
     assert_eq!(schema.with_exclusive().plan().await.unwrap(), Vec::<String>::new());
-    let text = assert_reported(&outbox, LACKS_INDEX).await;
-    site.run(&text[text.find("CREATE INDEX").unwrap()..]).await;
+    let fix = assert_reported(&outbox, LACKS_INDEX).await;
+    site.run(&fix[fix.find("CREATE INDEX").unwrap()..]).await;
 
     assert_reported(&outbox, KEEPS_ORDER).await;
 }

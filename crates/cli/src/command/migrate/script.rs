@@ -18,12 +18,16 @@ pub struct Arguments {
     /// With --dialect postgres: create this schema, and put the tables into it.
     #[arg(long, requires = "dialect", value_name = "NAME", value_parser = Identifier::column)]
     schema: Option<Identifier>,
-    /// With --dialect: give the new outbox table the index for ordered mode.
+    /// With --dialect: give the new outbox table the index for ordered mode, instead of the order index.
     #[arg(long, requires = "dialect", conflicts_with = "from")]
     ordered: bool,
-    /// With --dialect: give the new outbox table the index with which exclusive mode keeps the order of events.
+    /// With --dialect: give the new outbox table the order index, with which exclusive mode keeps the order of events.
+    /// That is the default, except with --ordered.
     #[arg(long, requires = "dialect", conflicts_with = "from")]
     exclusive: bool,
+    /// With --dialect: omit the order index, which only exclusive mode needs.
+    #[arg(long, requires = "dialect", conflicts_with_all = ["from", "exclusive"])]
+    no_order_index: bool,
 }
 
 pub fn print(dialect: &str, arguments: &Arguments) -> anyhow::Result<Exit> {
@@ -37,13 +41,11 @@ pub fn print(dialect: &str, arguments: &Arguments) -> anyhow::Result<Exit> {
         }
         script = script.in_schema(schema.clone());
     }
-    if arguments.exclusive {
-        if dialect == "sqlite" {
-            output::print_error(
-                "--exclusive does not apply to SQLite, which has no exclusive mode: remove it",
-            );
-            return Ok(Exit::Usage);
-        }
+    if arguments.exclusive && dialect == "sqlite" {
+        output::print_error("--exclusive does not apply to SQLite, which has no exclusive mode: remove it");
+        return Ok(Exit::Usage);
+    }
+    if arguments.exclusive || !(arguments.ordered || arguments.no_order_index) {
         script = script.with_exclusive();
     }
     let script = if arguments.ordered { script.with_order() } else { script };
@@ -57,7 +59,7 @@ pub fn print(dialect: &str, arguments: &Arguments) -> anyhow::Result<Exit> {
     };
     if statements.is_empty() {
         eprintln!(
-            "migrate: schema version {SCHEMA_VERSION} is the current one, so there is nothing to upgrade"
+            "migrate: tables of schema version {from} need no change for this release, so there is nothing to upgrade"
         );
         return Ok(Exit::Fine);
     }

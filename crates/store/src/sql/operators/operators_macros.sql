@@ -126,7 +126,7 @@ TRUE
     COALESCE("available_at" <= @now OR "attempts" > 0
 -- ? last_outcome: OR "last_outcome" IS NOT NULL
         , FALSE) AS pending
-FROM "outbox_event" AS waiting
+FROM "outbox_event" AS waiting @ignore_order_index
 WHERE "status" = {status}
 ORDER BY waiting."available_at", waiting."event_id"
 LIMIT :limit)
@@ -143,7 +143,7 @@ LIMIT :limit)
 -- ? destination: , @text("destination") AS destination
 -- ? last_outcome: , @text("last_outcome") AS last_outcome
 -- ? last_error: , @left(@text("last_error"), 1024) AS last_error
-FROM "outbox_event" AS sampled
+FROM "outbox_event" AS sampled @ignore_order_index
 WHERE "status" = {status}
 -- ? later: AND "available_at" > @now
 -- ? recent: AND "available_at" <= @now

@@ -6,8 +6,8 @@
 SELECT waiting."event_type" AS event_type,
     COUNT(*) AS waiting
 FROM (
-    SELECT "event_type"
-    FROM "outbox_event" AS listed
+    SELECT @index_hint(listed, "idx_pending") "event_type"
+    FROM "outbox_event" AS listed @ignore_order_index
     WHERE "status" = 'NEW' -- ? !sending
 -- ? sending: WHERE "status" IN ('NEW', 'SENDING')
     ORDER BY listed."status", listed."available_at", listed."event_id"

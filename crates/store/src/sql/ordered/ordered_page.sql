@@ -10,7 +10,8 @@ SELECT due."event_id" AS event_id,
     @size_of(due) AS payload_bytes,
     @attempt_history(due)
 FROM (
-    SELECT "event_id", "aggregate_id", "attempts", "available_at", "created_at" @carried_size
+    SELECT @index_hint(waiting, "idx_pending")
+        "event_id", "aggregate_id", "attempts", "available_at", "created_at" @carried_size
 -- ? aggregate_type: , "aggregate_type"
 -- ? sequence: , "sequence"
 -- ? last_outcome: , "last_outcome"

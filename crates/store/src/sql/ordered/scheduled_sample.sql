@@ -10,7 +10,9 @@ SELECT sampled."event_id" AS event_id,
     sampled.consign_ready AS is_ready,
     sampled.consign_postponed AS is_postponed
 FROM (
-    SELECT "event_id", "aggregate_id", "created_at",
+    SELECT
+-- ? !by_key: @index_hint(listed, "idx_pending")
+        "event_id", "aggregate_id", "created_at",
 -- ? aggregate_type: "aggregate_type",
 -- ? sequence: "sequence",
         @printed("available_at") AS consign_due_at,

@@ -5,7 +5,7 @@
 -- Why: a claim also reads the index entries of locked rows, and those that are kept for an old snapshot. Behind 100,000 of
 --   them, a claim took MySQL 24 ms and 60 ms instead of 1.5 ms (handler counters do not show this).
 SELECT @index_hint(due, "idx_pending") @claim_columns
-FROM "outbox_event" AS due
+FROM "outbox_event" AS due @ignore_order_index
 WHERE @is_due_from_bookmark
 ORDER BY due."status", due."available_at", due."event_id"
 LIMIT :limit

@@ -4,7 +4,7 @@
 --   makes MySQL use it despite missing statistics; it is ignored on MariaDB or if the index is absent.
 -- Guards: SKIP LOCKED, so that relays and operators never wait for each other.
 SELECT @index_hint(due, "idx_pending") @claim_columns
-FROM "outbox_event" AS due
+FROM "outbox_event" AS due @ignore_order_index
 WHERE @is_due
 ORDER BY due."available_at", due."event_id"
 LIMIT :limit

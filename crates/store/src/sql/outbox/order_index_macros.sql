@@ -11,12 +11,21 @@ due."status" = 'NEW'
 -- @define order_index_key
 due."sequence"
 
--- With `available_at` in the index, MariaDB would choose it for claims, and sort all due rows.
+-- Keeps a query on the pending index. MariaDB has no optional hints, and would otherwise read all rows of a status from the
+-- order index for a count, or lock and sort all due rows for a small claim.
+
+-- @define ignore_order_index
+-- ? order_index: @ignore_index("idx_order")
+
+-- With `available_at`, the leader steps over scheduled events without reading their rows. Before schema version 5, the index
+-- lacked that column.
 
 -- @define order_index_definition
-("status", "sequence")
+("status", "sequence", "available_at")
 
--- The statement that `doctor` suggests for an existing table. It does not block writes.
+-- The statements that `doctor` suggests for an existing table. They do not block writes.
 
 -- @define add_order_index
 CREATE INDEX "idx_order" ON "outbox_event" @order_index_definition
+-- @define replace_order_index
+ALTER TABLE "outbox_event" DROP INDEX "idx_order", ADD INDEX "idx_order" @order_index_definition, ALGORITHM = INPLACE, LOCK = NONE

@@ -12,6 +12,7 @@ use crate::statements::{complete, listed};
 
 on_both_servers!(
     every_statement_reads_the_index_its_header_names,
+    queries_by_due_time_stay_off_the_order_index,
     the_claim_locks_one_row_for_a_limit_of_one,
     an_ordered_claim_reads_a_bounded_number_of_rows,
     a_search_without_an_index_reads_only_the_newest_rows,
@@ -138,6 +139,23 @@ async fn every_statement_reads_the_index_its_header_names(server: Server) {
         }
     }
     assert!(failures.is_empty(), "{failures:#?}");
+}
+
+/// The order index has all columns of the pending index, but a query by due time would read a whole status from it.
+async fn queries_by_due_time_stay_off_the_order_index(server: Server) {
+    let bench = filled(server).await;
+    bench.run("CREATE INDEX idx_order ON outbox_event (status, sequence, available_at)").await;
+    let statements = listed(bench.outbox()).await;
+    let names = "claim_select event_count event_edge event_list idle_poll ordered_page outbox_pending outbox_sample \
+                 outbox_waiting scheduled_sample sent_newest sent_page sent_range sent_range_count";
+    let mut failures = Vec::new();
+    for name in names.split(' ') {
+        let plan = bound(EXPLAIN, &statements[name], "NEW1", 500).fetch_all(&bench.pool).await.unwrap();
+        if plan.iter().any(|row| plan_cell(row, "key") == "idx_order") {
+            failures.push(name);
+        }
+    }
+    assert_eq!(failures, [""; 0]);
 }
 
 /// `OneUptime/oneuptime#3117`: a claim that sorts locks every row it scans, so that other claimers get nothing.

@@ -39,6 +39,8 @@ LOCATE({part}, {text}) > 0
 LOCK IN SHARE MODE
 -- @define force_index(index)
 FORCE INDEX ({index})
+-- @define ignore_index(index)
+IGNORE INDEX ({index})
 -- @define index_hint(alias, index)
 /*+ INDEX({alias} {index}) */
 

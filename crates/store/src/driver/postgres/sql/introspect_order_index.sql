@@ -2,7 +2,7 @@
 -- Locks: a brief shared lock on the table, which blocks no writer.
 -- Why: the server prints a condition with casts, parentheses and quotes that depend on the column's type, so the comparison
 --   ignores them. EXPLAIN would need the right to read the table, which a producer may lack.
-SELECT 1 AS found
+SELECT TRUE AS has_due_time
 FROM pg_index AS i
 WHERE i.indrelid = to_regclass(:table)
     AND i.indisvalid
