@@ -76,12 +76,12 @@ pub struct Arguments {
     /// The outbox table. If it does not exist, `consign migrate` creates it.
     #[arg(long)]
     table: Option<String>,
-    /// Plan a new table under that name, although the database has one that may be the outbox.
+    /// Plan a new table, although the database has one that may be the outbox.
     #[arg(long)]
     new_table: bool,
     /// For a new table: yes selects ordered mode, in which a failed or delayed event holds back the later events of its
-    /// aggregate, and no keeps no order [default: ask; with --yes, exclusive mode from a database server to Kafka or
-    /// RabbitMQ, which keeps the order and holds nothing back, and otherwise no].
+    /// aggregate, and no keeps no order [default: ask; with --yes, exclusive mode from a database server to Kafka,
+    /// RabbitMQ or RocketMQ without a proxy, which keeps the order and holds nothing back, and otherwise no].
     #[arg(long, value_parser = ["yes", "no"])]
     ordered: Option<String>,
     /// PostgreSQL: a separate schema for consign's tables, or "none" [default: consign if a migration tool
@@ -212,7 +212,7 @@ async fn init(arguments: &Arguments) -> anyhow::Result<Exit> {
         draft.errors =
             table::section(&mut draft, arguments, &store.database, database.as_ref(), name).await?;
         if let Some(undecided) = undecided {
-            undecided.offer_for_existing_table(&mut draft, arguments).await?;
+            undecided.offer_for_existing_table(&mut draft).await?;
         }
         match &arguments.push_to {
             Some(url) => push::section(&mut draft, arguments, url).await.map(|()| Destination::Handler),

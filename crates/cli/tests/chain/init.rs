@@ -1,6 +1,7 @@
 //! `consign init` on empty databases, existing tables and bad input. The cases are in `init.toml`.
 
 mod order;
+mod schemas;
 
 use std::path::Path;
 use std::process::{Command, Stdio};

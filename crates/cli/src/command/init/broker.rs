@@ -67,7 +67,9 @@ async fn write_and_check(
     let scheme = draft.resolved(given).split(':').next().unwrap_or_default().to_owned();
     reject_unused_flags(draft, arguments, &scheme)?;
     let broker = Broker::of(&scheme);
-    mode::section(draft, arguments, broker.is_some_and(|it| ORDER_KEEPING_TYPES.contains(&it.kind())))?;
+    let leader_keeps_order =
+        given == WITHOUT_PROXY || broker.is_some_and(|it| ORDER_KEEPING_TYPES.contains(&it.kind()));
+    mode::section(draft, arguments, leader_keeps_order)?;
     if let Some(broker) = broker
         && poller::section(draft, arguments, database, broker, given).await?
     {

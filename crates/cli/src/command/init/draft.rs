@@ -32,6 +32,8 @@ pub struct Draft {
     /// Set for a source table.
     pub survey: Option<SourceSurvey>,
     pub mode: Mode,
+    /// The PostgreSQL schema that a flag, an answer or the URL names for this service. It can be "none".
+    pub schema: Option<String>,
     /// The process's variables, and those of `unset`.
     environment: Environment,
     file: PathBuf,
@@ -53,6 +55,7 @@ impl Draft {
             debezium: None,
             survey: None,
             mode: Mode::Default,
+            schema: None,
             environment,
             file: file.into(),
             yes,

@@ -8,7 +8,11 @@ const HOLD_BACK_QUESTION: &str = "The events of one aggregate, such as an order,
 const ORDER_QUESTION: &str = "Must the events of one aggregate, such as an order, arrive in the order of their INSERTs? \
      A failed or delayed event then holds back the later ones (yes or no)";
 
-/// The destination types that keep the order in which a leader publishes.
+const EXCLUSIVE_SECTION: &str = "\n# One relay publishes the events of each aggregate_id in order, and further relays stand by. Later events\n\
+     # overtake one that fails or is delayed; mode = \"ordered\" holds them back (docs/guides/ordering.md).\n\
+     [relay]\nmode = \"exclusive\"";
+
+/// The destination types that always keep the order in which a leader publishes. RocketMQ does so only without a proxy.
 pub const ORDER_KEEPING_TYPES: [&str; 2] = ["kafka", "rabbitmq"];
 
 /// The relay mode of a draft.
@@ -30,11 +34,7 @@ pub fn section(draft: &mut Draft, arguments: &Arguments, leader_keeps_order: boo
     }
     draft.mode = choose(draft, arguments, leader_keeps_order)?;
     draft.add(match draft.mode {
-        Mode::Exclusive => {
-            "\n# One relay publishes the events of each aggregate_id in order, and further relays stand by. Later events\n\
-             # overtake one that fails or is delayed; mode = \"ordered\" holds them back (docs/guides/ordering.md).\n\
-             [relay]\nmode = \"exclusive\""
-        }
+        Mode::Exclusive => EXCLUSIVE_SECTION,
         Mode::Ordered => {
             "\n# Publishes the events of each aggregate_id one at a time. A failed event holds back the later ones.\n\
              [relay]\nmode = \"ordered\""
@@ -44,6 +44,15 @@ pub fn section(draft: &mut Draft, arguments: &Arguments, leader_keeps_order: boo
         }
     });
     Ok(())
+}
+
+/// Replaces the chosen mode, once the destination has turned out to be a FIFO topic of RocketMQ.
+pub fn select_for_fifo_topic(draft: &mut Draft) {
+    if !draft.is_ordered() {
+        draft.text = draft.text.replace(&format!("{EXCLUSIVE_SECTION}\n"), "");
+        draft.add("\n# A FIFO topic needs ordered mode.\n[relay]\nmode = \"ordered\"");
+        draft.mode = Mode::Ordered;
+    }
 }
 
 fn choose(draft: &Draft, arguments: &Arguments, leader_keeps_order: bool) -> anyhow::Result<Mode> {

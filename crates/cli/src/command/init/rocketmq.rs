@@ -6,6 +6,7 @@ use consign_config::{Config, DestinationConfig};
 
 use super::Arguments;
 use super::draft::Draft;
+use super::mode::Mode;
 
 /// Stands for the broker's URL if `--name-server` is given alone. Such a destination uses the classic protocol.
 pub const WITHOUT_PROXY: &str = "rocketmq:";
@@ -32,7 +33,7 @@ pub fn write_topic(draft: &mut Draft, url: &str, name: &str) {
         // The relay chooses each key's queue, so an ordinary topic keeps the order.
         draft.add(&format!("topic = [{{ name = {name} }}]"));
         draft.comment("This destination only publishes. A [[consumer]] needs the url of a proxy: see docs/guides/rocketmq.md.");
-        if draft.is_ordered() {
+        if matches!(draft.mode, Mode::Exclusive | Mode::Ordered) {
             draft.notes.push("to keep the order, listeners must consume in orderly mode.".into());
         }
         return;

@@ -24,6 +24,9 @@ const TOOLS: [(&str, &str); 10] = [
     ("_sqlx_migrations", "sqlx"),
 ];
 
+/// The separate schema that `init` proposes, and that the guide to migrations uses.
+const DEFAULT: &str = "consign";
+
 /// The answer for "no separate schema".
 const NONE: &str = "none";
 
@@ -35,66 +38,109 @@ pub struct Undecided {
     store_end: usize,
 }
 
-/// Adds `schema` to `[store]`, which must be the draft's last section. A schema that already holds consign's tables
-/// is kept. If the database may have an outbox, the result makes the offer once that table is known.
+/// Adds `schema` to `[store]`, which must be the draft's last section. If the database may have this service's outbox,
+/// the result makes the offer once that table is known.
 pub async fn offer(
     draft: &mut Draft,
     arguments: &Arguments,
     database: Option<&Database>,
 ) -> anyhow::Result<Option<Undecided>> {
-    let given = arguments.schema.as_deref();
     let config = draft.config()?;
     let url = config.store.database.postgres_url();
-    let has_schema =
-        url.is_some_and(|url| url.parameter("schema").or(url.parameter("currentSchema")).is_some());
+    let in_url = url.and_then(|url| url.parameter("schema").or(url.parameter("currentSchema")));
     let names = if let Some(database) = database { database.table_names().await? } else { Vec::new() };
-    if url.is_none() || has_schema {
-        return share_schema(draft, arguments, &names).map(|()| None);
+    draft.schema.clone_from(&arguments.schema);
+    if url.is_none() || in_url.is_some() {
+        share_schema(draft, &names)?;
+        draft.schema = in_url.and_then(|path| path.split(',').next()).map(|first| first.trim().to_owned());
+        return Ok(None);
     }
     let store_end = draft.text.len();
-    // If exactly one schema has the table `consign_attempt`, an earlier migration has put consign's tables there, and
-    // the next one must not create them again.
-    let mut prefixes = names.iter().filter_map(|name| name.strip_suffix("consign_attempt"));
-    if let (Some(schema), None) = (prefixes.next().and_then(|start| start.strip_suffix('.')), prefixes.next())
-        && given.is_none_or(|name| name == schema)
-        && Identifier::column(schema).is_ok()
-    {
+    let has_visible_tables =
+        names.iter().any(|name| !name.contains('.') && name.to_lowercase().starts_with("consign_"));
+    // An earlier migration has put consign's tables into these schemas.
+    let mut in_use: Vec<&str> =
+        names.iter().filter_map(|name| name.strip_suffix(".consign_attempt")).collect();
+    in_use.retain(|schema| Identifier::column(schema).is_ok());
+    if draft.schema.is_none() && !has_visible_tables {
+        draft.schema = choose_among_used(draft, arguments, &names, &in_use)?;
+    }
+    if let Some(schema) = in_use.iter().find(|schema| draft.schema.as_deref() == Some(**schema)) {
         write(draft, store_end, schema);
         return Ok(None);
     }
-    if names.iter().any(|name| name.to_lowercase().starts_with("consign_")) {
-        return share_schema(draft, arguments, &names).map(|()| None);
+    if has_visible_tables {
+        return share_schema(draft, &names).map(|()| None);
     }
-    let is_outbox = |name: &String| {
-        let name = name.to_lowercase();
-        name.contains("outbox") || arguments.table.as_ref().is_some_and(|it| it.to_lowercase() == name)
+    let may_be_outbox = |name: &String| {
+        let lower = name.to_lowercase();
+        lower.contains("outbox") && (draft.schema.is_none() || is_own(draft, name))
+            || arguments.table.as_ref().is_some_and(|it| it.to_lowercase() == lower)
     };
-    if arguments.table.as_ref().is_some_and(|table| table.contains('.')) || names.iter().any(is_outbox) {
+    if arguments.table.as_ref().is_some_and(|table| table.contains('.')) || names.iter().any(may_be_outbox) {
         return Ok(Some(Undecided { names, store_end }));
     }
-    if let Some(name) = choose(draft, arguments, &names)? {
+    if let Some(name) = choose(draft, &names)? {
         write(draft, store_end, &name);
         draft.notes.push(format!(
             "{} Your service must name that schema, as in {name}.outbox_event. docs/guides/migrations.md shows how \
              your tool can create them.",
-            announce(arguments, &names, &name)
+            announce(draft, &names, &name)
         ));
     }
     Ok(None)
 }
 
+/// Returns whether the table is on the connection's search path, or in this service's schema.
+pub fn is_own(draft: &Draft, table: &str) -> bool {
+    table.split_once('.').is_none_or(|(schema, _)| draft.schema.as_deref() == Some(schema))
+}
+
+/// Returns the name of a new outbox in a database whose other schemas have one. The schema in that name keeps the search
+/// path from leading to another service's table.
+pub fn qualify(draft: &Draft, table: &str) -> String {
+    let schema = draft.schema.as_deref().filter(|name| *name != NONE && Identifier::column(name).is_ok());
+    schema.map_or_else(|| table.to_owned(), |schema| format!("{schema}.{table}"))
+}
+
+/// Returns this service's schema if the schemas `in_use` already have consign's tables. Asks wherever a guess could
+/// select the outbox of another service, whose events would then go to the wrong destination.
+fn choose_among_used(
+    draft: &Draft,
+    arguments: &Arguments,
+    names: &[String],
+    in_use: &[&str],
+) -> anyhow::Result<Option<String>> {
+    let replaced_config = std::fs::read_to_string(&arguments.config.config).unwrap_or_default();
+    let is_configured = |schema: &&str| replaced_config.contains(&format!("\nschema = \"{schema}, public\""));
+    if let Some(schema) = in_use.iter().copied().find(is_configured) {
+        return Ok(Some(schema.into()));
+    }
+    let is_table_certain =
+        arguments.table.as_ref().is_some_and(|table| table.contains('.') || names.contains(table));
+    if let [only] = *in_use
+        && (is_table_certain || only == DEFAULT && !arguments.new_table)
+    {
+        return Ok(Some(only.into()));
+    }
+    if in_use.is_empty() || is_table_certain {
+        return Ok(None);
+    }
+    let question = format!(
+        "The schemas {in_use:?} have consign's tables, which may belong to other services. Which schema is for this \
+         service: one of these, a new one, or {NONE}?"
+    );
+    draft.ask(None, &question, "--schema NAME", None).map(Some)
+}
+
 impl Undecided {
     /// Offers the schema for a source table. Any other outbox must be where consign's other tables are.
-    pub async fn offer_for_existing_table(
-        self,
-        draft: &mut Draft,
-        arguments: &Arguments,
-    ) -> anyhow::Result<()> {
+    pub async fn offer_for_existing_table(self, draft: &mut Draft) -> anyhow::Result<()> {
         let Self { names, store_end } = self;
-        if draft.survey.is_none() || arguments.schema.is_none() && find_tool(&names).is_none() {
-            return share_schema(draft, arguments, &names);
+        if draft.survey.is_none() || draft.schema.is_none() && find_tool(&names).is_none() {
+            return share_schema(draft, &names);
         }
-        let Some(name) = choose(draft, arguments, &names)? else { return Ok(()) };
+        let Some(name) = choose(draft, &names)? else { return Ok(()) };
         let mut changed = draft.clone();
         write(&mut changed, store_end, &name);
         // The setting replaces the role's search path, which must not change the table that a name refers to.
@@ -106,25 +152,23 @@ impl Undecided {
             names.iter().map(|it| it.strip_prefix(&own_prefix).unwrap_or(it)).collect();
         if visible?.iter().all(|it| expected.contains(it.as_str())) {
             *draft = changed;
-            draft
-                .notes
-                .push(format!("{} Your own table stays where it is.", announce(arguments, &names, &name)));
+            draft.notes.push(format!("{} Your own table stays where it is.", announce(draft, &names, &name)));
             return Ok(());
         }
         let problem = format!(
             "the search path \"{name}, public\" would hide some of your tables, so init does not set it. To keep consign's \
              tables apart, write schema = \"NEW, YOURS\" in [store] before you migrate"
         );
-        ensure!(arguments.schema.is_none(), Usage(format!("{problem}, and remove --schema")));
+        ensure!(draft.schema.is_none(), Usage(format!("{problem}, and remove --schema")));
         draft.notes.push(format!("{problem}, or your migration tool may offer to drop them."));
         Ok(())
     }
 }
 
 /// Handles a database in which consign's tables stay beside the application's.
-fn share_schema(draft: &mut Draft, arguments: &Arguments, names: &[String]) -> anyhow::Result<()> {
+fn share_schema(draft: &mut Draft, names: &[String]) -> anyhow::Result<()> {
     ensure!(
-        arguments.schema.as_ref().is_none_or(|name| name == NONE),
+        draft.schema.as_ref().is_none_or(|name| name == NONE),
         Usage(
             "--schema applies only to PostgreSQL, before consign's tables exist, and to a URL without a schema. The \
              outbox must be published as it is, or be the database's first. Remove the flag, or add ?schema=NAME to \
@@ -132,7 +176,7 @@ fn share_schema(draft: &mut Draft, arguments: &Arguments, names: &[String]) -> a
                 .into()
         )
     );
-    if let Some(tool) = find_tool(names).filter(|_| arguments.schema.is_none()) {
+    if let Some(tool) = find_tool(names).filter(|_| draft.schema.is_none()) {
         draft.notes.push(format!(
             "{tool} manages this database, and consign's tables will be beside yours. A migration that is generated \
              from your models would drop them: docs/guides/migrations.md shows how to exclude them."
@@ -147,19 +191,18 @@ fn find_tool(names: &[String]) -> Option<&'static str> {
 }
 
 /// Returns the separate schema, unless the user wants none.
-fn choose(draft: &Draft, arguments: &Arguments, names: &[String]) -> anyhow::Result<Option<String>> {
-    let default = if find_tool(names).is_some() { "consign" } else { NONE };
+fn choose(draft: &Draft, names: &[String]) -> anyhow::Result<Option<String>> {
+    let default = if find_tool(names).is_some() { DEFAULT } else { NONE };
     let question = "Which separate schema should hold consign's tables, out of sight of your migration tool?";
     // A script that passes a flag for every other question must not fail at this one.
     let unasked = (!Draft::has_terminal()).then_some(default);
-    let name =
-        draft.ask(arguments.schema.as_deref().or(unasked), question, "--schema NAME", Some(default))?;
+    let name = draft.ask(draft.schema.as_deref().or(unasked), question, "--schema NAME", Some(default))?;
     Identifier::column(&name).map_err(|problem| usage(format!("--schema: {problem}")))?;
     Ok(Some(name).filter(|name| name != NONE))
 }
 
-fn announce(arguments: &Arguments, names: &[String], schema: &str) -> String {
-    let tool = find_tool(names).filter(|_| arguments.schema.is_none());
+fn announce(draft: &Draft, names: &[String], schema: &str) -> String {
+    let tool = find_tool(names).filter(|_| draft.schema.is_none());
     let why =
         tool.map(|tool| format!(", because {tool} manages this database (--schema {NONE} prevents that)"));
     format!("consign's tables go into the schema {schema}{}.", why.unwrap_or_default())

@@ -11,7 +11,7 @@ use consign_store::mapping::{Identifier, OutboxMapping};
 
 use super::draft::{Draft, Usage, usage};
 use super::mode::{self, Mode};
-use super::{Arguments, columns, production, source};
+use super::{Arguments, columns, production, schema, source};
 
 /// The standard columns that only a table in consign's own layout has.
 const OWN_COLUMNS: [&str; 4] = ["lease_token", "locked_until", "last_outcome", "destination"];
@@ -201,22 +201,35 @@ fn reject_source_flags(arguments: &Arguments, reason: &str) -> anyhow::Result<()
 }
 
 /// Chooses the outbox among the tables in `names`. Only a table that is called an outbox is a default: a table of
-/// `events` may be an inbox or a log.
+/// `events` may be an inbox or a log. A table of another schema is never a default, because it may belong to another
+/// service.
 fn choose(draft: &mut Draft, arguments: &Arguments, names: &[String]) -> anyhow::Result<Identifier> {
+    let own_names: Vec<String> = names.iter().filter(|name| schema::is_own(draft, name)).cloned().collect();
+    let own = named_like(&own_names, &["outbox"]);
     let outboxes = named_like(names, &["outbox"]);
-    let others = named_like(names, &["event", "message", "published"]);
-    let name = if outboxes.is_empty() && arguments.table.is_none() {
-        if !others.is_empty() {
-            draft.notes.push(format!(
-                "if one of {others:?} is your outbox, run init again with --force --table NAME."
-            ));
-        }
+    let is_default_name_free = own.iter().all(|name| name.rsplit('.').next() != Some(OutboxMapping::TABLE));
+    let name = if let Some(name) = &arguments.table {
+        name.clone()
+    } else if outboxes.is_empty() {
+        note_candidates(draft, &named_like(names, &["event", "message", "published"]));
         OutboxMapping::TABLE.into()
+    } else if arguments.new_table && is_default_name_free || own.is_empty() && draft.schema.is_some() {
+        note_candidates(draft, &outboxes);
+        schema::qualify(draft, OutboxMapping::TABLE)
     } else {
         let question = format!("Which table is the outbox: one of {outboxes:?}, or a new one?");
-        let default = outboxes.first().filter(|_| outboxes.len() == 1).copied();
-        draft.ask(arguments.table.as_deref(), &question, "--table NAME", default)?
+        let is_unambiguous = own.len() == 1 && (outboxes.len() == 1 || draft.schema.is_some());
+        let default = own.first().filter(|_| is_unambiguous && !arguments.new_table).copied();
+        draft.ask(None, &question, "--table NAME", default)?
     };
     Identifier::table(&name)
         .map_err(|problem| usage(format!("{problem}. Rename the table, or pass --table with another one")))
+}
+
+fn note_candidates(draft: &mut Draft, tables: &[&str]) {
+    if !tables.is_empty() {
+        draft
+            .notes
+            .push(format!("if one of {tables:?} is your outbox, run init again with --force --table NAME."));
+    }
 }

@@ -71,3 +71,20 @@ async fn a_new_ordered_outbox_gets_an_ordinary_topic_and_doctor_looks_up_other_t
     deployment.replace_in_config("\nkey = \"", "\nkey = \"{event_type}-");
     assert_eq!(doctor_finding(&deployment.config, "route-target-missing").unwrap()["severity"], "warning");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RocketMQ"]
+async fn a_new_outbox_gets_exclusive_mode_or_for_a_fifo_topic_ordered_mode() {
+    let deployment = Deployment::new(Database::MySql, Broker::RocketMq).await;
+    let topic = deployment.topic();
+
+    init(&deployment, &format!("--name {topic}")).assert_stdout(0, &["orderly mode"]);
+    assert_contains(&deployment.read_config(), &["\nmode = \"exclusive\""]);
+
+    let admin = deployment.rocketmq_admin();
+    let is_created = async || admin.create_topic(&topic, TopicKind::Fifo, 3).await.is_ok();
+    deployment.eventually(WAIT_LIMIT, "the broker creates the topic", is_created).await;
+    until_routed(&deployment).await;
+    init(&deployment, &format!("--topic {topic}")).assert_success();
+    assert_contains(&deployment.read_config(), &["\nmode = \"ordered\""]);
+}

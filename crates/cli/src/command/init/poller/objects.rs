@@ -12,7 +12,7 @@ use toml::Table;
 use super::rows::{Rows, resolve};
 use super::{Broker, Route};
 use crate::command::init::draft::{Draft, Usage, usage};
-use crate::command::init::{Arguments, broker};
+use crate::command::init::{Arguments, broker, mode};
 
 /// Each exchange needs a destination, and each destination a connection.
 const EXCHANGES_MAX: usize = 64;
@@ -237,9 +237,7 @@ impl Server {
         draft.set(self.broker.noun(), entries);
         if is_fifo {
             draft.set("message_type", "fifo");
-            if !draft.is_ordered() {
-                draft.add("\n# A FIFO topic needs ordered mode.\n[relay]\nmode = \"ordered\"");
-            }
+            mode::select_for_fifo_topic(draft);
         }
         Ok(())
     }
