@@ -1,5 +1,6 @@
 # Runs a migration and two relays. Set both `image` lines to the image that you built and pushed, and edit the
-# config. Then create the secret and apply this file:
+# config, or replace it with that of `consign init` and keep [dashboard]. Then create the secret and apply
+# this file:
 #
 #   kubectl create secret generic consign \
 #     --from-literal=database-url='postgres://consign:PASSWORD@db.example.com/shop?sslmode=verify-full' \
@@ -19,11 +20,19 @@ data:
     [store]
     url = "${DATABASE_URL}"
 
+    [[outbox]]
+    retention_days = 7    # the relay deletes sent events after this time, which ends their replay
+
+    # One replica publishes the events of each aggregate_id in order, and the other stands by.
+    [relay]
+    mode = "exclusive"
+
     [destination.bus]
     type = "rabbitmq"
     url = "${AMQP_URL}"
     exchange = { name = "shop-events", type = "topic" }
-    queue = [{ name = "shop-billing", bindings = ["#"], delivery_limit = -1 }]
+    # Two active consumers would reorder the events. RabbitMQ cannot change that setting once the queue exists.
+    queue = [{ name = "shop-billing", bindings = ["#"], delivery_limit = -1, single_active_consumer = true }]
 
     [[route]]
     event_type = "*"

@@ -10,6 +10,7 @@ CREATE TABLE IF NOT EXISTS purchase_order (
 -- The outbox, as an application may already have it. consign adds some invisible columns.
 CREATE TABLE IF NOT EXISTS outbox_event (
     event_id     VARCHAR(64)  NOT NULL,
+    sequence     BIGINT       NOT NULL AUTO_INCREMENT UNIQUE,
     aggregate_id BIGINT       NOT NULL,
     event_type   VARCHAR(64)  NOT NULL,
     payload      LONGTEXT     NOT NULL, -- the JSON type would reorder keys and round large numbers
@@ -20,5 +21,6 @@ CREATE TABLE IF NOT EXISTS outbox_event (
     locked_until DATETIME(6)  NULL,
     created_at   DATETIME(6)  NOT NULL,
     PRIMARY KEY (event_id),
-    KEY idx_pending (status, available_at, event_id)
+    KEY idx_pending (status, available_at, event_id),
+    KEY idx_order (status, sequence, available_at) -- exclusive mode needs it to keep the order
 ) ENGINE = InnoDB DEFAULT CHARSET = utf8mb4 COLLATE = utf8mb4_0900_bin;

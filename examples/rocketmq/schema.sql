@@ -6,6 +6,7 @@
 
 CREATE TABLE IF NOT EXISTS outbox_event (
     event_id     VARCHAR(64)  NOT NULL,
+    sequence     BIGINT       NOT NULL AUTO_INCREMENT UNIQUE,
     aggregate_id BIGINT       NOT NULL,
     event_type   VARCHAR(64)  NOT NULL,
     payload      JSON         NOT NULL,

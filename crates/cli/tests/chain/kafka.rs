@@ -42,7 +42,7 @@ pub fn paid(order: u32, user: u32) -> String {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs PostgreSQL and Kafka"]
 async fn the_example_awards_points_skips_other_types_and_moves_a_poison_record_aside() {
-    let deployment = Deployment::kafka_example(&[]).await;
+    let deployment = Deployment::kafka_example(&[("[relay]", "[relay]\nmode = 'exclusive'")]).await;
     let mut program = start_service(&deployment).await;
 
     // All these records have the same key, so each is behind the earlier ones.

@@ -26,6 +26,8 @@ impl Deployment {
         // The lease and the deadline are long, because their expiry on a slow machine would publish duplicates.
         const RELAY: &str = "[relay]\nlease_seconds = 60\npublish_deadline_seconds = 40\npoll_max_milliseconds = 100\n[setup]";
         let deployment = Self::new(Database::Postgres, Broker::Kafka).await;
+        // Each test selects its own mode.
+        let example = example.replace("[relay]\nmode = \"exclusive\"\n", "");
         let text = changes.iter().fold(example.replace("[setup]", RELAY), |text, (from, to)| {
             assert!(text.contains(from), "{from:?} is not in the example");
             text.replace(from, to)

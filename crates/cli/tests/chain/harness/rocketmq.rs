@@ -25,7 +25,7 @@ impl Deployment {
         Self::rocketmq_example_on(Broker::RocketMq, change).await
     }
 
-    /// Creates the unchanged example with its tables, topics and groups.
+    /// Creates the example with its tables, topics and groups.
     pub async fn prepared_on_rocketmq() -> Self {
         let deployment = Self::rocketmq_example(|_| {}).await;
         set_up(&deployment.config);
@@ -34,6 +34,20 @@ impl Deployment {
 
     /// Like [`Deployment::rocketmq_example`], on the given cluster.
     pub async fn rocketmq_example_on(broker: Broker, change: impl FnOnce(&mut Table)) -> Self {
+        Self::fifo_rocketmq_example(broker, |table| {
+            table.remove("relay");
+            let points = section_mut(section_mut(table, "destination"), "points");
+            points.remove("message_type");
+            for topic in points["topic"].as_array_mut().unwrap() {
+                topic.as_table_mut().unwrap().retain(|_, value| value.as_str() != Some("fifo"));
+            }
+            change(table);
+        })
+        .await
+    }
+
+    /// Keeps the example's ordered mode and FIFO topics, which the other constructors remove.
+    pub async fn fifo_rocketmq_example(broker: Broker, change: impl FnOnce(&mut Table)) -> Self {
         let deployment = Self::unmigrated().await.with_broker(broker);
         let example = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../examples/rocketmq");
         let example_text = std::fs::read_to_string(example.join("consign.toml")).unwrap();
