@@ -4,7 +4,7 @@
 //!   `many_relays`, `shards`, `tenants`, `shards_bench`, `deployment`, `reloading`
 //! - Consumer: `consumer`, `consumer_options`, `shared_queue`, `statement_checks`
 //! - Faults: `crash`, `consumer_kills`, `lost_confirms`, `recovery`, `row_locks`, `constraints`, `clock`,
-//!   `signals`, `slow_servers`
+//!   `signals`, `slow_servers`, `frozen_leader`
 //! - Systemic failures: `route_circuit`, `consumer_circuit`
 //! - Existing systems and data: `init`, `source_rows`, `pollers`, `preview`, `interop`, `upgrade`, `migrate`, `languages`,
 //!   `old_servers`
@@ -12,7 +12,7 @@
 //!   `rotation`, `lab`
 //! - PostgreSQL: `postgres` (poolers, TLS and notifications)
 //! - Brokers: `brokers` (the fixes of topology findings), `aws`, `kafka`, `rocketmq`
-//! - Documentation: `manual` (the README and the tutorial), `classic_example`
+//! - Documentation: `manual` (the README and the tutorial), `classic_example`, `order_setup`
 //! - Support: `harness` (the fixture `Deployment`), `web` (an HTTP client)
 
 mod append_only;
@@ -33,6 +33,7 @@ mod crash;
 mod deployment;
 mod evidence;
 mod exclusive;
+mod frozen_leader;
 mod grants;
 mod harness;
 mod init;
@@ -49,6 +50,7 @@ mod migrate;
 mod migration_tools;
 mod old_servers;
 mod operations;
+mod order_setup;
 mod ordered;
 mod pollers;
 mod postgres;

@@ -6,7 +6,9 @@ use std::time::Duration;
 
 use crate::time::Monotonic;
 
-const LOCK_WAIT: Duration = Duration::from_secs(5);
+/// Outlasts the locks of a relay that is frozen or cut off. Its last statement can run for 10 seconds, and the
+/// database ends its transaction after 15 seconds of silence.
+const LOCK_WAIT: Duration = Duration::from_secs(25);
 /// The time that a sweep gets to make a row NEW again after its lease has expired.
 const SWEEP_WAIT: Duration = Duration::from_secs(30);
 

@@ -24,7 +24,8 @@ pub(crate) enum Purpose {
     /// Work that needs no transaction, such as a poll. Where the dialect `autocommits`, any statements may run, and
     /// each commits by itself. Elsewhere, use it only for a query, which runs outside a transaction if it can.
     Autocommit,
-    /// Settles and sweeps.
+    /// Settles, sweeps, and any other write of a relay to pending rows. As with claims, the server ends the transaction
+    /// of a relay that is frozen or cut off.
     Settle,
     /// Inbox transactions and operator actions.
     General,

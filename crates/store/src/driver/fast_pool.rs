@@ -48,7 +48,7 @@ impl<S: Server> FastPool<S> {
         login: Arc<Login<S>>,
     ) -> Self {
         let permits = Arc::new(Semaphore::new(connections as usize));
-        let transacts = transacts && S::set_transacts(true).is_some();
+        let transacts = transacts && connector.server.set_transacts(true).is_some();
         Self { connector, transacts, connections, permits, login }
     }
 
@@ -94,7 +94,8 @@ impl<S: Server> FastPool<S> {
             close(connection).await;
             return None;
         }
-        let is_usable = match S::set_transacts(self.transacts).filter(|_| transacts != self.transacts) {
+        let script = self.connector.server.set_transacts(self.transacts);
+        let is_usable = match script.filter(|_| transacts != self.transacts) {
             Some(script) => self.connector.run(&mut connection, script).await.is_ok(),
             None => Connector::<S>::is_alive(&mut connection, since.elapsed()).await,
         };

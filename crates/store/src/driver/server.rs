@@ -64,7 +64,7 @@ pub(super) trait Server: Send + Sync + 'static {
     fn prepare<'c>(&'c self, connection: &'c mut Link<Self>, fast: bool) -> BoxFuture<'c, sqlx::Result<()>>;
 
     /// Returns the script that changes what [`Self::prepare`] has done for `fast`; `None` if that makes no difference.
-    fn set_transacts(_transacts: bool) -> Option<&'static str> {
+    fn set_transacts(&self, _transacts: bool) -> Option<&str> {
         None
     }
 

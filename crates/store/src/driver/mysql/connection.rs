@@ -39,6 +39,10 @@ const MIGRATE_UNLOCK: &str = include_str!("sql/migrate_unlock.sql");
 /// the savepoint `consign_unit` then no longer exists.
 const COMMIT_WATCHED: &str = "RELEASE SAVEPOINT consign_unit; COMMIT; SET autocommit = 1";
 
+/// The shortest silence after which the server ends a relay's transaction. On MySQL, the limit also closes idle
+/// connections, so a shorter one would cause many reconnects.
+const SILENCE_MIN: Duration = Duration::from_secs(15);
+
 /// Connection settings for a MySQL or MariaDB server.
 #[derive(Clone)]
 pub struct Options {
@@ -56,7 +60,8 @@ pub struct Options {
     /// How long to wait for a connection.
     pub connect_timeout: Duration,
     /// Time limit for a transaction, after which its connection is closed. It must be shorter than a lease.
-    /// The server also limits statements to 10 s (on MySQL, only SELECTs) and lock waits to 2 s.
+    /// The server also limits statements to 10 s (on MySQL, only SELECTs) and lock waits to 2 s. It ends the
+    /// transaction of a relay that is silent for this time, or for 15 s if that is longer.
     pub unit_timeout: Duration,
 }
 
@@ -140,6 +145,32 @@ struct Sessions {
     /// For idempotent API requests: the seconds after which the server ends an idle session. Autocommit then
     /// stays off, even after a deadlock.
     wait_timeout: Option<u64>,
+    /// The script that prepares a connection for claims and settles.
+    set_relay: String,
+    /// The script that undoes `set_relay`.
+    unset_relay: String,
+}
+
+impl Sessions {
+    fn new(unit_timeout: Duration) -> Self {
+        let seconds = unit_timeout.max(SILENCE_MIN).as_secs().to_string();
+        Self {
+            wait_timeout: None,
+            // A transaction then begins with its first statement, which saves a round trip.
+            set_relay: format!("SET autocommit = 0; {}", silence_limit(&seconds)),
+            unset_relay: format!("SET autocommit = 1; {}", silence_limit("DEFAULT")),
+        }
+    }
+}
+
+/// Returns the statement that makes the server end the session of a silent client, which releases its locks. A relay can
+/// freeze between two statements, while it sends one, or while it reads a result. Only MariaDB has a limit that spares
+/// sessions without a transaction.
+fn silence_limit(seconds: &str) -> String {
+    format!(
+        "SET SESSION /*M! idle_transaction_timeout */ /*!80000 wait_timeout */ = {seconds}, \
+         net_read_timeout = {seconds}, net_write_timeout = {seconds}"
+    )
 }
 
 impl fmt::Debug for Database {
@@ -182,7 +213,7 @@ impl Database {
 
     fn with(address: MySqlConnectOptions, options: &Options) -> Self {
         let Options { connections_max, connect_timeout, unit_timeout, .. } = *options;
-        let sessions = Sessions { wait_timeout: None };
+        let sessions = Sessions::new(unit_timeout);
         let password = options.password.as_deref();
         Self {
             pools: Arc::new(Pools::new(
@@ -256,8 +287,7 @@ impl Server for Sessions {
             }
             let set = match self.wait_timeout {
                 Some(seconds) => format!("SET SESSION autocommit = 0, wait_timeout = {seconds}"),
-                // A transaction then begins with its first statement, which saves a round trip.
-                None if fast => "SET autocommit = 0".into(),
+                None if fast => self.set_relay.clone(),
                 None => return Ok(()),
             };
             raw_sql(AssertSqlSafe(set)).execute(connection).await.map(drop)
@@ -265,8 +295,8 @@ impl Server for Sessions {
         .boxed()
     }
 
-    fn set_transacts(transacts: bool) -> Option<&'static str> {
-        Some(if transacts { "SET autocommit = 0" } else { "SET autocommit = 1" })
+    fn set_transacts(&self, transacts: bool) -> Option<&str> {
+        Some(if transacts { &self.set_relay } else { &self.unset_relay })
     }
 
     /// Claims and settles need no BEGIN, because their connections have autocommit off. Polls and reads run
@@ -337,12 +367,15 @@ impl Driver for Database {
     }
 
     fn for_requests(&self, connections: u32, silent: Duration) -> crate::Database {
-        let sessions = Sessions { wait_timeout: Some(silent.as_secs().max(1)) };
+        let sessions = Sessions {
+            wait_timeout: Some(silent.as_secs().max(1)),
+            ..Sessions::new(self.pools.unit_timeout)
+        };
         Self { pools: Arc::new(self.pools.with_general(sessions, connections)), ..self.clone() }.into()
     }
 
     fn within_bound(&self, servers: &Servers, key: &LoginKey) -> Option<crate::Database> {
-        let pools = self.pools.within_bound(Sessions { wait_timeout: None }, &servers.login(key));
+        let pools = self.pools.within_bound(Sessions::new(self.pools.unit_timeout), &servers.login(key));
         Some(Self { pools: Arc::new(pools), ..self.clone() }.into())
     }
 

@@ -69,7 +69,7 @@ pub(super) struct Sessions {
     pub(super) settings: Vec<String>,
     /// The script that begins a transaction with only consign's own statements.
     pub(super) begin: String,
-    /// The same for claims and settles, with `RELAY_PLANS`.
+    /// The same for claims and settles, with `RELAY_PLANS` and `send_limit`.
     begin_relay: String,
     /// The script that begins a transaction with a handler, whose statements keep the usual query plans.
     begin_handler: String,
@@ -157,7 +157,7 @@ impl Database {
         let begin = format!("{base}; {NO_SCANS}; {}", idle_limit(unit_timeout));
         let password = options.password.clone();
         let sessions = Sessions {
-            begin_relay: format!("{begin}; {RELAY_PLANS}"),
+            begin_relay: format!("{begin}; {RELAY_PLANS}; {}", send_limit(unit_timeout)),
             begin_handler: base,
             begin,
             options,
@@ -204,10 +204,21 @@ impl Database {
 
 /// Returns the setting that ends a transaction whose client is silent, which releases its locks.
 fn idle_limit(limit: Duration) -> String {
+    format!("SET LOCAL idle_in_transaction_session_timeout = {}", limit_millis(limit))
+}
+
+/// Like [`idle_limit`], for a client that stops reading a large result. Its session is not idle, and a statement timeout
+/// does not interrupt a blocked write (`ProcessClientWriteInterrupt` in postgres.c). Servers on other systems than Linux
+/// lack the socket option, and would log that in each transaction.
+fn send_limit(limit: Duration) -> String {
     format!(
-        "SET LOCAL idle_in_transaction_session_timeout = {}",
-        limit.as_millis().clamp(1000, i32::MAX as u128)
+        "SELECT set_config('tcp_user_timeout', '{}', TRUE) WHERE version() LIKE '%linux%'",
+        limit_millis(limit)
     )
+}
+
+fn limit_millis(limit: Duration) -> u128 {
+    limit.as_millis().clamp(1000, i32::MAX as u128)
 }
 
 impl Server for Sessions {

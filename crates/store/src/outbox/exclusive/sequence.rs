@@ -4,6 +4,7 @@
 //! large payload or needs a claim, a transaction locks the page's rows and reads them again.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Instant;
 
 use consign_core::internal::sequence::{Fetched, InSequence, Page, Plan, Read, Verdict};
@@ -40,6 +41,8 @@ pub(super) struct Statements {
     unlocked: Sql,
     /// Reads the listed rows with payloads of any size.
     large_rows: Sql,
+    /// The highest sequence of a locked row that the log has named. Every pass skips such a row again.
+    last_logged_lock: AtomicI64,
 }
 
 impl Statements {
@@ -57,6 +60,7 @@ impl Statements {
             read: [false, true].map(read),
             unlocked: render(sql::SEQUENCE_UNLOCKED, &[]),
             large_rows: render(sql::CLAIM_READ, &[]),
+            last_logged_lock: NO_SEQUENCE.into(),
         }
     }
 }
@@ -255,6 +259,15 @@ impl Fetch {
             wanted.iter().filter(|row| !current.contains_key(&row.due.id)).map(|row| row.sequence).collect();
         let end = InSequence(&mut self.leadership.leader()).awaited_lock(self.leadership.now(), &locked);
         let passed = &page.rows[..page.rows.partition_point(|row| end.is_none_or(|end| row.sequence < end))];
+        if let Some(row) = passed.iter().rfind(|row| locked.binary_search(&row.sequence).is_ok())
+            && self.statements.last_logged_lock.fetch_max(row.sequence, Ordering::Relaxed) < row.sequence
+        {
+            tracing::warn!(
+                relay = self.leadership.relay,
+                event_id = row.due.id.as_str(),
+                "later events overtake this event, because another transaction keeps its row locked: end that transaction"
+            );
+        }
         let reread = |row: &Candidate| {
             let (due, checksum) = current.remove(&row.due.id)?;
             Some(Candidate { due, checksum, ..*row })
