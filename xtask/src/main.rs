@@ -56,7 +56,7 @@ usage: cargo xtask <command>
 
   test [--full [--fresh]] [--strict] [--only STEP]... [--skip STEP]... [--jobs N] [--keep]
         run the checks; if they pass, run the tests that `cargo test` ignores on one server of each product
-        STEP: checks (which are fmt tidy deny clippy api) alerts lint test clients torture,
+        STEP: checks (which are fmt tidy deny clippy api) alerts lint test clients torture promises,
               and with --full: features semver sim fuzz examples frameworks browser
         --full adds further servers, table layouts and sizes, and the tests of advice; it resumes, and so
                omits what has passed with --full on exactly these files, unless you add --fresh
@@ -81,6 +81,9 @@ usage: cargo xtask <command>
   torture [--database mysql|postgres] [--broker rabbitmq|kafka|sqs] [--short] [--rounds N] [--events N]
           [--only FAULT]... [--seed N] [--json]
         kill relays, consumers and servers under load, then audit the data (100000 events per round)
+  torture --promises [--short] [--only WORD/WORD]... [--consign FILE] [--earlier FILE] [--jobs N] [--json]
+        test the README's promises on the config of `init --yes`; --short runs only the rows of CI
+        --consign tests another binary, and --earlier adds takeovers between it and an earlier release
   torture --list [--json]      list the known faults and the tests that cover each
 
   cost [--binary FILE] [--only MODE]... [--json]

@@ -169,7 +169,7 @@ impl Run {
 
     /// Runs the selected Rust tests and the pytest suites, and then the torture.
     fn test_on_servers(&mut self, build: &Build) -> Result<()> {
-        if !self.has_suites() && !self.options.includes_any(&[Step::Test, Step::Torture]) {
+        if !self.has_suites() && !self.options.includes_any(&[Step::Test, Step::Torture, Step::Promises]) {
             return Ok(());
         }
         let mut site = Site::from_environment()?;
@@ -178,8 +178,12 @@ impl Run {
         if self.has_suites() || !tests.is_empty() {
             self.start_servers_and_test(&site, &tests)?;
         }
-        self.step(Step::Torture, || run_torture(&site));
-        if self.options.includes(Step::Torture) || tests.iter().any(Test::breaks_servers) {
+        self.step(Step::Torture, || run_torture(&site, &TORTURE_ARGUMENTS));
+        let is_full = self.options.full;
+        self.step(Step::Promises, || run_promises(&site, is_full));
+        if self.options.includes_any(&[Step::Torture, Step::Promises])
+            || tests.iter().any(Test::breaks_servers)
+        {
             services::down(&site.isolated(), &Service::ALL)?;
         }
         Ok(())
@@ -362,9 +366,15 @@ fn run_browser_test() -> Result<()> {
     succeeds(cargo.args(["--", "browser::", "--ignored", "--nocapture"]))
 }
 
-fn run_torture(site: &Site) -> Result<()> {
+fn run_promises(site: &Site, is_full: bool) -> Result<()> {
+    host::program("kcat", &["kcat"])?;
+    let rows: &[&str] = if is_full { &[] } else { &["--short"] };
+    run_torture(site, &[&["--promises", "--seed", "1"], rows].concat())
+}
+
+fn run_torture(site: &Site, arguments: &[&str]) -> Result<()> {
     let mut torture = torture::command(&site.isolated())?;
-    torture.args(TORTURE_ARGUMENTS).env(FLUSH, "never");
+    torture.args(arguments).env(FLUSH, "never");
     runner::run_with_timeout(&mut torture, SUITE_TIMEOUT).map(drop)
 }
 

@@ -20,7 +20,7 @@ pub fn run(words: &[&str]) -> Result<ExitCode> {
         return Ok(ExitCode::SUCCESS);
     }
     host::kafka_toolchain()?;
-    if words.iter().any(|word| word.ends_with("kafka")) {
+    if words.iter().any(|&word| word.ends_with("kafka") || word == "--promises") {
         host::program("kcat", &["kcat"])?;
     }
     build()?;

@@ -75,7 +75,7 @@ pub struct Findings {
     pub unclear_attempts: u64,
     /// For a leader that keeps the order, the publishes that were refused or had an unknown result.
     pub failed_publishes: u64,
-    /// For such a leader, the events that were overtaken only by events that were in flight when they failed.
+    /// For such a leader, the events that were overtaken only by events in flight when the broker refused them.
     pub overtaken_in_flight: u64,
 }
 
@@ -138,8 +138,8 @@ SELECT COUNT(*) FROM (
     SELECT id - LAG(id) OVER earlier AS distance, partition_number - LAG(partition_number) OVER earlier AS moved
     FROM (SELECT event_id, CAST(MIN(id) AS DECIMAL(19)) AS id, MIN(partition_number) AS partition_number
           FROM copy GROUP BY event_id) AS arrived
-    JOIN outbox_event USING (event_id)
-    WINDOW earlier AS (PARTITION BY aggregate_id ORDER BY event_id)
+    JOIN outbox_event USING (event_id) JOIN ledger USING (event_id)
+    WINDOW earlier AS (PARTITION BY aggregate_id ORDER BY number)
 ) AS steps WHERE distance < 0 OR moved <> 0";
 const MARKERS_ALONE: &str = "
 SELECT COUNT(*) FROM consumed_operation
@@ -166,6 +166,16 @@ pub async fn audit(
     mode: Mode,
     acknowledged: &[u64],
 ) -> Result<Findings> {
+    store(database, copies, acknowledged).await?;
+    let mut findings = query_findings(database, mode).await?;
+    if mode == Mode::Tenants {
+        findings.changed += count_misattributed(copies);
+    }
+    Ok(findings)
+}
+
+/// Stores what the broker and the producers have seen, for the queries.
+pub async fn store(database: &Database, copies: &[Received], acknowledged: &[u64]) -> Result<()> {
     for copies in copies.chunks(ROWS_PER_INSERT) {
         on_pool!(database, |pool| {
             let mut insert =
@@ -184,14 +194,24 @@ pub async fn audit(
         let rows: Vec<String> = numbers.iter().map(|number| format!("({number})")).collect();
         database.run(&format!("INSERT INTO acknowledged (number) VALUES {}", rows.join(", "))).await?;
     }
-    let mut findings = query_findings(database, mode).await?;
-    if mode == Mode::Tenants {
-        findings.changed += count_misattributed(copies);
-    }
-    Ok(findings)
+    Ok(())
 }
 
 pub async fn query_findings(database: &Database, mode: Mode) -> Result<Findings> {
+    let number = async |query: &str| database.number(&mode.query(query)).await;
+    Ok(Findings {
+        lost: number(LOST).await?,
+        doubled: number(DOUBLED).await?,
+        markers_alone: number(MARKERS_ALONE).await?,
+        effects_alone: number(EFFECTS_ALONE).await?,
+        effects_changed: number(EFFECTS_CHANGED).await?,
+        put_aside: number(PUT_ASIDE).await?,
+        ..query_message_findings(database, mode).await?
+    })
+}
+
+/// Runs only the queries that need no consumer.
+pub async fn query_message_findings(database: &Database, mode: Mode) -> Result<Findings> {
     let number = async |query: &str| database.number(&mode.query(query)).await;
     let unexplained = async |unlogged: &str| {
         number(&UNEXPLAINED.replace(":unlogged", unlogged).replace(":unclear", UNCLEAR_ATTEMPT)).await
@@ -205,24 +225,23 @@ pub async fn query_findings(database: &Database, mode: Mode) -> Result<Findings>
     };
     Ok(Findings {
         committed: number(COMMITTED).await?,
-        lost: number(LOST).await?,
-        doubled: number(DOUBLED).await?,
         unexplained_duplicates,
         unfinished: number(UNFINISHED).await?,
         sent_unseen: number(SENT_UNSEEN).await?,
         phantoms: number(PHANTOMS).await?,
         changed: number(&CHANGED.replace("JSON", database.kind().either("JSON", "jsonb"))).await?,
-        out_of_order: if mode == Mode::Ordered { number(OUT_OF_ORDER).await? } else { 0 },
-        markers_alone: number(MARKERS_ALONE).await?,
-        effects_alone: number(EFFECTS_ALONE).await?,
-        effects_changed: number(EFFECTS_CHANGED).await?,
-        put_aside: number(PUT_ASIDE).await?,
+        out_of_order: if mode == Mode::Ordered { count_out_of_order(database, mode).await? } else { 0 },
         copies: number(COPIES).await?,
         duplicates: number(DUPLICATES).await?,
         client_duplicates: number(RESENT).await?,
         unclear_attempts: number(UNCLEAR).await?,
         ..Findings::default()
     })
+}
+
+/// Counts the events that first arrived before their predecessor, or in another partition. It excuses none.
+pub async fn count_out_of_order(database: &Database, mode: Mode) -> Result<u64> {
+    database.number(&mode.query(OUT_OF_ORDER)).await
 }
 
 /// Counts the messages of tenants whose header `consign-outbox` is missing or names another outbox.

@@ -37,10 +37,19 @@ pub struct Publish {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Outcome {
     Confirmed,
-    /// Refused, or with an unknown result. Even a refused message may have reached one of its queues.
-    Failed,
+    /// Even a refused message may have reached one of its queues.
+    Refused,
+    /// The publish timed out, or lost its connection.
+    Unknown,
     /// Rejected or unroutable. The event goes to the retry table, which logs the attempt.
     Rejected,
+}
+
+impl Outcome {
+    /// Returns whether the event waits in its place for another publish.
+    pub fn is_failure(self) -> bool {
+        matches!(self, Self::Refused | Self::Unknown)
+    }
 }
 
 #[derive(Default)]
@@ -107,6 +116,10 @@ async fn accept(listener: TcpListener, publishes: Arc<Publishes>) {
 /// Answers one request. A relay opens a new connection for each.
 async fn serve(stream: TcpStream, publishes: &Publishes) -> Result<()> {
     let mut stream = BufReader::new(stream);
+    // An HTTP destination opens connections that it may never use.
+    if stream.fill_buf().await?.is_empty() {
+        return Ok(());
+    }
     let mut length = None;
     let mut line = String::new();
     while line != "\r\n" {
@@ -139,7 +152,8 @@ fn parse(request: &Value) -> Result<Vec<Publish>> {
             ended: time("endTimeUnixNano")?,
             outcome: match attribute("error.type") {
                 None => Outcome::Confirmed,
-                Some("refused" | "unknown") => Outcome::Failed,
+                Some("refused") => Outcome::Refused,
+                Some("unknown") => Outcome::Unknown,
                 Some(_) => Outcome::Rejected,
             },
         })

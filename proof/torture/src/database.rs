@@ -29,6 +29,14 @@ impl Kind {
         if self == Self::Mysql { mysql } else { postgres }
     }
 
+    /// Returns the SQL for the Unix time of a column, in microseconds.
+    pub fn unix_micros(self, column: &str) -> String {
+        self.either(
+            format!("FLOOR(UNIX_TIMESTAMP({column}) * 1000000)"),
+            format!("FLOOR(EXTRACT(EPOCH FROM {column}) * 1000000)"),
+        )
+    }
+
     /// Returns the server's name in `cargo xtask services`.
     pub fn server(self) -> &'static str {
         self.either(MYSQL, POSTGRES)
@@ -72,6 +80,16 @@ impl Database {
 
     pub fn kind(&self) -> Kind {
         if matches!(self, Self::Mysql(_)) { Kind::Mysql } else { Kind::Postgres }
+    }
+
+    pub async fn create_database(&self, name: &str) -> Result<()> {
+        let options = self.kind().either("CHARACTER SET utf8mb4 COLLATE utf8mb4_0900_bin", "");
+        self.run(&format!("CREATE DATABASE {name} {options}")).await.context("cannot create a database")
+    }
+
+    pub async fn drop_database(&self, name: &str) -> Result<()> {
+        let force = self.kind().either("", "WITH (FORCE)");
+        Ok(self.run(&format!("DROP DATABASE {name} {force}")).await?)
     }
 
     /// Runs one or more statements.

@@ -235,13 +235,16 @@ impl Fault {
         }
     }
 
-    /// Returns whether a transaction may keep outbox rows locked for as long as the fault lasts. A failpoint freezes
-    /// the other relays.
-    pub fn may_lock_rows(self) -> bool {
-        match self {
-            Self::Network(fault) => fault.is_of_database(),
-            _ => matches!(self, Self::LockedRows | Self::Freeze(Role::Relay) | Self::Point(_)),
-        }
+    /// Returns whether the broker may refuse a message during this fault, and accept the next one. RabbitMQ does so
+    /// while a queue stops or changes its leader, and Kafka while a partition has too few replicas.
+    pub fn causes_refusals(self) -> bool {
+        matches!(
+            self,
+            Self::RestartServer(RABBITMQ)
+                | Self::KillLeader
+                | Self::FreezeLeader
+                | Self::KillNodes(Target::Replica)
+        )
     }
 
     /// Injects the fault and then removes it. Does not wait for the system to catch up.

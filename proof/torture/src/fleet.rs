@@ -2,11 +2,11 @@
 
 use std::os::unix::process::ExitStatusExt;
 use std::path::PathBuf;
-use std::process::{Command, ExitStatus};
+use std::process::ExitStatus;
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
-use consign_testkit::process::{Process, Signal};
+use consign_testkit::process::{Process, Signal, isolated};
 use consign_testkit::waiting::{QUICKLY, poll};
 use serde::Serialize;
 
@@ -74,6 +74,14 @@ pub struct Paths {
     pub collector_url: Option<String>,
 }
 
+/// What distinguishes one process from the others. Its replacements inherit it.
+#[derive(Clone, Debug, Default)]
+pub struct Host {
+    /// Replaces the fleet's program.
+    pub program: Option<PathBuf>,
+    pub variables: Vec<(&'static str, String)>,
+}
+
 /// All processes of a round. Dropping the fleet kills them.
 pub struct Fleet {
     pub paths: Paths,
@@ -88,6 +96,7 @@ pub struct Fleet {
 
 struct Slot {
     role: Role,
+    host: Host,
     process: Process,
     name: String,
 }
@@ -119,7 +128,11 @@ impl Fleet {
     }
 
     pub fn add(&mut self, role: Role) -> Result<()> {
-        let slot = self.spawn(role, None)?;
+        self.add_on(role, Host::default())
+    }
+
+    pub fn add_on(&mut self, role: Role, host: Host) -> Result<()> {
+        let slot = self.spawn(role, host, None)?;
         self.slots.push(slot);
         Ok(())
     }
@@ -131,11 +144,11 @@ impl Fleet {
 
     /// Starts a new process in a slot whose process has exited.
     pub fn restart(&mut self, slot: usize) -> Result<()> {
-        self.slots[slot] = self.spawn(self.slots[slot].role, None)?;
+        self.slots[slot] = self.spawn(self.slots[slot].role, self.slots[slot].host.clone(), None)?;
         Ok(())
     }
 
-    fn spawn(&mut self, role: Role, failpoint: Option<&str>) -> Result<Slot> {
+    fn spawn(&mut self, role: Role, host: Host, failpoint: Option<&str>) -> Result<Slot> {
         self.starts += 1;
         let config = match role {
             Role::Relay => &self.paths.relay_config,
@@ -143,9 +156,10 @@ impl Fleet {
         };
         let name = format!("{}-{}", role.command(), self.starts);
         let log = self.paths.folder.join(format!("{name}.log"));
-        let mut command = Command::new(&self.paths.program);
+        let program = host.program.as_ref().unwrap_or(&self.paths.program);
+        let mut command = isolated(program);
         command.arg(role.command()).arg("--config").arg(config).env("CONSIGN__RELAY__NAME", &name);
-        command.envs(crate::sqs::CLIENT_VARIABLES);
+        command.envs(crate::sqs::CLIENT_VARIABLES).envs(host.variables.iter().cloned());
         if let (Role::Relay, Some(url)) = (role, &self.paths.collector_url) {
             command.env("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT", url);
         }
@@ -153,8 +167,8 @@ impl Fleet {
             command.env("CONSIGN_FAILPOINTS", point);
         }
         let started = Process::spawn(&mut command, log);
-        let process = started.with_context(|| format!("cannot start {}", self.paths.program.display()))?;
-        Ok(Slot { role, process, name })
+        let process = started.with_context(|| format!("cannot start {}", program.display()))?;
+        Ok(Slot { role, host, process, name })
     }
 
     pub fn paths(&self) -> &Paths {
@@ -198,7 +212,7 @@ impl Fleet {
         } else {
             self.exits.push(old.describe_exit(status));
         }
-        self.slots[slot] = self.spawn(role, failpoint)?;
+        self.slots[slot] = self.spawn(role, self.slots[slot].host.clone(), failpoint)?;
         Ok(())
     }
 

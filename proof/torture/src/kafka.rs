@@ -38,8 +38,12 @@ impl Partition {
 
 impl Cluster {
     pub async fn of(servers: &Servers) -> Result<Self> {
+        Self::of_nodes(servers, &KAFKA_CLUSTER).await
+    }
+
+    pub async fn of_nodes(servers: &Servers, nodes: &[&str]) -> Result<Self> {
         let mut addresses = Vec::new();
-        for node in KAFKA_CLUSTER {
+        for node in nodes {
             addresses.push(address(&servers.url(node).await?).to_string());
         }
         Ok(Self(addresses))

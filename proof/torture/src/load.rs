@@ -26,6 +26,10 @@ use crate::database::Database;
 use crate::fleet::Mode;
 use crate::tenants::{self, Tenant};
 
+pub const EVENT_TYPE: &str = "OrderPaid";
+pub const SECOND_EVENT_TYPE: &str = "ReceiptRequested";
+/// An event of the second type has this prefix before the id of the event that it accompanies.
+pub const SECOND_ID_PREFIX: &str = "second-";
 const WRITERS: u64 = 4;
 const AGGREGATES_PER_WRITER: u64 = 25;
 /// Maximum number of events per transaction.
@@ -43,6 +47,18 @@ const PAUSE: Duration = Duration::from_millis(50);
 /// Number of steps in which a grant is released.
 const SLICES: u32 = 20;
 
+/// The events that the producers write.
+#[derive(Clone, Copy)]
+pub struct Shape {
+    /// Replaces the mode's table. The producers then write only an id, an aggregate, a type and a payload.
+    pub table: Option<&'static str>,
+    pub aggregates_per_writer: u64,
+    /// One payload in so many has [`PADDING_BYTES`].
+    pub large_one_in: Option<u64>,
+    /// One event in so many is accompanied by one of [`SECOND_EVENT_TYPE`], which the ledger omits.
+    pub second_one_in: Option<u64>,
+}
+
 /// The producer tasks, which write only as many events as [`Load::grant`] allows.
 pub struct Load {
     shared: Arc<Shared>,
@@ -52,6 +68,7 @@ pub struct Load {
 struct Shared {
     database: Database,
     mode: Mode,
+    shape: Shape,
     permits: Semaphore,
     next: AtomicU64,
     granted: AtomicU64,
@@ -72,9 +89,20 @@ struct Target {
 
 impl Load {
     pub fn start(database: Database, mode: Mode, random: &mut Random) -> Self {
+        let shape = Shape {
+            table: None,
+            aggregates_per_writer: AGGREGATES_PER_WRITER,
+            large_one_in: (mode == Mode::Exclusive).then_some(LARGE_ONE_IN),
+            second_one_in: None,
+        };
+        Self::start_shaped(database, mode, shape, random)
+    }
+
+    pub fn start_shaped(database: Database, mode: Mode, shape: Shape, random: &mut Random) -> Self {
         let shared = Arc::new(Shared {
             database,
             mode,
+            shape,
             permits: Semaphore::new(0),
             next: AtomicU64::new(1),
             granted: AtomicU64::new(0),
@@ -102,6 +130,20 @@ impl Load {
                 sleep(time / SLICES).await;
             }
         });
+    }
+
+    /// Lets the producers write one event in each `interval`, until the result is dropped.
+    pub fn grant_steadily(&self, interval: Duration) -> JoinSet<()> {
+        let shared = Arc::clone(&self.shared);
+        let mut task = JoinSet::new();
+        task.spawn(async move {
+            loop {
+                shared.granted.fetch_add(1, Ordering::SeqCst);
+                shared.permits.add_permits(1);
+                sleep(interval).await;
+            }
+        });
+        task
     }
 
     /// Commits further events in one transaction, so that they appear as a backlog.
@@ -250,10 +292,12 @@ impl Shared {
         let uuid =
             |number: u64| format!("{:08x}-0000-4000-8000-{number:012}", number * 0x9e37_79b1 % (1 << 32));
         let id = |number| if self.mode.has_leader() { uuid(number) } else { format!("e-{number:09}") };
-        let (table, rest) = if has_source_table {
-            ("outboxevent (id, aggregateid, type, payload, aggregatetype)".into(), "'Order'".into())
+        let (table, rest) = if let Some(table) = self.shape.table {
+            (format!("{table} (event_id, aggregate_id, event_type, payload)"), String::new())
+        } else if has_source_table {
+            ("outboxevent (id, aggregateid, type, payload, aggregatetype)".into(), ", 'Order'".into())
         } else if is_exclusive {
-            let headers = format!(r#"'{{"traceparent": "{TRACEPARENT}"}}'"#);
+            let headers = format!(r#", '{{"traceparent": "{TRACEPARENT}"}}'"#);
             ("outbox_event (event_id, aggregate_id, event_type, payload, headers)".into(), headers)
         } else {
             let table = tenant.map_or_else(|| "outbox_event".into(), tenants::table);
@@ -261,7 +305,7 @@ impl Shared {
                 format!(
                     "{table} (event_id, aggregate_id, event_type, payload, status, available_at, created_at)"
                 ),
-                "'NEW', CURRENT_TIMESTAMP(6), CURRENT_TIMESTAMP(6)".into(),
+                ", 'NEW', CURRENT_TIMESTAMP(6), CURRENT_TIMESTAMP(6)".into(),
             )
         };
         let rows = |row: &dyn Fn(u64) -> String| numbers.clone().map(row).collect::<Vec<_>>().join("), (");
@@ -269,15 +313,23 @@ impl Shared {
         let events = rows(&|number| {
             let user = user(number);
             let amount = amount(number);
-            let padding = if is_exclusive && number % LARGE_ONE_IN == 0 {
+            let padding = if self.shape.large_one_in.is_some_and(|one_in| number % one_in == 0) {
                 format!(r#", "padding": "{}""#, "x".repeat(PADDING_BYTES))
             } else {
                 String::new()
             };
             let payload = format!(r#"{{"number": {number}, "userId": {user}, "amount": {amount}{padding}}}"#);
             let run = if is_exclusive { number / RUN_LENGTH } else { number };
-            let aggregate = format!("{writer}-{}", run % AGGREGATES_PER_WRITER);
-            format!("'{}', '{aggregate}', 'OrderPaid', '{payload}', {rest}", id(number))
+            let aggregate = format!("{writer}-{}", run % self.shape.aggregates_per_writer);
+            let id = id(number);
+            let event = format!("'{id}', '{aggregate}', '{EVENT_TYPE}', '{payload}'{rest}");
+            if self.shape.second_one_in.is_some_and(|one_in| number % one_in == 0) {
+                format!(
+                    "{event}), ('{SECOND_ID_PREFIX}{id}', '{number}', '{SECOND_EVENT_TYPE}', '{{}}'{rest}"
+                )
+            } else {
+                event
+            }
         });
         // The ledger has the id of the message, which begins with the outbox's `id_prefix`.
         let prefix = tenant.map(|tenant| format!("{tenant}-")).unwrap_or_default();

@@ -7,6 +7,7 @@
 //! - [`load`]: the producers; [`fleet`]: the relay and consumer processes
 //! - [`audit`]: counts lost and duplicated events; [`collector`]: records the relays' publish spans
 //! - [`tenants`]: the outboxes that a round adds and removes
+//! - [`promises`]: the table of promises, on the config of `consign init`; [`rocketmq`]: reads its RocketMQ topics
 //!
 //! Run it with `cargo xtask torture`, which builds `consign` with failpoints.
 
@@ -17,6 +18,8 @@ mod fault;
 mod fleet;
 mod kafka;
 mod load;
+mod promises;
+mod rocketmq;
 mod round;
 mod servers;
 mod setup;
@@ -48,8 +51,8 @@ const EVENTS_PER_PASS: u64 = 50_000;
 /// Inject faults into real servers and processes, then check that no event was lost or applied twice.
 #[derive(Debug, Parser)]
 struct Arguments {
-    /// Path of the `consign` binary to test, built with the `failpoints` feature.
-    #[arg(long)]
+    /// Path of the `consign` binary to test. Rounds need its `failpoints` feature.
+    #[arg(long, overrides_with = "consign")]
     consign: PathBuf,
     /// Path of the `xtask` binary, which starts and kills the servers.
     #[arg(long, env = "CONSIGN_XTASK")]
@@ -63,7 +66,7 @@ struct Arguments {
     /// Number of events per round and mode, at least 1000. With --short, the modes share them.
     #[arg(long, default_value_t = 100_000, value_parser = clap::value_parser!(u64).range(1000..))]
     events: u64,
-    /// Inject only this fault. May be repeated.
+    /// Inject only this fault. With --promises, run only the rows with these words, such as frozen/mysql. May be repeated.
     #[arg(long)]
     only: Vec<String>,
     /// The database [default: mysql; with --short, postgres in exclusive mode].
@@ -75,9 +78,18 @@ struct Arguments {
     /// Run only this relay mode. May be repeated [default: all but tenants, and for RabbitMQ also without ordered].
     #[arg(long, value_enum)]
     mode: Vec<Mode>,
-    /// Inject only the failpoints and a kill of each process and server.
+    /// Inject only the failpoints and a kill of each process and server. With --promises, run only the rows of CI.
     #[arg(long, conflicts_with = "only")]
     short: bool,
+    /// Run the table of promises instead of rounds.
+    #[arg(long, conflicts_with_all = ["rounds", "events", "database", "broker", "mode"])]
+    promises: bool,
+    /// Path of an earlier release's binary. Adds the rows in which one of the relays is that release.
+    #[arg(long, requires = "promises")]
+    earlier: Option<PathBuf>,
+    /// Number of rows that run at once.
+    #[arg(long, requires = "promises", default_value_t = 8, value_parser = clap::value_parser!(u8).range(1..))]
+    jobs: u8,
     /// Seed of the first round. Each further round adds 1.
     #[arg(long)]
     seed: Option<u64>,
@@ -101,6 +113,13 @@ async fn main() -> ExitCode {
 
 async fn run(arguments: &Arguments) -> Result<bool> {
     let _alone = lock_servers(&arguments.services)?;
+    let seed = match arguments.seed {
+        Some(seed) => seed,
+        None => u64::from(u32::from_le_bytes(random_bytes())),
+    };
+    if arguments.promises {
+        return promises::run(arguments, seed).await;
+    }
     let faults = chosen(&arguments.only)?;
     let database = arguments.database.unwrap_or(Kind::Mysql);
     let modes: &[Mode] = match (arguments.mode.as_slice(), arguments.broker) {
@@ -120,10 +139,6 @@ async fn run(arguments: &Arguments) -> Result<bool> {
             database.server()
         );
     }
-    let seed = match arguments.seed {
-        Some(seed) => seed,
-        None => u64::from(u32::from_le_bytes(random_bytes())),
-    };
     let mut outcome = Outcome::default();
     for round in 0..arguments.rounds {
         for place in Setup::ALL {

@@ -12,7 +12,7 @@ use crate::audit::leader::Evidence;
 use crate::audit::{self, Findings};
 use crate::collector::unix_time;
 use crate::database::Kind;
-use crate::fault::{Entry, Setup};
+use crate::fault::{Entry, Fault, Setup};
 use crate::fleet::Mode;
 use crate::kafka::Cluster;
 use crate::servers::Broker;
@@ -110,7 +110,7 @@ pub async fn run(scenery: &Scenery, program: &Path, plan: &Plan) -> Result<Repor
     // A full run takes an hour, so print each result as soon as it is known.
     eprintln!("torture: audit {}", serde_json::to_string(&report)?);
     if report.is_clean() {
-        stage.drop_database().await?;
+        stage.server.drop_database(&stage.name).await?;
         if plan.broker == Broker::Rabbitmq {
             audit::delete_topology(&stage.broker_url, &stage.name).await?;
         }
@@ -139,7 +139,7 @@ async fn inject_faults(stage: &mut Stage, plan: &Plan) -> Result<Injected> {
         let began_at = unix_time();
         entry.fault.inject(stage).await.with_context(|| format!("{} (seed {})", entry.name, plan.seed))?;
         let lasted = began.elapsed().as_secs_f64();
-        if plan.mode == Mode::Exclusive && entry.fault.may_lock_rows() {
+        if plan.mode == Mode::Exclusive && entry.fault == Fault::LockedRows {
             stage.locks.push(began_at..unix_time());
         }
         *injected.entry(entry.name).or_default() += 1;
@@ -151,6 +151,9 @@ async fn inject_faults(stage: &mut Stage, plan: &Plan) -> Result<Injected> {
             eprint!(", recovered in {seconds:.1} s");
         } else {
             stage.fleet.tend()?;
+        }
+        if entry.fault.causes_refusals() {
+            stage.refusals.push(began_at..unix_time());
         }
         eprintln!(", {} events", stage.load.committed());
     }
@@ -188,6 +191,7 @@ async fn conclude(stage: &mut Stage) -> Result<Findings> {
             crashes: std::mem::take(&mut stage.fleet.relay_crashes),
             replays: std::mem::take(&mut stage.replays),
             locks: std::mem::take(&mut stage.locks),
+            refusals: std::mem::take(&mut stage.refusals),
         };
         ensure!(
             !evidence.publishes.is_empty(),

@@ -17,6 +17,10 @@ pub const RABBITMQ: &str = "rabbitmq4";
 pub const CLUSTER: [&str; 3] = ["rabbitmqc1", "rabbitmqc2", "rabbitmqc3"];
 /// The nodes of the Kafka cluster, in the order of their ids.
 pub const KAFKA_CLUSTER: [&str; 3] = ["kafkac1", "kafkac2", "kafkac3"];
+/// The single Kafka node.
+pub const KAFKA: &str = "kafka";
+/// Two masters of RocketMQ 4. The first service also runs the name server.
+pub const ROCKETMQ_MASTERS: [&str; 2] = ["rocketmq4", "rocketmq4b"];
 /// The emulator of Amazon SQS.
 pub const SQS: &str = "sqs";
 

@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::{Context, Result, bail};
-use consign_testkit::process::output;
+use anyhow::{Result, bail};
+use consign_testkit::process::{isolated, output};
 use consign_testkit::proxy::Proxy;
 use consign_testkit::random::{Random, unique_suffix};
 use consign_testkit::servers::{address, with_address, with_database};
@@ -87,7 +87,20 @@ WHERE ledger.number >= :first AND ledger.number < :end
     AND (outbox_event.status IS NULL OR outbox_event.status <> 'SENT' OR consumed_operation.business_key IS NULL)
 GROUP BY outbox_event.status";
 
-const LEADER: &str = "SELECT relay FROM consign_partition WHERE partition_count = 0";
+/// The keys of the SQL consumer that follow its queue or group.
+pub const CONSUMER: &str = r#"name = "effects"
+source = "main"
+key = "event:{number}"
+fingerprint = ["user_id", "amount"]
+bind.number = { pointer = "/number", type = "integer" }
+bind.user_id = { pointer = "/userId", type = "integer" }
+bind.amount = { pointer = "/amount", type = "integer" }
+
+[[consumer.statement]]
+sql = "INSERT INTO effect (number, user_id, amount) VALUES (:number, :user_id, :amount)"
+"#;
+
+pub const LEADER: &str = "SELECT relay FROM consign_partition WHERE partition_count = 0";
 
 /// The proxies between the processes and the servers.
 pub struct Network {
@@ -136,8 +149,10 @@ pub struct Stage {
     pub collector: Option<Collector>,
     /// The event id of each replay so far.
     pub replays: Vec<String>,
-    /// In exclusive mode, the Unix times of the faults that may have kept rows locked.
+    /// In exclusive mode, the Unix times at which the torture itself kept rows locked.
     pub locks: Vec<Range<Duration>>,
+    /// The Unix times of the faults that make a broker refuse single messages, each until the recovery.
+    pub refusals: Vec<Range<Duration>>,
     pub network: Network,
     pub fleet: Fleet,
     pub load: Load,
@@ -170,8 +185,7 @@ impl Stage {
             Broker::Kafka => Some(Cluster::of(&scenery.broker).await?),
         };
         let server = Database::open(kind, &store_url)?;
-        let options = kind.either("CHARACTER SET utf8mb4 COLLATE utf8mb4_0900_bin", "");
-        server.run(&format!("CREATE DATABASE {name} {options}")).await.context("cannot create a database")?;
+        server.create_database(&name).await?;
         let database = Database::open(kind, &with_database(&store_url, &name))?;
         database.run(TABLES).await?;
 
@@ -222,6 +236,7 @@ impl Stage {
             collector,
             replays: Vec::new(),
             locks: Vec::new(),
+            refusals: Vec::new(),
             network,
             fleet,
             load,
@@ -297,16 +312,11 @@ impl Stage {
     pub fn keep_folder(self) -> PathBuf {
         self.folder.keep()
     }
-
-    pub async fn drop_database(&self) -> Result<()> {
-        let force = self.server.kind().either("", "WITH (FORCE)");
-        Ok(self.server.run(&format!("DROP DATABASE {} {force}", self.name)).await?)
-    }
 }
 
 /// Runs a short command of the program.
-async fn run(program: &Path, words: &[&str], config: &Path) -> Result<()> {
-    let mut command = std::process::Command::new(program);
+pub async fn run(program: &Path, words: &[&str], config: &Path) -> Result<()> {
+    let mut command = isolated(program);
     command.args(words).arg("--config").arg(config).envs(sqs::CLIENT_VARIABLES);
     tokio::task::spawn_blocking(move || output(&mut command)).await??;
     Ok(())
@@ -366,17 +376,7 @@ attempts_max = 1000
 
 [destination.main]
 {broker}
-name = "effects"
-source = "main"
-key = "event:{{number}}"
-fingerprint = ["user_id", "amount"]
-bind.number = {{ pointer = "/number", type = "integer" }}
-bind.user_id = {{ pointer = "/userId", type = "integer" }}
-bind.amount = {{ pointer = "/amount", type = "integer" }}
-
-[[consumer.statement]]
-sql = "INSERT INTO effect (number, user_id, amount) VALUES (:number, :user_id, :amount)"
-"#
+{CONSUMER}"#
     )
 }
 

@@ -28,10 +28,12 @@ pub enum Step {
     Frameworks,
     Browser,
     Torture,
+    /// The torture's table of promises.
+    Promises,
 }
 
 impl Step {
-    pub const ALL: [Self; 17] = [
+    pub const ALL: [Self; 18] = [
         Self::Format,
         Self::Tidy,
         Self::Deny,
@@ -49,6 +51,7 @@ impl Step {
         Self::Frameworks,
         Self::Browser,
         Self::Torture,
+        Self::Promises,
     ];
     const FULL_ONLY: [Self; 7] = [
         Self::Features,
@@ -62,8 +65,8 @@ impl Step {
     /// The cheap steps, whose failure stops the run.
     const CHECKS: [Self; 5] = [Self::Format, Self::Tidy, Self::Deny, Self::Clippy, Self::Api];
     /// The steps that always need the build of the tests.
-    pub const NEEDING_BUILD: [Self; 6] =
-        [Self::Clippy, Self::Api, Self::Fuzz, Self::Test, Self::Browser, Self::Torture];
+    pub const NEEDING_BUILD: [Self; 7] =
+        [Self::Clippy, Self::Api, Self::Fuzz, Self::Test, Self::Browser, Self::Torture, Self::Promises];
 
     pub fn name(self) -> &'static str {
         match self {
@@ -84,6 +87,7 @@ impl Step {
             Self::Frameworks => "frameworks",
             Self::Browser => "browser",
             Self::Torture => "torture",
+            Self::Promises => "promises",
         }
     }
 
@@ -237,7 +241,7 @@ mod tests {
     #[test]
     fn the_checks_and_the_other_steps_can_run_separately() {
         assert_eq!(steps(&["--only", "checks"]), "fmt tidy deny clippy api");
-        assert_eq!(steps(&["--skip", "checks"]), "alerts lint test clients torture");
+        assert_eq!(steps(&["--skip", "checks"]), "alerts lint test clients torture promises");
     }
 
     #[test]
@@ -254,7 +258,7 @@ mod tests {
 
     #[test]
     fn feature_sets_and_the_long_simulation_run_only_on_request() {
-        assert_eq!(steps(&[]), "fmt tidy deny clippy api alerts lint test clients torture");
+        assert_eq!(steps(&[]), "fmt tidy deny clippy api alerts lint test clients torture promises");
         assert_eq!(steps(&["--full"]), Step::names());
         assert_eq!(steps(&["--only", "sim"]), "sim");
     }

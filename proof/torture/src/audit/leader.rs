@@ -2,7 +2,7 @@
 //!
 //! A leader publishes most rows without claiming them, so the attempt log explains only some duplicates, and no order. The
 //! audit also uses the relays' publish spans, the header `consign-repeat`, the times at which each row was inserted and
-//! marked, and the crashes, locks and replays that the torture itself caused.
+//! marked, and the crashes, locks, refusals and replays that the torture itself caused.
 
 use std::collections::HashMap;
 use std::ops::Range;
@@ -23,11 +23,13 @@ const MARK_WAIT_MAX: Duration = Duration::from_secs(10);
 /// shortest pause before a retry.
 const OUTCOME_LATENCY: Duration = Duration::from_millis(50);
 /// In exclusive mode, the leader waits this long for a locked row before it publishes later rows.
-const LOCK_WAIT: Duration = Duration::from_secs(5);
+const LOCK_WAIT: Duration = Duration::from_secs(25);
 /// The leader finds a skipped row again within this time after its lock has ended.
 const UNLOCK_LATENCY: Duration = Duration::from_secs(2);
 /// Selects the logged attempts after which a row of consign's own table is no longer due.
 const FAILED_ATTEMPT: &str = "outcome NOT IN ('confirmed', 'released', 'swept', 'fenced')";
+/// A publish without an answer says nothing about the event, so the event must keep its place.
+const WAS_ANSWERED: &str = "COALESCE(detail, '') NOT LIKE 'unknown: %'";
 const PRINTED_MAX: u64 = 5;
 
 /// What happened during a round, beyond what the tables record.
@@ -38,8 +40,10 @@ pub struct Evidence {
     pub crashes: Vec<Duration>,
     /// The event id of each replay.
     pub replays: Vec<String>,
-    /// In exclusive mode, the Unix times of the faults that may have kept rows locked.
+    /// In exclusive mode, the Unix times at which the torture itself kept rows locked.
     pub locks: Vec<Range<Duration>>,
+    /// The Unix times of the faults that make a broker refuse single messages.
+    pub refusals: Vec<Range<Duration>>,
 }
 
 /// A row of the outbox or the source table. The times are Unix times.
@@ -85,9 +89,9 @@ pub async fn audit(
     let histories = histories(&rows, copies, evidence);
     count_duplicates(&histories, mode, findings);
     if keeps_order {
-        count_overtaken(&histories, &evidence.locks, findings);
+        count_overtaken(&histories, evidence, findings);
     }
-    let failed = evidence.publishes.iter().filter(|publish| publish.outcome == Outcome::Failed);
+    let failed = evidence.publishes.iter().filter(|publish| publish.outcome.is_failure());
     findings.failed_publishes = failed.count() as u64;
     Ok(())
 }
@@ -99,17 +103,12 @@ async fn read_rows(database: &Database, mode: Mode) -> Result<Vec<Row>> {
     } else {
         ["outbox_event", "event_id", "aggregate_id", "sequence", "created_at", FAILED_ATTEMPT]
     };
-    let [inserted, marked] = [inserted, "sent_at"].map(|column| {
-        database.kind().either(
-            format!("FLOOR(UNIX_TIMESTAMP({column}) * 1000000)"),
-            format!("FLOOR(EXTRACT(EPOCH FROM {column}) * 1000000)"),
-        )
-    });
+    let [inserted, marked] = [inserted, "sent_at"].map(|column| database.kind().unix_micros(column));
     let query = format!(
         "SELECT CONCAT_WS(' ', {id}, {aggregate}, {inserted}, {marked}, COALESCE(unclear, 0), COALESCE(leaving, 0))
         FROM {table} LEFT JOIN (
             SELECT event_id AS logged_id, COUNT(DISTINCT CASE WHEN {UNCLEAR_ATTEMPT} THEN lease_token END) AS unclear,
-                COUNT(CASE WHEN {leaves_place} THEN 1 END) AS leaving
+                COUNT(CASE WHEN ({leaves_place}) AND {WAS_ANSWERED} THEN 1 END) AS leaving
             FROM consign_attempt GROUP BY event_id
         ) AS attempt ON logged_id = {id}
         WHERE sent_at IS NOT NULL ORDER BY {sequence}"
@@ -169,14 +168,18 @@ fn count_duplicates(histories: &[History], mode: Mode, findings: &mut Findings) 
 }
 
 /// Counts the events that first arrived after a later event of their aggregate. `histories` are in sequence order.
-fn count_overtaken(histories: &[History], locks: &[Range<Duration>], findings: &mut Findings) {
+fn count_overtaken(histories: &[History], evidence: &Evidence, findings: &mut Findings) {
     // For each aggregate, the events that follow the current one, sorted by their arrival.
     let mut followers: HashMap<&str, Vec<&History>> = HashMap::new();
     for history in histories.iter().rev().filter(|history| history.arrival.is_some()) {
         let later = followers.entry(&history.row.aggregate).or_default();
         let ahead = later.partition_point(|other| other.arrival < history.arrival);
-        if ahead > 0 && !history.row.has_left_its_place && !history.may_have_been_locked(later[0], locks) {
-            match later[..ahead].iter().find(|other| !history.may_be_overtaken_by(other)) {
+        if ahead > 0
+            && !history.row.has_left_its_place
+            && !history.may_have_been_locked(later[0], &evidence.locks)
+        {
+            match later[..ahead].iter().find(|other| !history.may_be_overtaken_by(other, &evidence.refusals))
+            {
                 None => findings.overtaken_in_flight += 1,
                 Some(other) => {
                     if findings.out_of_order < PRINTED_MAX {
@@ -193,7 +196,7 @@ fn count_overtaken(histories: &[History], locks: &[Range<Duration>], findings: &
 impl History<'_> {
     /// Each duplicate needs a cause of its own. Unless that is a logged attempt, it also needs the repeat header.
     fn unexplained_duplicates(&self, mode: Mode) -> usize {
-        let failures = self.publishes.iter().filter(|publish| publish.outcome == Outcome::Failed).count();
+        let failures = self.publishes.iter().filter(|publish| publish.outcome.is_failure()).count();
         let causes = failures + self.crashes + self.replays + self.late_marks();
         // A stall of the machine can also cause a takeover, after which exclusive mode repeats a row once.
         let causes = causes.max(usize::from(mode == Mode::Exclusive));
@@ -219,18 +222,19 @@ impl History<'_> {
         })
     }
 
-    /// Returns whether `later` was in flight when a publish of this event failed, and was never published while this
-    /// event waited for its retry.
-    fn may_be_overtaken_by(&self, later: &Self) -> bool {
+    /// Returns whether `later` was in flight when the broker refused this event during one of `refusals`, and was
+    /// never published while this event waited for its retry. A timeout excuses nothing.
+    fn may_be_overtaken_by(&self, later: &Self, refusals: &[Range<Duration>]) -> bool {
         let mut was_in_flight = false;
         for publish in &later.publishes {
             // The publishes of one batch start together, but their times are converted one by one.
             let own = self.publishes.iter().rfind(|own| own.began <= publish.began + OUTCOME_LATENCY);
-            if let Some(failure) = own.filter(|own| own.outcome == Outcome::Failed) {
+            if let Some(failure) = own.filter(|own| own.outcome.is_failure()) {
                 if publish.began > failure.ended + OUTCOME_LATENCY {
                     return false;
                 }
-                was_in_flight = true;
+                was_in_flight |= failure.outcome == Outcome::Refused
+                    && refusals.iter().any(|fault| fault.contains(&failure.ended));
             }
             // Any further publish is a duplicate, which may arrive at any time.
             if publish.outcome == Outcome::Confirmed {

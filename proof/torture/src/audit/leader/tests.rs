@@ -4,7 +4,7 @@ use consign_testkit::{mysql, postgres};
 
 use super::*;
 use crate::audit::tests::PRODUCT;
-use crate::collector::Outcome::{Confirmed, Failed};
+use crate::collector::Outcome::{Confirmed, Refused, Unknown};
 use crate::collector::unix_time;
 use crate::stage::{TABLES, source_tables};
 
@@ -51,7 +51,7 @@ impl Round {
         let histories = histories(&self.rows, &copies, &self.evidence);
         let mut findings = Findings::default();
         count_duplicates(&histories, self.mode, &mut findings);
-        count_overtaken(&histories, &self.evidence.locks, &mut findings);
+        count_overtaken(&histories, &self.evidence, &mut findings);
         findings
     }
 
@@ -62,7 +62,15 @@ impl Round {
 
 /// The first publish of `a` times out at 4000, and the second is confirmed.
 fn timed_out() -> Round {
-    Round::marked_at(4300).publish("a", 1100, 4000, Failed).publish("a", 4200, 4210, Confirmed)
+    Round::marked_at(4300).publish("a", 1100, 4000, Unknown).publish("a", 4200, 4210, Confirmed)
+}
+
+/// Like [`timed_out`], but the broker refuses the first publish, during a fault that causes refusals.
+fn refused() -> Round {
+    let mut round = timed_out();
+    round.evidence.publishes[0].outcome = Refused;
+    round.evidence.refusals.push(Duration::from_secs(3)..Duration::from_secs(5));
+    round
 }
 
 #[test]
@@ -76,7 +84,7 @@ fn the_repeat_header_alone_explains_no_duplicate() {
 
 #[test]
 fn each_failed_publish_explains_one_flagged_duplicate_of_its_event() {
-    let round = timed_out().publish("a", 1010, 1020, Failed).publish("a", 1030, 1040, Failed);
+    let round = timed_out().publish("a", 1010, 1020, Unknown).publish("a", 1030, 1040, Unknown);
 
     assert!(round.audit("a a+ a+ a+").is_clean());
     assert_eq!(round.unexplained("a a+ a+ a+ a+"), 1);
@@ -115,16 +123,32 @@ fn a_replay_and_a_logged_attempt_explain_one_duplicate_each() {
 }
 
 #[test]
-fn an_event_may_be_overtaken_by_one_that_was_in_flight_when_it_failed() {
-    let found = timed_out().publish("b", 3900, 4100, Confirmed).audit("b a+");
+fn an_event_may_be_overtaken_by_one_that_was_in_flight_when_it_was_refused() {
+    let found = refused().publish("b", 3900, 4100, Confirmed).audit("b a+");
 
     assert_eq!(found, Findings { overtaken_in_flight: 1, ..Findings::default() });
     assert!(found.is_clean());
 }
 
 #[test]
+fn a_timeout_excuses_no_overtaken_event() {
+    let mut round = refused().publish("b", 3900, 4100, Confirmed);
+    round.evidence.publishes[0].outcome = Unknown;
+
+    assert_eq!(round.audit("b a+").out_of_order, 1);
+}
+
+#[test]
+fn a_refusal_that_no_fault_caused_excuses_no_overtaken_event() {
+    let mut round = refused().publish("b", 3900, 4100, Confirmed);
+    round.evidence.refusals[0].end = Duration::from_millis(3500);
+
+    assert_eq!(round.audit("b a+").out_of_order, 1);
+}
+
+#[test]
 fn an_event_may_not_be_overtaken_by_one_that_was_published_after_its_failure() {
-    let found = timed_out().publish("b", 4100, 4110, Confirmed).audit("b a+");
+    let found = refused().publish("b", 4100, 4110, Confirmed).audit("b a+");
 
     assert_eq!(found, Findings { out_of_order: 1, ..Findings::default() });
     assert!(!found.is_clean());
@@ -133,7 +157,7 @@ fn an_event_may_not_be_overtaken_by_one_that_was_published_after_its_failure() {
 #[test]
 fn events_that_failed_together_must_be_retried_in_order() {
     let retried_at =
-        |time| timed_out().publish("b", 1100, 4000, Failed).publish("b", time, time + 10, Confirmed);
+        |time| refused().publish("b", 1100, 4000, Unknown).publish("b", time, time + 10, Confirmed);
 
     assert_eq!(retried_at(4100).audit("b+ a+").out_of_order, 1);
     assert_eq!(retried_at(4200).audit("b a+ b+").out_of_order, 0, "the first publish of b may have arrived");
@@ -141,7 +165,7 @@ fn events_that_failed_together_must_be_retried_in_order() {
 
 #[test]
 fn every_overtaking_event_must_have_been_in_flight() {
-    let round = timed_out().publish("b", 3900, 3910, Confirmed).publish("c", 4100, 4110, Confirmed);
+    let round = refused().publish("b", 3900, 3910, Confirmed).publish("c", 4100, 4110, Confirmed);
 
     assert_eq!(round.audit("b a+ c").out_of_order, 0);
     assert_eq!(round.audit("b c a+").out_of_order, 1);
@@ -174,17 +198,17 @@ fn exclusive_mode_explains_one_unlogged_duplicate_with_the_repeat_header() {
 }
 
 #[test]
-fn a_lock_lets_an_event_be_overtaken_only_after_five_seconds_and_until_it_ends() {
+fn a_lock_lets_an_event_be_overtaken_only_after_the_leaders_wait_and_until_it_ends() {
     let out_of_order = |unlocked, overtaken| {
-        let mut round = Round::marked_at(20_000).publish("b", overtaken, overtaken + 10, Confirmed);
+        let mut round = Round::marked_at(40_000).publish("b", overtaken, overtaken + 10, Confirmed);
         round.evidence.locks.push(Duration::from_secs(2)..Duration::from_millis(unlocked));
         round.audit("b a").out_of_order
     };
 
-    assert_eq!(out_of_order(9000, 7100), 0);
-    assert_eq!(out_of_order(9000, 6900), 1);
-    assert_eq!(out_of_order(6900, 7100), 1);
-    assert_eq!(out_of_order(9000, 11_100), 1);
+    assert_eq!(out_of_order(29_000, 27_100), 0);
+    assert_eq!(out_of_order(29_000, 26_900), 1);
+    assert_eq!(out_of_order(26_900, 27_100), 1);
+    assert_eq!(out_of_order(29_000, 31_100), 1);
 }
 
 #[tokio::test]
@@ -196,7 +220,8 @@ async fn rows_are_read_in_sequence_with_their_unix_times_and_logged_attempts() {
     INSERT INTO outbox_event (event_id, aggregate_id, status, payload, sent_at) VALUES
         ('e-2', '7', 'SENT', '{}', CURRENT_TIMESTAMP(6)), ('e-1', '8', 'SENT', '{}', CURRENT_TIMESTAMP(6));
     INSERT INTO consign_attempt (event_id, lease_token, outcome) VALUES
-        ('e-1', 'a', 'swept'), ('e-1', 'a', 'fenced'), ('e-2', 'a', 'released'), ('e-2', 'b', 'confirmed');";
+        ('e-1', 'a', 'swept'), ('e-1', 'a', 'fenced'), ('e-2', 'a', 'released'), ('e-2', 'b', 'confirmed');
+    INSERT INTO consign_attempt VALUES ('e-2', 'c', 'retry', 'unknown: no confirm');";
     let mysql = mysql::TestDatabase::new(mysql::Server::MySql).await;
     let postgres = postgres::TestDatabase::new().await;
     for database in [Database::Mysql(mysql.pool.clone()), Database::Postgres(postgres.pool.clone())] {
@@ -214,7 +239,7 @@ async fn rows_are_read_in_sequence_with_their_unix_times_and_logged_attempts() {
                 .iter()
                 .map(|row| (row.aggregate.as_str(), row.logged_attempts, row.has_left_its_place))
                 .collect();
-            assert_eq!(read, [("7", 0, false), ("8", 1, has_left)]);
+            assert_eq!(read, [("7", 1, false), ("8", 1, has_left)]);
             assert!(during.contains(&rows[0].inserted) && during.contains(&rows[0].marked), "{rows:?}");
         }
     }

@@ -1,0 +1,255 @@
+//! The path of one row, set up as a user would: `init --yes`, `migrate`, `topology apply`, and two relays.
+//!
+//! No line that `init` wrote is changed. Environment variables give each relay its name and its addresses.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use anyhow::{Context, Result, ensure};
+use consign_testkit::proxy::Proxy;
+use consign_testkit::random::{Random, unique_suffix};
+use consign_testkit::servers::{proxied, with_database};
+use consign_testkit::waiting::poll;
+use tempfile::TempDir;
+use tokio::time::{Instant, sleep};
+
+use super::Run;
+use super::destination::Destination;
+use super::table::{Extra, Row, Table};
+use super::verdict::log_writes;
+use crate::collector::Collector;
+use crate::database::{Database, Kind};
+use crate::fleet::{Fleet, Host, Mode, Paths, Role};
+use crate::load::{EVENT_TYPE, Load, SECOND_EVENT_TYPE, Shape};
+use crate::stage::{self, LEADER, TABLES};
+
+/// The time limit for any progress. A takeover may wait for a silent connection (30 s) and for two leader leases.
+pub const PROGRESS_LIMIT: Duration = Duration::from_secs(90);
+pub const SCHEDULED_ROWS: u64 = 5000;
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
+const INIT_CONFIG: &str = "consign.toml";
+/// The processes share one machine, so they cannot all use the port that `init` writes.
+const ANY_PORT: (&str, &str) = ("CONSIGN__DASHBOARD__LISTEN", "127.0.0.1:0");
+
+impl Table {
+    /// The table that the producers write.
+    pub fn name(self) -> &'static str {
+        if self == Self::New { "outbox_event" } else { "outbox" }
+    }
+
+    /// The table in which consign keeps failed events.
+    pub fn retry_table(self) -> &'static str {
+        if self == Self::New { "outbox_event" } else { "consign_retry_outbox" }
+    }
+
+    pub fn mode(self) -> Mode {
+        if self == Self::New { Mode::Exclusive } else { Mode::SourceTable }
+    }
+}
+
+/// The proxies of one relay.
+pub struct Links {
+    pub store: Proxy,
+    /// In the order of the destination's nodes.
+    pub broker: Vec<Proxy>,
+    host: Host,
+}
+
+pub struct Deployment {
+    pub row: Row,
+    pub database: Database,
+    pub destination: Destination,
+    /// The relays have the first two slots.
+    pub fleet: Fleet,
+    /// Indexed by the relay's slot.
+    pub links: Vec<Links>,
+    pub load: Load,
+    pub random: Random,
+    pub has_consumer: bool,
+    name: String,
+    server: Database,
+    folder: TempDir,
+    /// It answers every JSON request with 200.
+    _webhook: Collector,
+}
+
+impl Deployment {
+    /// Creates the database, the configs and the topology. Starts no process.
+    pub async fn create(run: &Run, row: Row) -> Result<Self> {
+        let name = format!("promises_{}", unique_suffix());
+        let server_url = run.servers.url(row.database.server()).await?;
+        let server = Database::open(row.database, &server_url)?;
+        server.create_database(&name).await?;
+        let url = with_database(&server_url, &name);
+        let database = Database::open(row.database, &url)?;
+        if row.table == Table::Existing {
+            database.run(&pollers_table(row.database)).await?;
+        }
+        let destination =
+            Destination::connect(&run.servers, &run.program, row, format!("{name}-events")).await?;
+        let programs = [Extra::EarlierLeader, Extra::EarlierStandby]
+            .map(|extra| run.earlier_program.as_ref().filter(|_| row.has(extra)).unwrap_or(&run.program));
+
+        let folder = tempfile::tempdir()?;
+        let init_config = folder.path().join(INIT_CONFIG);
+        let init = [["init", "--yes", "--database", &url], destination.init_arguments()].concat();
+        stage::run(programs[0], &init, &init_config).await?;
+        let written = std::fs::read_to_string(&init_config)?;
+        let paths = Paths {
+            program: run.program.clone(),
+            relay_config: folder.path().join("relay.toml"),
+            consumer_config: folder.path().join("consumer.toml"),
+            folder: folder.path().into(),
+            collector_url: None,
+        };
+        let webhook = Collector::start().await?;
+        // The first matching route applies, so the second route precedes the one that `init` wrote.
+        std::fs::write(&paths.relay_config, second_route(row, &destination, &webhook) + &written)?;
+        stage::run(programs[0], &["migrate"], &paths.relay_config).await?;
+        if row.has(Extra::EarlierLeader) {
+            stage::run(&run.program, &["migrate"], &paths.relay_config).await?;
+        }
+        let consumer = destination.consumer_config(&written);
+        if let Some(text) = &consumer {
+            std::fs::write(&paths.consumer_config, text)?;
+            stage::run(&run.program, &["migrate"], &paths.consumer_config).await?;
+        }
+        destination.prepare(&init_config).await?;
+        database.run(TABLES).await?;
+        log_writes(&database, row.table).await?;
+        if row.has(Extra::Scheduled) {
+            database.run(&scheduled_rows(row.table)).await?;
+        }
+
+        let mut links = Vec::new();
+        for program in programs {
+            let (store, store_url) = proxied(&url).await;
+            let (broker, address) = destination.start_proxies().await?;
+            let variables =
+                vec![("CONSIGN__STORE__URL", store_url), address, (ANY_PORT.0, ANY_PORT.1.into())];
+            links.push(Links { store, broker, host: Host { program: Some(program.clone()), variables } });
+        }
+        let shape = Shape {
+            table: Some(row.table.name()),
+            aggregates_per_writer: 4,
+            large_one_in: row.has(Extra::Large).then_some(2),
+            second_one_in: row.has_second_route().then_some(10),
+        };
+        let mut random = Random::new(run.seed);
+        Ok(Self {
+            row,
+            load: Load::start_shaped(database.clone(), row.table.mode(), shape, &mut random),
+            database,
+            destination,
+            fleet: Fleet::start(paths, 0, 0)?,
+            links,
+            random,
+            has_consumer: consumer.is_some(),
+            name,
+            server,
+            folder,
+            _webhook: webhook,
+        })
+    }
+
+    pub fn init_config(&self) -> PathBuf {
+        self.folder.path().join(INIT_CONFIG)
+    }
+
+    /// Starts the next relay, and waits until it runs.
+    pub async fn start_relay(&mut self) -> Result<()> {
+        let slot = self.fleet.slots(Role::Relay).len();
+        self.fleet.add_on(Role::Relay, self.links[slot].host.clone())?;
+        self.wait_until_running(slot).await
+    }
+
+    pub fn start_consumer(&mut self) -> Result<()> {
+        if self.has_consumer {
+            let host = Host { program: None, variables: vec![(ANY_PORT.0, ANY_PORT.1.into())] };
+            self.fleet.add_on(Role::Consumer, host)?;
+        }
+        Ok(())
+    }
+
+    pub async fn wait_until_running(&self, slot: usize) -> Result<()> {
+        ensure!(
+            self.fleet.came_up(slot, PROGRESS_LIMIT).await?,
+            "a relay did not start: {}",
+            self.fleet.log(slot)
+        );
+        Ok(())
+    }
+
+    /// Waits until one of the relays leads, and returns its slot.
+    pub async fn leader(&self) -> Result<usize> {
+        let query = format!("{LEADER} AND relay IS NOT NULL");
+        let find = async || self.fleet.slot_of(self.database.column(&query).await.ok()?.first()?);
+        poll(PROGRESS_LIMIT, POLL_INTERVAL, find).await.context("no relay leads")
+    }
+
+    /// Waits until the result of a counting query satisfies `is_reached`. The error has the last count, before `what`.
+    pub async fn wait_for_count(&self, query: &str, is_reached: fn(u64) -> bool, what: &str) -> Result<()> {
+        let started = Instant::now();
+        loop {
+            let count = self.database.number(query).await?;
+            if is_reached(count) {
+                return Ok(());
+            }
+            ensure!(started.elapsed() < PROGRESS_LIMIT, "{count} {what} after {PROGRESS_LIMIT:?}");
+            sleep(POLL_INTERVAL).await;
+        }
+    }
+
+    pub async fn remove(self) -> Result<()> {
+        self.server.drop_database(&self.name).await?;
+        self.destination.remove().await
+    }
+
+    /// Keeps the database, the configs and the logs, and says where they are.
+    pub fn keep(self) -> String {
+        format!("database {} and the logs in {} were kept", self.name, self.folder.keep().display())
+    }
+}
+
+fn pollers_table(kind: Kind) -> String {
+    let [serial, json, time] =
+        kind.either(["BIGINT AUTO_INCREMENT", "JSON", "DATETIME(6)"], ["BIGSERIAL", "jsonb", "timestamptz"]);
+    format!(
+        "CREATE TABLE outbox (id {serial} PRIMARY KEY, event_id VARCHAR(64) NOT NULL UNIQUE,
+            aggregate_id VARCHAR(64) NOT NULL, event_type VARCHAR(64) NOT NULL, payload {json} NOT NULL,
+            available_at {time} NOT NULL DEFAULT CURRENT_TIMESTAMP(6),
+            created_at {time} NOT NULL DEFAULT CURRENT_TIMESTAMP(6), sent_at {time} NULL);
+        CREATE INDEX idx_unsent ON outbox (sent_at, id);"
+    )
+}
+
+/// The rows belong to aggregates that also get due events, which they must not hold back.
+fn scheduled_rows(table: Table) -> String {
+    let row = |number| {
+        format!(
+            "('scheduled-{number}', '0-{}', '{EVENT_TYPE}', '{{}}', CURRENT_TIMESTAMP(6) + INTERVAL '1' DAY)",
+            number % 4
+        )
+    };
+    let rows: Vec<_> = (0..SCHEDULED_ROWS).map(row).collect();
+    format!(
+        "INSERT INTO {} (event_id, aggregate_id, event_type, payload, available_at) VALUES {}",
+        table.name(),
+        rows.join(", ")
+    )
+}
+
+fn second_route(row: Row, destination: &Destination, webhook: &Collector) -> String {
+    if row.has(Extra::SecondTopic) {
+        destination.second_route()
+    } else if row.has(Extra::Webhook) {
+        format!(
+            "[destination.webhook]\ntype = \"http\"\nurl = \"{}\"\nduplicates = \"harmless\"\nproxy = \"none\"\n\
+             allow_networks = [\"127.0.0.1/32\"]\n\
+             [[route]]\nevent_type = \"{SECOND_EVENT_TYPE}\"\ndestination = \"webhook\"\n",
+            webhook.url()
+        )
+    } else {
+        String::new()
+    }
+}

@@ -1,0 +1,201 @@
+//! The table of promises. Its rows cover every pair of factors, and `docs/internals/guarantees.md` shows them.
+
+use anyhow::{Result, ensure};
+use serde::Serialize;
+
+use crate::database::Kind::{self, Mysql, Postgres};
+use crate::servers::{KAFKA, KAFKA_CLUSTER, RABBITMQ, ROCKETMQ_MASTERS};
+use Broker::{Kafka, Rabbitmq, Rocketmq};
+use Extra::{EarlierLeader, EarlierStandby, Large, Scheduled, SecondTopic, Webhook};
+use Fault::{
+    BrokerCutOff, DatabaseCutOff, DatabaseSilences, Frozen, Killed, LongSilences, MediumSilences,
+    MissingTopic, RefusingMaster, RollingRestart, ShortSilences, SilentNode,
+};
+use Table::{Existing, New};
+
+/// The longest rows come first, because rows start in this order.
+const ROWS: &[Row] = &[
+    row(RefusingMaster, Rocketmq, Mysql, Existing, &[Scheduled, Webhook]),
+    row(RefusingMaster, Rocketmq, Postgres, New, &[Large]),
+    row(LongSilences, Kafka, Mysql, Existing, &[Large, Webhook]),
+    row(LongSilences, Rabbitmq, Postgres, New, &[]),
+    row(LongSilences, Rocketmq, Mysql, Existing, &[Large, Scheduled]),
+    row(DatabaseSilences, Kafka, Postgres, Existing, &[Large]),
+    row(DatabaseSilences, Rabbitmq, Mysql, New, &[Scheduled]),
+    row(DatabaseSilences, Rocketmq, Postgres, New, &[Webhook]),
+    row(MediumSilences, Kafka, Postgres, New, &[]).gating(),
+    row(MediumSilences, Rabbitmq, Mysql, Existing, &[]),
+    row(MediumSilences, Rocketmq, Postgres, Existing, &[Large, Scheduled, Webhook]),
+    row(ShortSilences, Kafka, Postgres, New, &[Large, Scheduled, Webhook]),
+    row(ShortSilences, Rabbitmq, Mysql, Existing, &[Large]),
+    row(ShortSilences, Rocketmq, Postgres, New, &[]),
+    row(MissingTopic, Kafka, Postgres, Existing, &[Scheduled, SecondTopic]),
+    row(MissingTopic, Rabbitmq, Mysql, New, &[]).gating(),
+    row(MissingTopic, Rocketmq, Postgres, New, &[Large, SecondTopic]),
+    row(MissingTopic, Kafka, Postgres, New, &[Webhook]),
+    row(MissingTopic, Rabbitmq, Postgres, Existing, &[SecondTopic]),
+    row(SilentNode, Kafka, Mysql, New, &[Large, Webhook]),
+    row(SilentNode, Rocketmq, Postgres, Existing, &[Scheduled]),
+    row(BrokerCutOff, Kafka, Mysql, New, &[Large, Webhook]),
+    row(BrokerCutOff, Rabbitmq, Postgres, Existing, &[Webhook]).gating(),
+    row(BrokerCutOff, Rocketmq, Mysql, Existing, &[Large, Scheduled]),
+    row(DatabaseCutOff, Kafka, Mysql, Existing, &[Webhook]),
+    row(DatabaseCutOff, Rabbitmq, Mysql, Existing, &[Large, Scheduled, Webhook]),
+    row(DatabaseCutOff, Rocketmq, Postgres, New, &[]),
+    row(Frozen, Kafka, Postgres, New, &[Large]),
+    row(Frozen, Rabbitmq, Mysql, New, &[Large]).gating(),
+    row(Frozen, Rocketmq, Postgres, Existing, &[Scheduled, Webhook]),
+    row(Killed, Kafka, Postgres, New, &[Large, Scheduled, Webhook]),
+    row(Killed, Rabbitmq, Mysql, New, &[]),
+    row(Killed, Rocketmq, Postgres, Existing, &[Scheduled]),
+    row(RollingRestart, Kafka, Postgres, Existing, &[Scheduled]),
+    row(RollingRestart, Rabbitmq, Postgres, New, &[Large, Scheduled, Webhook]),
+    row(RollingRestart, Rocketmq, Mysql, New, &[Large, Webhook]),
+    row(Killed, Kafka, Mysql, New, &[EarlierLeader]),
+    row(Killed, Rabbitmq, Postgres, Existing, &[EarlierStandby]),
+    row(RollingRestart, Rocketmq, Postgres, Existing, &[EarlierLeader]),
+    row(RollingRestart, Rabbitmq, Mysql, New, &[EarlierStandby]),
+    row(BrokerCutOff, Rabbitmq, Postgres, New, &[EarlierStandby]),
+];
+
+#[derive(Clone, Copy, Debug)]
+pub struct Row {
+    pub fault: Fault,
+    pub broker: Broker,
+    pub database: Kind,
+    pub table: Table,
+    extras: &'static [Extra],
+    /// Whether `--short`, and therefore CI, runs the row.
+    gates: bool,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Fault {
+    /// No bytes pass between the relays and the broker, several times.
+    ShortSilences,
+    MediumSilences,
+    LongSilences,
+    /// The same between the relays and the database.
+    DatabaseSilences,
+    /// The topic or the binding is created after the first events.
+    MissingTopic,
+    /// No bytes pass between the relays and one node of the broker.
+    SilentNode,
+    /// One of two RocketMQ masters first refuses messages, and then lacks its synchronous replica.
+    RefusingMaster,
+    /// Only the leader loses the broker.
+    BrokerCutOff,
+    /// Only the leader loses the database.
+    DatabaseCutOff,
+    /// SIGSTOP for the leader.
+    Frozen,
+    /// SIGKILL for the leader.
+    Killed,
+    /// SIGTERM and a restart for each relay, while it leads.
+    RollingRestart,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Broker {
+    Kafka,
+    Rabbitmq,
+    /// RocketMQ 4 with two masters, over the classic protocol.
+    Rocketmq,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Table {
+    /// The table that `consign migrate` creates.
+    New,
+    /// A poller's table, which `consign init` finds.
+    Existing,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Extra {
+    /// Half of the payloads are so large that a relay reads them with a separate statement.
+    Large,
+    /// The table begins with rows that are due tomorrow.
+    Scheduled,
+    /// A second event type goes to an HTTP destination.
+    Webhook,
+    /// A second event type has its own topic or binding at the same broker.
+    SecondTopic,
+    /// An earlier release writes the config, creates the tables, and leads first.
+    EarlierLeader,
+    /// The standby is an earlier release.
+    EarlierStandby,
+}
+
+const fn row(fault: Fault, broker: Broker, database: Kind, table: Table, extras: &'static [Extra]) -> Row {
+    Row { fault, broker, database, table, extras, gates: false }
+}
+
+impl Row {
+    const fn gating(self) -> Self {
+        Self { gates: true, ..self }
+    }
+
+    pub fn has(&self, extra: Extra) -> bool {
+        self.extras.contains(&extra)
+    }
+
+    pub fn has_second_route(&self) -> bool {
+        self.has(Webhook) || self.has(SecondTopic)
+    }
+
+    pub fn earlier_relay(&self) -> Option<Extra> {
+        [EarlierLeader, EarlierStandby].into_iter().find(|&extra| self.has(extra))
+    }
+
+    /// Returns the names of the broker's nodes in `cargo xtask services`.
+    pub fn broker_servers(&self) -> &'static [&'static str] {
+        match self.broker {
+            Kafka if self.fault == SilentNode => &KAFKA_CLUSTER,
+            Kafka => &[KAFKA],
+            Rabbitmq => &[RABBITMQ],
+            Rocketmq => &ROCKETMQ_MASTERS,
+        }
+    }
+
+    /// Returns a name that `--only` accepts.
+    pub fn name(&self) -> String {
+        let words: Vec<_> = self.main_words().into_iter().chain(self.earlier_relay().map(word)).collect();
+        words.join("/")
+    }
+
+    fn main_words(&self) -> [String; 4] {
+        [word(self.fault), word(self.broker), word(self.database), word(self.table)]
+    }
+
+    fn matches(&self, filter: &str) -> bool {
+        let words: Vec<_> = self.main_words().into_iter().chain(self.extras.iter().map(word)).collect();
+        filter.split('/').all(|wanted| words.iter().any(|word| word == wanted))
+    }
+}
+
+fn word(value: impl Serialize) -> String {
+    serde_json::json!(value).as_str().expect("a unit variant is serialized as its name").into()
+}
+
+/// Returns the rows that match any of the filters, or all rows if there is no filter.
+pub fn select(filters: &[String], only_gating: bool, has_earlier_release: bool) -> Result<Vec<Row>> {
+    let mut rows = ROWS.to_vec();
+    rows.retain(|row| (row.gates || !only_gating) && (has_earlier_release || row.earlier_relay().is_none()));
+    for filter in filters {
+        ensure!(
+            rows.iter().any(|row| row.matches(filter)),
+            "no row matches `{filter}`: join words of the table in docs/internals/guarantees.md with slashes, as in \
+             frozen/mysql, and add --earlier for the rows with an earlier release"
+        );
+    }
+    rows.retain(|row| filters.is_empty() || filters.iter().any(|filter| row.matches(filter)));
+    Ok(rows)
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,72 @@
+//! The table's coverage, its copy in the docs, and the selection of rows.
+
+use std::collections::BTreeSet;
+
+use super::*;
+
+/// Returns the pairs of values of two factors that none of `rows` has.
+fn missing_pairs(rows: &[Row]) -> Vec<String> {
+    let factors = |row: &Row| {
+        let flags = [
+            ("large", row.has(Large)),
+            ("scheduled", row.has(Scheduled)),
+            ("second", row.has_second_route()),
+        ];
+        let flags = flags.map(|(name, is_set)| format!("{name}={is_set}"));
+        [&row.main_words()[..], &flags].concat()
+    };
+    let rows: Vec<_> = rows.iter().map(factors).collect();
+    let values: BTreeSet<_> = ROWS.iter().flat_map(|row| factors(row).into_iter().enumerate()).collect();
+    let mut missing = Vec::new();
+    for (factor, first) in &values {
+        for (_, second) in values.iter().filter(|(other, _)| other > factor) {
+            if !rows.iter().any(|row| row.contains(first) && row.contains(second)) {
+                missing.push(format!("{first} {second}"));
+            }
+        }
+    }
+    missing
+}
+
+#[test]
+fn the_rows_cover_every_possible_pair_of_factors() {
+    // Only RocketMQ has masters, and a relay uses one RabbitMQ node at a time.
+    let impossible = ["refusing-master kafka", "refusing-master rabbitmq", "silent-node rabbitmq"];
+
+    assert_eq!(missing_pairs(&select(&[], false, false).unwrap()), impossible);
+}
+
+#[test]
+fn the_guarantees_page_shows_exactly_these_rows() {
+    let page = include_str!("../../../../../docs/internals/guarantees.md");
+    let line = |row: &Row| {
+        let extras: Vec<_> = row.extras.iter().map(word).collect();
+        let ci = if row.gates { "yes" } else { "" };
+        format!("| {} | {} | {ci} |", row.main_words().join(" | "), extras.join(", ")).replace("  ", " ")
+    };
+    let expected: Vec<_> = ROWS.iter().map(line).collect();
+
+    let shown = page.lines().skip_while(|line| !line.starts_with("| Fault | Broker |")).skip(2);
+
+    assert!(
+        shown.take_while(|line| !line.is_empty()).eq(&expected),
+        "the page must have:\n{}",
+        expected.join("\n")
+    );
+}
+
+#[test]
+fn the_name_of_a_row_selects_only_that_row() {
+    for row in ROWS {
+        let selected = select(&[row.name()], false, row.earlier_relay().is_some()).unwrap();
+
+        assert_eq!(selected.iter().map(Row::name).collect::<Vec<_>>(), [row.name()]);
+    }
+}
+
+#[test]
+fn a_filter_that_selects_no_row_is_rejected() {
+    let error = select(&["frozen".into(), "earlier-leader".into()], false, false).unwrap_err().to_string();
+
+    assert!(error.contains("`earlier-leader`") && error.contains("--earlier"), "{error}");
+}

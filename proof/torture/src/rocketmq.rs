@@ -1,0 +1,84 @@
+//! Reads the topics of a RocketMQ 4 cluster, and changes the role of its masters.
+
+use std::net::SocketAddr;
+
+use anyhow::{Context, Result, ensure};
+use consign_rocketmq::admin::{Admin, AdminOptions};
+use serde_json::{Value, json};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::TcpStream;
+use tokio::time::timeout;
+
+use crate::audit::Received;
+use crate::stage::QUERY_TIMEOUT;
+
+/// A message's partition is its queue, plus this number for each earlier master.
+pub const PARTITIONS_PER_MASTER: u32 = 100;
+/// The role with which the test servers start.
+pub const USUAL_ROLE: &str = "ASYNC_MASTER";
+/// A group that every broker has.
+const GROUP: &str = "TOOLS_CONSUMER";
+const UPDATE_BROKER_CONFIG: u32 = 25;
+
+pub struct Cluster {
+    admin: Admin,
+    pub masters: Vec<SocketAddr>,
+}
+
+impl Cluster {
+    pub async fn connect(name_server: &str) -> Result<Self> {
+        let admin = Admin::new(AdminOptions { deadline: QUERY_TIMEOUT, ..AdminOptions::new(name_server)? });
+        let masters = admin.masters().await?.iter().map(|it| it.address.parse()).collect::<Result<_, _>>()?;
+        Ok(Self { admin, masters })
+    }
+
+    /// Returns every message of the topic. The messages of one queue are in order.
+    pub async fn read(&self, topic: &str) -> Result<Vec<Received>> {
+        let mut copies = Vec::new();
+        for (master, index) in self.masters.iter().map(ToString::to_string).zip(0..) {
+            let config = self.admin.topic(&master, topic).await?.context("a master lacks the topic")?;
+            for queue in 0..config.read_queues {
+                let end = self.admin.end_offset(&master, topic, queue).await?;
+                let mut offset = 0;
+                while offset < end {
+                    let pulled = self.admin.pull(&master, GROUP, topic, queue, offset, 32).await?;
+                    ensure!(pulled.next_offset > offset, "queue {queue} of {master} has no message {offset}");
+                    offset = pulled.next_offset;
+                    for message in pulled.messages {
+                        copies.push(Received {
+                            event_id: message.property("CE_id").context("a message has no CE_id")?.into(),
+                            body: String::from_utf8(message.body.to_vec())?,
+                            partition: (index * PARTITIONS_PER_MASTER + queue).try_into()?,
+                            ..Received::default()
+                        });
+                    }
+                }
+            }
+        }
+        Ok(copies)
+    }
+
+    pub async fn delete_topic(&self, topic: &str) -> Result<()> {
+        Ok(self.admin.delete_topic(topic).await?)
+    }
+}
+
+/// Sets `brokerRole` on a running master, as `mqadmin updateBrokerConfig` does.
+pub async fn set_role(master: SocketAddr, role: &str) -> Result<()> {
+    let header = json!({ "code": UPDATE_BROKER_CONFIG, "language": "OTHER", "opaque": 1 }).to_string();
+    let request = format!("{header}brokerRole={role}");
+    let exchange = async {
+        // A frame begins with its own length and that of its header.
+        let mut stream = TcpStream::connect(master).await?;
+        stream.write_u32((4 + request.len()).try_into()?).await?;
+        stream.write_u32(header.len().try_into()?).await?;
+        stream.write_all(request.as_bytes()).await?;
+        stream.read_u32().await?;
+        let mut answer = vec![0; stream.read_u32().await?.try_into()?];
+        stream.read_exact(&mut answer).await?;
+        let answer: Value = serde_json::from_slice(&answer)?;
+        ensure!(answer["code"] == 0, "{master} rejected the role {role}: {answer}");
+        Ok(())
+    };
+    timeout(QUERY_TIMEOUT, exchange).await.with_context(|| format!("{master} did not answer"))?
+}
