@@ -5,7 +5,7 @@
 //! sent". Once writing starts, its channel tracks it until the broker confirms it. Its deadline or the end of
 //! the channel resolves it in either state. In each case the caller gets one [`Verdict`].
 
-use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -53,6 +53,8 @@ enum Phase {
     Ended(Instant),
 }
 
+const CONGESTED: &str = "an earlier message could not be written before its deadline";
+
 #[derive(Debug)]
 pub(crate) struct Session {
     settings: Settings,
@@ -65,6 +67,8 @@ pub(crate) struct Session {
     /// A counter for channels and publishes. Unlike channel numbers, its values are never reused.
     last_serial: u64,
     output: Output,
+    /// Whether a publish has expired unwritten since the socket last took a byte.
+    is_congested: bool,
     /// The channels that have pending acks.
     acking: BTreeSet<u16>,
     deadlines: Deadlines,
@@ -94,6 +98,7 @@ impl Session {
             last_number: 0,
             last_serial: 0,
             output: Output::default(),
+            is_congested: false,
             acking: BTreeSet::new(),
             deadlines: Deadlines::default(),
             blocked,
@@ -169,9 +174,10 @@ impl Session {
         }
     }
 
-    /// Resolves the overdue publishes: a written one as timed out, and an unwritten one as not sent.
+    /// Resolves the overdue publishes: a written one as timed out, and an unwritten one as not sent. The publishes
+    /// behind an unwritten one would overtake its retry, so they are not sent either.
     fn expire_publishes(&mut self, now: Instant) {
-        let mut unwritten = HashSet::new();
+        let mut unwritten = BTreeSet::new();
         let blocked = self.blocked.borrow().is_some();
         let mut stuck_channel = None;
         while let Some((serial, due)) = self.deadlines.pop_expired(now) {
@@ -190,9 +196,11 @@ impl Session {
                 stuck_channel = Some((due.channel, violation));
             }
         }
-        if !unwritten.is_empty() {
+        if let Some(first) = unwritten.first() {
             let reason = "the deadline passed before the message could be written";
             self.refuse_queued(reason, |queued| unwritten.contains(&queued.due.1));
+            self.refuse_queued(CONGESTED, |queued| queued.due.1 > *first);
+            self.is_congested = true;
         }
         if let Some((number, violation)) = stuck_channel {
             self.abort_channel(number, &violation.to_string());
@@ -203,6 +211,7 @@ impl Session {
     /// confirm.
     pub(crate) fn on_written(&mut self, written: usize, now: Instant) {
         self.last_write = now;
+        self.is_congested = false;
         let mut started = std::mem::take(&mut self.started);
         self.output.advance(written, &mut started);
         for Queued { key, message_id, due, reply } in started.drain(..) {
@@ -369,6 +378,8 @@ impl Session {
     fn publish(&mut self, publish: Publish, now: Instant) {
         let Publish { key, frames, message_id, deadline, reply } = publish;
         let blocked = self.blocked.borrow().as_ref().map(|reason| blocked_text(reason));
+        self.is_congested &= !self.output.is_empty();
+        let is_congested = self.is_congested;
         let refusal = match self.open_channel_mut(key) {
             None => Some("the channel is closed".to_owned()),
             Some(channel) if channel.confirms.is_none() => {
@@ -376,6 +387,7 @@ impl Session {
             }
             Some(_) if blocked.is_some() => blocked,
             Some(channel) if !channel.flowing => Some(FLOW_STOPPED.to_owned()),
+            Some(_) if is_congested => Some(CONGESTED.to_owned()),
             Some(_) if deadline <= now => Some("the deadline has already passed".to_owned()),
             Some(_) => None,
         };

@@ -88,17 +88,21 @@ async fn outstanding_publish_of_a_blocked_connection_times_out_as_blocked() {
 }
 
 #[tokio::test]
-async fn publish_that_could_not_be_written_by_its_deadline_was_not_sent() {
+async fn publish_that_could_not_be_written_by_its_deadline_was_not_sent_nor_were_those_behind_it() {
     let (_connection, publisher, mut peer) = publishing().await;
+    let clock = stop_clock();
     let first = tokio::spawn(publisher.publish(large("first"), far()));
     let bulk: Vec<_> = (0..64).map(|_| publisher.publish(large("bulk"), far())).collect();
     let hasty = publisher.publish(message("hasty"), Instant::now() + Duration::from_millis(100));
-    assert_unavailable(&soon("a verdict", hasty).await, "deadline");
+    let behind = publisher.publish(message("behind"), far());
     let late = publisher.publish(message("late"), Instant::now() - Duration::from_millis(1));
     assert_unavailable(&soon("a verdict", late).await, "deadline");
+    drop(clock);
+    assert_unavailable(&soon("a verdict", hasty).await, "deadline");
+    assert_unavailable(&soon("a verdict", behind).await, "an earlier message");
+    peer.published_ids(65).await;
     let last = publisher.publish(message("last"), far());
-    let mut ids = peer.published_ids(66).await;
-    assert_eq!(ids.pop().as_deref(), Some("last"), "hasty and late were never written");
+    assert_eq!(peer.published_ids(1).await, ["last"], "the three before it were never written");
     peer.send(&ack(1, 0, true)).await;
     assert_eq!(soon("a verdict", first).await.unwrap(), acked(1));
     assert_eq!(soon("a verdict", last).await, acked(66));

@@ -20,6 +20,7 @@ use crate::envelope;
 
 mod batch;
 mod debezium;
+mod expiry;
 mod holds;
 mod outcome;
 mod producers;
@@ -53,7 +54,7 @@ pub struct DestinationOptions {
     /// event is rejected without being sent.
     pub message_bytes_max: usize,
     /// How long the client keeps trying to deliver a record. The default of 12 s is shorter than the relay's
-    /// publish deadline, so that the client has stopped when the relay retries.
+    /// publish deadline, so that the client has stopped when the relay retries. The records behind it expire with it.
     pub delivery_timeout: Duration,
     /// Writes records as Debezium's outbox router does, instead of as CloudEvents.
     pub debezium: Option<DebeziumFormat>,

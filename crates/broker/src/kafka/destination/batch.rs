@@ -1,6 +1,6 @@
 //! Follows the records of one batch of publishes until each has an outcome, with one result queue and one timer.
 //!
-//! A record waits unsent while its topic is looked up or the producer's queue is full. Kafka fails all records that
+//! A record waits unsent while its topic is looked up or the producer takes no records. Kafka fails all records that
 //! it received together if one of them is invalid, so such records are sent again one by one. The relay's own
 //! quarantine would stop all other publishes meanwhile, and a consumer that publishes a dead letter has none.
 //! In both cases the later records of the topic wait too (`holds.rs`).
@@ -21,12 +21,14 @@ use super::holds::Place;
 use super::outcome::{self, Stage, refused};
 use super::producers::{Delivery, DeliveryTicket};
 use super::record::{Record, cloud_event_headers};
+use super::topics::Admitted;
 use super::{DestinationOptions, KafkaDestination};
 
 /// How often the records that wait for their result are checked for a partition without a leader.
 const LEADER_CHECK_INTERVAL: Duration = Duration::from_millis(500);
 /// How long records wait for room in the producer's queue before they try again.
 const QUEUE_WAIT: Duration = Duration::from_millis(10);
+const TOO_LATE: &str = "the publish deadline passed before the record was sent";
 
 /// A publish that has no outcome yet.
 struct Open {
@@ -199,7 +201,13 @@ impl<'a, 'r> Batch<'a, 'r> {
         if let Some(reason) = unavailable {
             return Attempt::Finished(refused(reason));
         }
-        record.partition = match shared.topics.admit(&record, self.started) {
+        if let Some(outcome) = self.place.failure_ahead(&open.publish) {
+            return Attempt::Finished(outcome);
+        }
+        let Some(intake) = shared.intake() else {
+            return if is_late { Attempt::Finished(refused(TOO_LATE)) } else { Attempt::AwaitsRoom };
+        };
+        let Admitted { partition, probe } = match shared.topics.admit(&record, self.started) {
             None if is_late => {
                 return Attempt::Finished(refused(
                     "the cluster did not describe the topic before the publish deadline",
@@ -207,14 +215,13 @@ impl<'a, 'r> Batch<'a, 'r> {
             }
             None => return Attempt::AwaitsTopic,
             Some(Err(outcome)) => return Attempt::Finished(outcome),
-            Some(Ok(_)) if is_late => {
-                return Attempt::Finished(refused("the publish deadline passed before the record was sent"));
-            }
-            Some(Ok(partition)) => partition,
+            Some(Ok(_)) if is_late => return Attempt::Finished(refused(TOO_LATE)),
+            Some(Ok(admitted)) => admitted,
         };
+        record.partition = partition;
         let headers = open.headers.take().unwrap_or_else(|| record.headers(&shared.options));
-        let ticket = DeliveryTicket { index, batch: self.sender.clone() };
-        match shared.enqueue(open.mode, &record, headers, ticket) {
+        let ticket = DeliveryTicket { index, batch: self.sender.clone(), probe };
+        match intake.enqueue(open.mode, &record, headers, ticket) {
             Ok(()) => {
                 open.stage = Stage::Sent;
                 Attempt::Sent
@@ -255,7 +262,11 @@ impl<'a, 'r> Batch<'a, 'r> {
     }
 
     fn finish(&mut self, index: usize, outcome: Outcome) {
-        self.open[index] = None;
+        if let Some(open) = self.open[index].take()
+            && let Some(behind) = outcome::outcome_behind(&outcome)
+        {
+            self.place.fail_behind(&open.publish, &behind);
+        }
         self.open_count -= 1;
         (self.report)(index, outcome);
     }

@@ -1,32 +1,46 @@
 //! Keeps the records of a topic in the order of their batches while some of them wait.
 //!
 //! A batch *holds* a topic as long as it has a record for it that the producer has yet to take, or must take again.
-//! Later batches wait with their records for that topic.
+//! Later batches wait with their records for that topic. If a record fails meanwhile, the waiting records of its key
+//! fail with it, because they would overtake its retry.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use consign_core::lease::Publish;
+use consign_core::outcome::Outcome;
 use tokio::sync::watch;
 
 /// The numbers of the batches that hold each topic. It is usually empty.
 type Holders = HashMap<String, BTreeSet<u64>>;
+
+/// The outcome for the unsent records of a batch, by their topic and key. It is usually empty.
+type Failures = HashMap<(String, String), Outcome>;
+
+fn topic_and_key(publish: &Publish) -> Option<(String, String)> {
+    Some((publish.route.key.clone(), publish.event.aggregate.id.clone()?))
+}
 
 /// The holds of all batches of a destination.
 #[derive(Debug, Default)]
 pub(super) struct Holds {
     holders: watch::Sender<Holders>,
     batches: AtomicU64,
+    /// By the number of each running batch.
+    failures: Mutex<BTreeMap<u64, Failures>>,
 }
 
 impl Holds {
     /// Returns the place of a new batch, which is behind all earlier ones.
     pub(super) fn join(&self) -> Place<'_> {
-        Place {
-            holds: self,
-            number: self.batches.fetch_add(1, Ordering::Relaxed),
-            topics: BTreeSet::new(),
-            changes: self.holders.subscribe(),
-        }
+        let number = self.batches.fetch_add(1, Ordering::Relaxed);
+        self.failures().insert(number, Failures::new());
+        Place { holds: self, number, topics: BTreeSet::new(), changes: self.holders.subscribe() }
+    }
+
+    fn failures(&self) -> MutexGuard<'_, BTreeMap<u64, Failures>> {
+        self.failures.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -44,6 +58,20 @@ impl Place<'_> {
         let holders = self.changes.borrow_and_update();
         let is_earlier = |batches: &BTreeSet<u64>| batches.first().is_some_and(|first| *first < self.number);
         holders.iter().filter(|(_, batches)| is_earlier(batches)).map(|(topic, _)| topic.clone()).collect()
+    }
+
+    /// Gives `outcome` to the unsent records of the failed one's key, in this batch and in the later running ones.
+    pub(super) fn fail_behind(&self, failed: &Publish, outcome: &Outcome) {
+        let Some(key) = topic_and_key(failed) else { return };
+        for (_, failures) in self.holds.failures().range_mut(self.number..) {
+            failures.entry(key.clone()).or_insert_with(|| outcome.clone());
+        }
+    }
+
+    /// Returns the outcome of an unsent record if an earlier one of its key has failed.
+    pub(super) fn failure_ahead(&self, publish: &Publish) -> Option<Outcome> {
+        let failures = self.holds.failures();
+        failures.get(&self.number).filter(|own| !own.is_empty())?.get(&topic_and_key(publish)?).cloned()
     }
 
     /// Resolves when a topic was released after the last call of [`Self::held_by_earlier`].
@@ -75,6 +103,7 @@ impl Place<'_> {
 
 impl Drop for Place<'_> {
     fn drop(&mut self) {
+        self.holds.failures().remove(&self.number);
         self.hold(BTreeSet::new());
     }
 }

@@ -121,6 +121,20 @@ pub(super) fn outcome_of_delivery(topic: &str, partition: i32, offset: i64) -> O
     Outcome::Confirmed(Proof::Appended { partition, offset })
 }
 
+/// Returns the outcome of the unsent records that follow one of their key with this outcome; `None` if they may be sent.
+pub(super) fn outcome_behind(outcome: &Outcome) -> Option<Outcome> {
+    match outcome {
+        Outcome::Refused { .. } | Outcome::Unroutable { .. } => Some(outcome.clone()),
+        Outcome::Unknown(_) => {
+            Some(refused(partition_reason("an earlier record of the key was not confirmed")))
+        }
+        Outcome::Confirmed(_)
+        | Outcome::Rejected { .. }
+        | Outcome::Declined { .. }
+        | Outcome::Doubtful { .. } => None,
+    }
+}
+
 pub(super) fn refused(reason: impl Into<String>) -> Outcome {
     Outcome::Refused { reason: reason.into(), retry_after: None }
 }

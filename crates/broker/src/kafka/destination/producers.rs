@@ -1,9 +1,9 @@
 //! librdkafka's producers, and the supervisor thread that makes all blocking calls: it connects, looks up topics,
-//! and replaces the producers after a fatal error or an outage.
+//! and replaces the producers after a fatal error, an outage or the expiry of a record.
 
 use std::error::Error;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -12,14 +12,17 @@ use rdkafka::client::OAuthToken;
 use rdkafka::config::RDKafkaLogLevel;
 use rdkafka::error::RDKafkaErrorCode as Code;
 use rdkafka::message::OwnedHeaders;
-use rdkafka::producer::{BaseRecord, DeliveryResult, Producer, ProducerContext, ThreadedProducer};
+use rdkafka::producer::{
+    BaseRecord, DeliveryResult, Producer, ProducerContext, PurgeConfig, ThreadedProducer,
+};
 use rdkafka::{ClientContext, Message};
 use tokio::sync::{mpsc, watch};
 
 use super::DestinationOptions;
+use super::expiry::{Stamp, Unconfirmed};
 use super::outcome::{self, Subject};
 use super::record::Record;
-use super::topics::Topics;
+use super::topics::{Probe, Topics};
 use crate::kafka::KafkaError;
 use crate::kafka::connection::{ClientLog, read_token};
 
@@ -27,6 +30,8 @@ use crate::kafka::connection::{ClientLog, read_token};
 const TICK: Duration = Duration::from_millis(100);
 /// Timeout of one metadata request. The next request may go to another broker.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(3);
+/// Before an expiry, healthy partitions get this long to confirm their records.
+const EXPIRY_GRACE: Duration = Duration::from_millis(250);
 /// The limit of each producer's queue: twice the relay's default `window_bytes`.
 const QUEUE_BYTES: usize = 16 << 20;
 const CONNECT_ADVICE: &str = "start Kafka, or correct the destination's url, login and certificates";
@@ -36,6 +41,7 @@ pub(super) struct DeliveryTicket {
     /// The record's index in its batch of publishes.
     pub(super) index: usize,
     pub(super) batch: mpsc::UnboundedSender<Delivery>,
+    pub(super) probe: Option<Probe>,
 }
 
 /// librdkafka's last word on a record. It also comes when a producer is dropped, which purges its queue.
@@ -52,6 +58,8 @@ pub(super) struct Shared {
     pub(super) topics: Topics,
     /// `None` while the cluster is unavailable. Only the supervisor writes it, and drops the producers.
     producers: RwLock<Option<Producers>>,
+    /// Whether the producers take no records, because they are being replaced after an expiry.
+    is_expiring: AtomicBool,
     log: ClientLog,
     all_brokers_down: AtomicBool,
     /// Whether a connection has failed since the supervisor last compared the credentials.
@@ -61,7 +69,9 @@ pub(super) struct Shared {
 
 pub(super) struct Producers {
     window: ThreadedProducer<Callbacks>,
-    /// Sends each record in a batch of its own, so that an error belongs to that record.
+    /// The records of `window`.
+    unconfirmed: Unconfirmed,
+    /// Sends each record in a batch of its own, so that an error belongs to that record. Its records expire one by one.
     quarantine: ThreadedProducer<Callbacks>,
     credentials_hash: u64,
 }
@@ -75,7 +85,10 @@ impl Producers {
             let producer = config.create_with_context(Callbacks(Arc::clone(shared)));
             producer.map_err(|error| KafkaError::failed("create the Kafka producer", &error))
         };
+        // The configured servers may be the ones that have failed.
+        let servers = [options.connect.servers.clone(), shared.topics.brokers()].concat();
         config
+            .set("bootstrap.servers", servers.join(","))
             .set("acks", "all")
             .set("enable.idempotence", options.idempotence.to_string())
             // The Java client's partitioner. librdkafka's default would put a key in another partition.
@@ -87,7 +100,8 @@ impl Producers {
                 "queue.buffering.max.kbytes",
                 QUEUE_BYTES.max(options.message_bytes_max).div_ceil(1024).to_string(),
             )
-            .set("message.timeout.ms", options.delivery_timeout.as_millis().to_string())
+            // No limit: see `expiry.rs`.
+            .set("message.timeout.ms", "0")
             .set("request.timeout.ms", (options.delivery_timeout / 2).as_millis().to_string())
             // Enough for a lost connection, while too few replicas are reported within a second. Following a new
             // leader does not count as a retry.
@@ -95,7 +109,47 @@ impl Producers {
         let window = create(&config)?;
         // With idempotence, each rejected record would interrupt the sequence of the records behind it.
         config.set("enable.idempotence", "false").set("batch.num.messages", "1").set("linger.ms", "0");
-        Ok(Self { window, quarantine: create(&config)?, credentials_hash })
+        config.set("message.timeout.ms", options.delivery_timeout.as_millis().to_string());
+        Ok(Self {
+            window,
+            unconfirmed: Unconfirmed::default(),
+            quarantine: create(&config)?,
+            credentials_hash,
+        })
+    }
+}
+
+/// The right to send records. No record expires while it is held, so the state of the partitions stays valid.
+pub(super) struct Intake<'a>(RwLockReadGuard<'a, Option<Producers>>);
+
+impl Intake<'_> {
+    /// Hands the record to librdkafka, which stamps it with the current time. Retention counts from the
+    /// timestamp, so a record with the date of an old event would be deleted at once.
+    pub(super) fn enqueue(
+        &self,
+        mode: PublishMode,
+        record: &Record<'_>,
+        headers: OwnedHeaders,
+        ticket: DeliveryTicket,
+    ) -> Result<(), Code> {
+        let producers = self.0.as_ref().ok_or(Code::Fatal)?;
+        // Such a probe will probably expire too, and nothing is behind it.
+        let probes_silence = ticket.probe.as_deref() == Some(&Code::MessageTimedOut);
+        let (producer, stamp) = if mode == PublishMode::Quarantine || probes_silence {
+            (&producers.quarantine, None)
+        } else {
+            (&producers.window, Some(producers.unconfirmed.stamp()))
+        };
+        let record = BaseRecord {
+            topic: record.topic,
+            partition: record.partition,
+            payload: record.value.as_deref(),
+            key: record.key.as_deref(),
+            timestamp: None,
+            headers: Some(headers),
+            delivery_opaque: Box::new((ticket, stamp)),
+        };
+        producer.send(record).map_err(|(error, _)| code_of(&error))
     }
 }
 
@@ -105,6 +159,7 @@ impl Shared {
             options,
             topics: Topics::default(),
             producers: RwLock::default(),
+            is_expiring: AtomicBool::new(false),
             log: ClientLog::default(),
             all_brokers_down: AtomicBool::new(false),
             connection_failed: AtomicBool::new(false),
@@ -120,48 +175,34 @@ impl Shared {
         self.stopped.load(Ordering::Relaxed)
     }
 
-    /// Hands the record to librdkafka, which stamps it with the current time. Retention counts from the
-    /// timestamp, so a record with the date of an old event would be deleted at once.
-    pub(super) fn enqueue(
-        &self,
-        mode: PublishMode,
-        record: &Record<'_>,
-        headers: OwnedHeaders,
-        ticket: DeliveryTicket,
-    ) -> Result<(), Code> {
-        let record = BaseRecord {
-            topic: record.topic,
-            partition: record.partition,
-            payload: record.value.as_deref(),
-            key: record.key.as_deref(),
-            timestamp: None,
-            headers: Some(headers),
-            delivery_opaque: Box::new(ticket),
-        };
-        let producers = self.producers.read().unwrap_or_else(PoisonError::into_inner);
-        let sent = match (producers.as_ref().ok_or(Code::Fatal)?, mode) {
-            (producers, PublishMode::Window) => producers.window.send(record),
-            (producers, PublishMode::Quarantine) => producers.quarantine.send(record),
-        };
-        sent.map_err(|(error, _)| code_of(&error))
+    /// Returns `None` while records are being expired.
+    pub(super) fn intake(&self) -> Option<Intake<'_>> {
+        let producers = self.installed();
+        (!self.is_expiring.load(Ordering::SeqCst)).then_some(Intake(producers))
+    }
+
+    fn installed(&self) -> RwLockReadGuard<'_, Option<Producers>> {
+        self.producers.read().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Replaces the producers, and returns the previous ones.
+    fn install(&self, producers: Option<Producers>) -> Option<Producers> {
+        std::mem::replace(&mut *self.producers.write().unwrap_or_else(PoisonError::into_inner), producers)
     }
 
     /// Runs until [`Shared::stop`].
     pub(super) fn supervise(self: &Arc<Self>, first: Producers, readiness: &watch::Sender<Readiness>) {
         let unavailable = |reason: String| drop(readiness.send_replace(Readiness::Unavailable(reason)));
-        let install = |producers: Option<Producers>| {
-            std::mem::replace(&mut *self.producers.write().unwrap_or_else(PoisonError::into_inner), producers)
-        };
         let mut first = Some(first);
         while !self.is_stopped() {
             match first.take().map_or_else(|| Producers::new(self), Ok) {
                 Ok(producers) if self.connect(&producers, unavailable) => {
-                    install(Some(producers));
+                    self.install(Some(producers));
                     readiness.send_replace(Readiness::Accepting);
                     unavailable(self.serve(readiness));
                     // Dropping the producers discards their queues. The relay publishes those events again, and
                     // a record that arrived much later could be out of order.
-                    drop(install(None));
+                    drop(self.install(None));
                     self.topics.clear();
                 }
                 Ok(_) => {}
@@ -202,13 +243,17 @@ impl Shared {
     }
 
     /// Looks up topics until the producers must be replaced, and returns the reason.
-    fn serve(&self, readiness: &watch::Sender<Readiness>) -> String {
-        let producers = self.producers.read().unwrap_or_else(PoisonError::into_inner);
-        let producers = producers.as_ref().expect("the supervisor has installed them");
-        let client = producers.window.client();
+    fn serve(self: &Arc<Self>, readiness: &watch::Sender<Readiness>) -> String {
+        let mut successors = None;
         let mut silent_since = None;
         let mut failed_reconnects = 0;
         while !self.is_stopped() {
+            if let Err(error) = self.expire_records(&mut successors) {
+                return error.to_string();
+            }
+            let producers = self.installed();
+            let producers = producers.as_ref().expect("the supervisor has installed them");
+            let client = producers.window.client();
             if let Some((_, cause)) = client.fatal_error() {
                 return format!("the Kafka producer failed and is being replaced: {cause}");
             }
@@ -224,7 +269,11 @@ impl Shared {
             }
             let topic = wanted.or_else(|| self.topics.any_known());
             let started = Instant::now();
-            let Ok(metadata) = client.fetch_metadata(topic.as_deref(), REQUEST_TIMEOUT) else {
+            let until_expiry =
+                self.options.delivery_timeout.saturating_sub(producers.unconfirmed.longest_wait());
+            let Ok(metadata) =
+                client.fetch_metadata(topic.as_deref(), until_expiry.clamp(TICK, REQUEST_TIMEOUT))
+            else {
                 failed_reconnects += u32::from(down);
                 let silent = silent_since.get_or_insert_with(Instant::now).elapsed();
                 // One failure is not enough: a pause of this process could have caused it.
@@ -250,6 +299,36 @@ impl Shared {
             }
         }
         "the destination is closed".to_owned()
+    }
+
+    /// Withdraws all records of the producers once the oldest has expired. Their partitions then count as unavailable,
+    /// and the `successors`, which connect ahead, serve the others.
+    ///
+    /// librdkafka cannot withdraw the records of one partition. And a purged producer is of no further use, because
+    /// its sequence numbers have a gap (`rd_kafka_toppar_purge_queues`).
+    fn expire_records(self: &Arc<Self>, successors: &mut Option<Producers>) -> Result<(), KafkaError> {
+        let timeout = self.options.delivery_timeout;
+        let longest_wait =
+            || self.installed().as_ref().map_or(Duration::ZERO, |it| it.unconfirmed.longest_wait());
+        let waited = longest_wait();
+        if waited < timeout / 2 {
+            *successors = None;
+        } else if successors.is_none() {
+            *successors = Some(Producers::new(self)?);
+        }
+        if waited < timeout {
+            return Ok(());
+        }
+        self.is_expiring.store(true, Ordering::SeqCst);
+        thread::sleep(EXPIRY_GRACE.min(timeout / 8));
+        let expired = if longest_wait() >= timeout { self.install(successors.take()) } else { None };
+        for producer in expired.iter().flat_map(|expired| [&expired.window, &expired.quarantine]) {
+            producer.purge(PurgeConfig::default().queue().inflight());
+            // This only waits for the delivery reports. A record without one fails at its publish deadline.
+            let _ = producer.flush(REQUEST_TIMEOUT);
+        }
+        self.is_expiring.store(false, Ordering::SeqCst);
+        Ok(())
     }
 
     fn warn_unavailable(&self, topic: &str, partition: i32, code: Code) {
@@ -281,17 +360,24 @@ impl ClientContext for Callbacks {
 }
 
 impl ProducerContext for Callbacks {
-    type DeliveryOpaque = Box<DeliveryTicket>;
+    type DeliveryOpaque = Box<(DeliveryTicket, Option<Stamp>)>;
 
-    fn delivery(&self, result: &DeliveryResult<'_>, ticket: Self::DeliveryOpaque) {
+    fn delivery(&self, result: &DeliveryResult<'_>, opaque: Self::DeliveryOpaque) {
+        let (ticket, _stamp) = *opaque;
         let (record, error) = match result {
             Ok(record) => (record, None),
             Err((error, record)) => (record, Some(code_of(error))),
         };
+        let error = error.map(|code| match code {
+            Code::PurgeQueue | Code::PurgeInflight if self.0.is_expiring.load(Ordering::SeqCst) => {
+                Code::MessageTimedOut
+            }
+            code => code,
+        });
         if error
             .is_none_or(|code| matches!(outcome::classify(code).0, Subject::Partition | Subject::DeniedTopic))
         {
-            self.0.topics.record_delivery(record.topic(), record.partition(), error);
+            self.0.topics.record_delivery(record, ticket.probe, error);
             if let Some(code) = error {
                 self.0.warn_unavailable(record.topic(), record.partition(), code);
             }

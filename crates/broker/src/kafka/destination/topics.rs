@@ -2,12 +2,13 @@
 //! once, because waiting for their timeouts would fill the relay's window and delay all other partitions.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::{Duration, Instant};
 
 use consign_core::outcome::Outcome;
+use rdkafka::Message;
 use rdkafka::error::RDKafkaErrorCode as Code;
-use rdkafka::metadata::Metadata;
+use rdkafka::metadata::{Metadata, MetadataBroker};
 
 use super::outcome::{self, Stage};
 use super::record::Record;
@@ -17,6 +18,16 @@ const PROBE_INTERVAL: Duration = Duration::from_secs(1);
 /// A failed lookup is forgotten after this time, because route keys may come from rows.
 const FAILURE_KEPT: Duration = Duration::from_mins(1);
 
+/// Goes with the only record that is in flight to a failing partition, and has that partition's last error.
+pub(super) type Probe = Arc<Code>;
+
+/// The permission to send a record.
+pub(super) struct Admitted {
+    /// `None` leaves the choice to librdkafka.
+    pub(super) partition: Option<i32>,
+    pub(super) probe: Option<Probe>,
+}
+
 #[derive(Debug, Default)]
 pub(super) struct Topics(Mutex<State>);
 
@@ -25,6 +36,8 @@ struct State {
     known: BTreeMap<String, Topic>,
     /// The topics that the supervisor must look up.
     wanted: VecDeque<String>,
+    /// The addresses of the cluster's brokers, as of the last lookup.
+    brokers: Vec<String>,
 }
 
 #[derive(Debug)]
@@ -34,8 +47,15 @@ struct Topic {
     /// The number of partitions, which is at least 1, or the error of the lookup.
     partitions: Result<i32, Code>,
     leaderless: Vec<i32>,
-    /// The partitions whose last record failed, with the error and the time of the next probe.
-    failing: BTreeMap<i32, (Code, Instant)>,
+    failing: BTreeMap<i32, Failing>,
+}
+
+/// A partition whose last record failed.
+#[derive(Debug)]
+struct Failing {
+    code: Code,
+    probe_at: Instant,
+    probe: Weak<Code>,
 }
 
 impl Topics {
@@ -45,11 +65,7 @@ impl Topics {
 
     /// Decides whether a publish that began at `started` is sent, and chooses the partition of a record without
     /// a key if some partitions are unavailable. Returns `None` if the topic must be looked up first.
-    pub(super) fn admit(
-        &self,
-        record: &Record<'_>,
-        started: Instant,
-    ) -> Option<Result<Option<i32>, Outcome>> {
+    pub(super) fn admit(&self, record: &Record<'_>, started: Instant) -> Option<Result<Admitted, Outcome>> {
         let name = record.topic;
         let named = record.partition;
         let mut state = self.lock();
@@ -68,18 +84,20 @@ impl Topics {
             return Some(Err(Outcome::Rejected { reason }));
         }
         if topic.partitions.is_ok() && topic.leaderless.is_empty() && topic.failing.is_empty() {
-            return Some(Ok(named));
+            return Some(Ok(Admitted { partition: named, probe: None }));
         }
         let admission = topic.partitions.and_then(|count| {
             if let Some(partition) = named {
-                return topic.enter(partition).map(Some);
+                return topic.enter(partition);
             }
             if let Some(key) = &record.key {
-                return topic.enter(partition_of(key, count)).map(|_| None);
+                return topic
+                    .enter(partition_of(key, count))
+                    .map(|admitted| Admitted { partition: None, ..admitted });
             }
             let first = partition_of(record.event.id.as_str(), count);
             let open = (first + 1..count).chain(0..first).find(|next| topic.is_healthy(*next));
-            topic.enter(first).or_else(|code| open.ok_or(code)).map(Some)
+            topic.enter(first).or_else(|code| topic.enter(open.ok_or(code)?))
         });
         if topic.checked.elapsed() >= PROBE_INTERVAL {
             state.request_metadata(name);
@@ -104,13 +122,29 @@ impl Topics {
     }
 
     /// Records that a partition stored a record (`None`), or failed to.
-    pub(super) fn record_delivery(&self, name: &str, partition: i32, error: Option<Code>) {
-        if let Some(topic) = self.lock().known.get_mut(name).filter(|_| partition >= 0) {
-            match error {
-                Some(code) => topic.failing.insert(partition, (code, Instant::now() + PROBE_INTERVAL)),
-                None => topic.failing.remove(&partition),
-            };
+    pub(super) fn record_delivery(&self, record: &impl Message, probe: Option<Probe>, error: Option<Code>) {
+        let mut state = self.lock();
+        drop(probe);
+        let Some(topic) = state.known.get_mut(record.topic()) else { return };
+        // A producer that has not seen the topic yet has chosen no partition.
+        let predicted = || Some(partition_of(str::from_utf8(record.key()?).ok()?, topic.partitions.ok()?));
+        let Some(partition) = Some(record.partition()).filter(|partition| *partition >= 0).or_else(predicted)
+        else {
+            return;
+        };
+        let probe = topic.failing.get(&partition).map(|failing| failing.probe.clone()).unwrap_or_default();
+        if let Some(code) = error {
+            topic
+                .failing
+                .insert(partition, Failing { code, probe_at: Instant::now() + PROBE_INTERVAL, probe });
+        } else if probe.strong_count() == 0 {
+            // Otherwise the next record could overtake the probe, which may have another producer.
+            topic.failing.remove(&partition);
         }
+    }
+
+    pub(super) fn brokers(&self) -> Vec<String> {
+        self.lock().brokers.clone()
     }
 
     pub(super) fn next_wanted(&self) -> Option<String> {
@@ -132,6 +166,7 @@ impl Topics {
         let leaderless: Vec<i32> =
             all.iter().filter(|it| it.leader() < 0).map(rdkafka::metadata::MetadataPartition::id).collect();
         let mut state = self.lock();
+        state.brokers = metadata.brokers().iter().map(address_of).collect();
         state.wanted.retain(|wanted| wanted != name);
         state.known.retain(|_, topic| topic.partitions.is_ok() || topic.checked.elapsed() < FAILURE_KEPT);
         let failing = state.known.remove(name).map(|topic| topic.failing).unwrap_or_default();
@@ -159,18 +194,27 @@ impl Topic {
     }
 
     /// Admits a record if the partition is healthy, or if the record is its next probe.
-    fn enter(&mut self, partition: i32) -> Result<i32, Code> {
+    fn enter(&mut self, partition: i32) -> Result<Admitted, Code> {
         if self.leaderless.contains(&partition) {
             return Err(Code::LeaderNotAvailable);
         }
-        if let Some((code, probe_at)) = self.failing.get_mut(&partition) {
-            if Instant::now() < *probe_at {
-                return Err(*code);
-            }
-            *probe_at = Instant::now() + PROBE_INTERVAL;
+        let Some(failing) = self.failing.get_mut(&partition) else {
+            return Ok(Admitted { partition: Some(partition), probe: None });
+        };
+        if Instant::now() < failing.probe_at || failing.probe.strong_count() > 0 {
+            return Err(failing.code);
         }
-        Ok(partition)
+        let probe = Arc::new(failing.code);
+        failing.probe = Arc::downgrade(&probe);
+        failing.probe_at = Instant::now() + PROBE_INTERVAL;
+        Ok(Admitted { partition: Some(partition), probe: Some(probe) })
     }
+}
+
+fn address_of(broker: &MetadataBroker) -> String {
+    let host = broker.host();
+    let port = broker.port();
+    if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") }
 }
 
 /// Predicts the choice of librdkafka's partitioner, which Rust code cannot call: `Utils.murmur2` of the Java

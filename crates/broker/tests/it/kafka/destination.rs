@@ -3,7 +3,7 @@
 use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::task::Poll;
-use std::time::UNIX_EPOCH;
+use std::time::{Duration, UNIX_EPOCH};
 
 use consign_broker::kafka::{ConnectOptions, DestinationOptions, SaslMechanism};
 use consign_core::event::Event;
@@ -251,6 +251,40 @@ async fn a_partition_without_a_leader_refuses_its_own_records_only() {
     assert!(publish_all(&publisher, "t", keyless.collect()).await.iter().all(|it| kind(it) == "confirmed"));
     cluster.partition_leader("t", 0, Some(1)).unwrap();
     publisher.deliver("t", stranded.clone()).await;
+}
+
+/// Without the withdrawal, the later record would be stored as soon as its broker is back.
+#[tokio::test]
+async fn an_expiry_withdraws_the_records_behind_it_and_leaves_other_partitions_alone() {
+    const TIMEOUT: Duration = Duration::from_secs(12);
+    keep_openssl_at_exit();
+    let cluster = MockCluster::new(2).unwrap();
+    for (topic, broker) in [("sick", 1), ("healthy", 2)] {
+        cluster.create_topic(topic, 1, 1).unwrap();
+        cluster.partition_leader(topic, 0, Some(broker)).unwrap();
+    }
+    let mut connect = ConnectOptions::parse(&format!("kafka://{}", cluster.bootstrap_servers())).unwrap();
+    // The producer that follows the expiry must find the second broker without the first.
+    connect.servers.truncate(1);
+    let publisher = Publisher::connected(connect, |options| options.delivery_timeout = TIMEOUT).await;
+    let publish = async |topic| publisher.publish(topic, keyed(Some("k"))).await;
+    for topic in ["sick", "healthy"] {
+        publisher.deliver(topic, keyed(Some("k"))).await;
+    }
+
+    cluster.broker_down(1).unwrap();
+    let mut first = pin!(publish("sick"));
+    let mut later = pin!(publish("sick"));
+    // The records must differ in age.
+    assert!(tokio::time::timeout(TIMEOUT / 4, first.as_mut()).await.is_err());
+    assert!(poll_once(later.as_mut()).await.is_pending());
+
+    assert_eq!(kind(&first.await), "waits, perhaps sent");
+    assert_eq!(kind(&publish("healthy").await), "confirmed");
+    cluster.broker_up(1).unwrap();
+    assert_eq!(kind(&later.await), "waits, perhaps sent");
+    publisher.deliver("sick", keyed(Some("k"))).await;
+    assert_eq!(publish("sick").await, Outcome::Confirmed(Proof::Appended { partition: 0, offset: 2 }));
 }
 
 #[tokio::test]
