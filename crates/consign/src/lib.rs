@@ -27,6 +27,7 @@
 //! let pool = sqlx::MySqlPool::connect("mysql://shop:secret@localhost/shop").await?;
 //! let consign = consign::Consign::new(&pool)
 //!     .rabbitmq("amqp://guest:guest@localhost", "orders") // the routing key is the event type
+//!     .exclusive() // publishes the events of each aggregate in order; needs a database server
 //!     .create_tables()
 //!     .declare_queues()
 //!     .start()

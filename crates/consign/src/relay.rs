@@ -10,7 +10,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use consign_core::failure::FailureReason;
-use consign_core::internal::{SPACE_IN_ROUTE_KEY, finish_recall, is_denial};
+use consign_core::internal::{
+    SPACE_IN_ROUTE_KEY, finish_recall, is_denial, withdraw_if_behind, yield_to_wider_reach,
+};
 use consign_core::outcome::without_body;
 use consign_core::ports::Readiness;
 use consign_core::relay::{Command, Input, Relay, Report};
@@ -78,7 +80,7 @@ where
     pub async fn run(self, shutdown: Shutdown) -> Totals {
         // A closed channel means that nothing is ever paused.
         let (_, pauses) = mpsc::channel(1);
-        self.drive(shutdown, pauses, &Notify::new(), Recalls::default()).await
+        self.drive(shutdown, pauses, &Notify::new(), Recalls::default(), None).await
     }
 
     /// Like [`run`](Self::run), but obeys the `pauses` of the database of `table`, which is the table of
@@ -89,6 +91,18 @@ where
         pauses: Pauses,
         table: Outbox<B>,
     ) -> Totals {
+        self.run_in_service(shutdown, pauses, table, None).await
+    }
+
+    /// Like [`run_with_pauses`](Self::run_with_pauses). A relay with a leader `lease` or partition leases also yields to
+    /// one that reaches more brokers.
+    pub(crate) async fn run_in_service<B: Backend>(
+        self,
+        shutdown: Shutdown,
+        pauses: Pauses,
+        table: Outbox<B>,
+        lease: Option<Duration>,
+    ) -> Totals {
         let (sender, changes) = mpsc::channel(1);
         let postponed_after_resume = Notify::new();
         let names = self.destinations.keys().cloned().collect();
@@ -98,7 +112,7 @@ where
         // The relay's loop is polled for every message, and this set polls `following` only when it was woken.
         let mut following = FuturesUnordered::from_iter([following]);
         tokio::select! {
-            totals = self.drive(shutdown, changes, &postponed_after_resume, recalls) => totals,
+            totals = self.drive(shutdown, changes, &postponed_after_resume, recalls, lease) => totals,
             _ = following.next() => unreachable!("pauses are followed for as long as the relay runs"),
         }
     }
@@ -111,6 +125,7 @@ where
         mut pauses: mpsc::Receiver<Paused>,
         postponed_after_resume: &Notify,
         mut recalls: Recalls,
+        lease: Option<Duration>,
     ) -> Totals {
         let mut paused = tokio::select! {
             biased;
@@ -120,6 +135,9 @@ where
         let mut relay = Relay::new(self.settings.clone(), self.routes.clone(), SystemDraw, self.clock.now());
         if self.store.suits_large_batches() {
             relay.allow_large_batches();
+        }
+        if let Some(lease) = lease {
+            yield_to_wider_reach(&mut relay, lease);
         }
         relay.set_paused(self.clock.now(), &paused.destinations, paused.delay);
         // Database operations, and one readiness watch per destination.
@@ -164,6 +182,7 @@ where
                     for (id, outcome) in outcomes {
                         relay.record_outcome(now, id, outcome);
                     }
+                    publishing.withdraw(|id| withdraw_if_behind(&mut relay, now, id));
                     relay.handle(now, Input::Timer);
                 }
                 Some(input) = work.next(), if !work.is_empty() => {
@@ -201,12 +220,16 @@ where
         }
     }
 
-    /// Enters standby in favour of a relay that has the `missing` route, or leaves standby if it is `None`.
+    /// Enters standby in favour of a relay that has the `missing` route or connection. `None` ends the standby.
     fn stand_by(&self, missing: Option<&str>) {
         self.store.stand_by(missing.is_some());
         let outbox = self.name.as_str();
         if let Some(missing) = missing {
-            tracing::info!(outbox, missing, "standing by: another relay has a route that this relay lacks");
+            tracing::info!(
+                outbox,
+                missing,
+                "standing by: another relay has a route or a connection that this relay lacks"
+            );
         } else {
             tracing::info!(outbox, "standby ended: this relay claims events again");
         }

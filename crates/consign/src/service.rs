@@ -257,9 +257,9 @@ impl<DB: Supported> Consign<DB> {
         Self { filter: SharedFilter::new(filter), ..self }
     }
 
-    /// Selects exclusive mode: one instance of the service publishes while the others stand by, which saves a
-    /// database write per event. Only failed attempts are logged. [`start`](Self::start) fails on SQLite, and
-    /// with [`RelaySettings::ordered`].
+    /// Selects exclusive mode: one instance of the service publishes while the others stand by. That saves a
+    /// database write per event, and keeps the order of each aggregate if the table was created for this mode. Only
+    /// failed attempts are logged. [`start`](Self::start) fails on SQLite, and with [`RelaySettings::ordered`].
     pub fn exclusive(mut self) -> Self {
         self.exclusive = true;
         self

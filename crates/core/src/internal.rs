@@ -8,6 +8,8 @@ pub use crate::due::{DUE_HEADER, due_time, set_due_time};
 pub use crate::forwarded::forwarded_json;
 use crate::lease::{Claim, ClaimRequest};
 use crate::operation::Comparison;
+pub use crate::relay::reach::yield_to_wider_reach;
+pub use crate::relay::rewind::withdraw_if_behind;
 pub use crate::relay::throughput::{Recall, SURPLUS_DELAY_MAX, finish_recall, poll_recall};
 
 /// The code of an unroutable outcome if the exchange or topic exists, and no queue subscribes to the message. It is

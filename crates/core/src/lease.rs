@@ -259,6 +259,12 @@ pub struct Pending {
 }
 
 impl Pending {
+    /// Releases a row whose only publish was never passed to its destination.
+    pub(crate) fn withdraw(self, why: FailureReason<'_>) -> Settlement {
+        Self { trial: Trial::Untried, ..self }
+            .settle(Transition::Release { delay: Duration::ZERO, why: why.into() })
+    }
+
     /// Publishes again under the same lease, for example after a channel closed. If too little of the lease
     /// is left, returns a settlement that releases the row.
     pub fn publish(

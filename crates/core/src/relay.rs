@@ -17,6 +17,7 @@ mod drain;
 mod evidence;
 mod handover;
 mod judge;
+mod late_routes;
 mod log_limiter;
 #[cfg(feature = "mutants")]
 mod mutants;
@@ -25,8 +26,9 @@ mod provider_judge;
 mod provider_queue;
 mod provider_state;
 mod publisher;
+pub(crate) mod reach;
 mod report;
-mod rewind;
+pub(crate) mod rewind;
 mod route_circuit;
 mod route_circuits;
 mod settings;
@@ -60,6 +62,7 @@ use chains::Chains;
 use destination::DestinationState;
 use handover::Handover;
 use log_limiter::LogLimiter;
+use reach::Reach;
 use rewind::Rewind;
 use route_circuits::RouteCircuits;
 use sizing::{ClaimLimit, Load, Sizes, Sizing};
@@ -153,6 +156,7 @@ pub struct Relay<D> {
     /// Batches that failed to settle. They are retried before any new batch.
     unsettled: VecDeque<SettleBatch>,
     settling: usize,
+    settle_began: Monotonic,
     claiming: bool,
     /// Whether the last claim left due rows behind.
     backlog: bool,
@@ -167,6 +171,7 @@ pub struct Relay<D> {
     sweep_backoff: Backoff,
     route_circuits: RouteCircuits,
     handover: Handover,
+    reach: Reach,
     unreadable: Unreadable,
     /// When a row was last marked SENT.
     sent_at: Option<Monotonic>,
@@ -207,6 +212,7 @@ impl<D: RandomSource> Relay<D> {
             settle_backoff: Backoff::default(),
             unsettled: VecDeque::new(),
             settling: 0,
+            settle_began: now,
             claiming: false,
             backlog: false,
             sizing: Sizing::default(),
@@ -220,6 +226,7 @@ impl<D: RandomSource> Relay<D> {
             sweep_backoff: Backoff::default(),
             route_circuits: RouteCircuits::new(now),
             handover: Handover::default(),
+            reach: Reach::default(),
             unreadable: Unreadable::default(),
             sent_at: None,
             refusing: None,
@@ -252,6 +259,7 @@ impl<D: RandomSource> Relay<D> {
                 let (entries, failures): (Vec<_>, _) =
                     known.into_iter().partition(SystemicFailure::is_handover);
                 self.handover.read(now, &self.routes, &entries);
+                self.compare_reach(now, &entries);
                 for route in self.route_circuits.merge(now, failures) {
                     self.report(Report::Resumed(route));
                 }
@@ -372,6 +380,7 @@ impl<D: RandomSource> Relay<D> {
             && let Some(mut notes) = self.route_circuits.start_exchange(now)
         {
             notes.extend(self.handover_entries(now));
+            notes.extend(self.reach_entries(now));
             self.commands.push_back(Command::ShareTrouble(notes));
         }
         let busy = self.claiming || self.sweeping || self.held() > 0;

@@ -108,6 +108,8 @@ pub struct SourceLeader {
     table: Table,
     /// `None` until this relay has the leader lease and the table is adopted.
     term: Option<Term>,
+    /// Whether this relay's last term ended with its lease, which the stored state counts as a crash.
+    has_outlived_term: bool,
     claiming: Claiming,
     turns: Turns,
     copies: Copies,
@@ -125,6 +127,7 @@ impl SourceLeader {
             held_max,
             table: Table::default(),
             term: None,
+            has_outlived_term: false,
             claiming: Claiming::default(),
             turns: Turns::default(),
             copies: Copies::default(),

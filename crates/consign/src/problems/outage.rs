@@ -1,4 +1,4 @@
-//! Detects that a relay can reach none of its destinations. Such a relay reads no rows, so no table records the error.
+//! Detects that a relay cannot reach a destination. Its rows wait without a write, so no table records the error.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -14,20 +14,20 @@ use crate::consumer::progress::one_line;
 /// A shorter outage may be a start or a reconnect.
 const REPORT_AFTER: Duration = Duration::from_secs(10);
 
-/// Remembers since when all destinations were unavailable at each check.
+/// Remembers since when some destination was unavailable at each check.
 #[derive(Debug, Default)]
 pub(crate) struct Outage(Mutex<Option<Instant>>);
 
 impl Outage {
-    /// Describes the outage with the first destination's error, once it has lasted.
+    /// Describes the outage with the first such destination's error, once it has lasted.
     pub(crate) fn check(
         &self,
         destinations: &BTreeMap<DestinationName, Arc<impl Destination>>,
     ) -> Option<String> {
-        let errors: Option<Vec<_>> =
-            destinations.iter().map(|(name, destination)| Some((name, error_of(&**destination)?))).collect();
+        let error =
+            destinations.iter().find_map(|(name, destination)| Some((name, error_of(&**destination)?)));
         let mut since = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let Some((name, error)) = errors.into_iter().flatten().next() else {
+        let Some((name, error)) = error else {
             *since = None;
             return None;
         };

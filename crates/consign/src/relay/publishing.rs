@@ -1,6 +1,6 @@
 //! Passes the engine's publishes to the destinations in batches, and collects their outcomes in one queue.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ use consign_core::time::Monotonic;
 use consign_failpoint as failpoint;
 use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
-use futures_util::{FutureExt, StreamExt};
+use futures_util::{FutureExt, StreamExt, poll};
 use tokio::sync::mpsc;
 use tokio::task::unconstrained;
 use tokio::time::{Instant, timeout_at};
@@ -40,7 +40,7 @@ struct Batch {
 pub(super) struct Publishing<D> {
     destinations: BTreeMap<DestinationName, Arc<D>>,
     clock: ProcessClock,
-    unstarted: Vec<Batch>,
+    unstarted: VecDeque<Batch>,
     running: FuturesUnordered<BoxFuture<'static, ()>>,
     sender: mpsc::UnboundedSender<(PublishId, Outcome)>,
     /// The engine's windows bound this queue.
@@ -53,7 +53,7 @@ impl<D: Destination + 'static> Publishing<D> {
         Self {
             destinations,
             clock,
-            unstarted: Vec::new(),
+            unstarted: VecDeque::new(),
             running: FuturesUnordered::new(),
             sender,
             outcomes,
@@ -68,12 +68,12 @@ impl<D: Destination + 'static> Publishing<D> {
         let fits = |batch: &&mut Batch| {
             batch.deadline == deadline && batch.mode == mode && batch.destination == *destination
         };
-        if let Some(batch) = self.unstarted.last_mut().filter(fits) {
+        if let Some(batch) = self.unstarted.back_mut().filter(fits) {
             batch.ids.push(id);
             batch.publishes.push(publish);
         } else {
             let destination = destination.clone();
-            self.unstarted.push(Batch {
+            self.unstarted.push_back(Batch {
                 destination,
                 mode,
                 deadline,
@@ -83,14 +83,31 @@ impl<D: Destination + 'static> Publishing<D> {
         }
     }
 
+    /// Removes the publishes that have not started and for which `is_withdrawn` returns true.
+    pub(super) fn withdraw(&mut self, mut is_withdrawn: impl FnMut(PublishId) -> bool) {
+        self.unstarted.retain_mut(|batch| {
+            let publishes = batch.ids.drain(..).zip(batch.publishes.drain(..));
+            (batch.ids, batch.publishes) = publishes.filter(|(id, _)| !is_withdrawn(*id)).unzip();
+            !batch.ids.is_empty()
+        });
+    }
+
     /// Runs the publishes until at least one has an outcome, and returns the outcomes. Cancelling it loses none.
+    ///
+    /// A batch starts only when the engine has got all outcomes so far, and could withdraw the events behind a failed
+    /// one. To keep the order, an adapter then only has to hold back the events that it already has.
     pub(super) async fn next_outcomes(&mut self) -> Outcomes {
-        for batch in self.unstarted.drain(..) {
+        while self.outcomes.is_empty()
+            && let Some(batch) = self.unstarted.pop_front()
+        {
             let destination = Arc::clone(&self.destinations[&batch.destination]);
             let overdue = self.clock.instant(batch.deadline) + OVERDUE;
             // Once tokio's cooperative budget is spent, every further publish of the batch would be polled in vain.
-            self.running
-                .push(unconstrained(publish(destination, batch, overdue, self.sender.clone())).boxed());
+            let mut running =
+                unconstrained(publish(destination, batch, overdue, self.sender.clone())).boxed();
+            if poll!(&mut running).is_pending() {
+                self.running.push(running);
+            }
         }
         let mut outcomes = Vec::new();
         loop {

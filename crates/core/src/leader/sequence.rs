@@ -14,14 +14,15 @@
 //! plan_read ─► (query) ─► review_page ─► (look for locked rows) ─► awaited_lock ─► receive
 //! ```
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::time::Duration;
 
 use super::obstacles::{Locks, StrayClaims};
 use super::{FetchMode, Leader, Taken, Tracked};
 use crate::lease::{Claim, ClaimRequest};
 use crate::ports::Claimed;
-use crate::settle::{Settlement, Trial};
+use crate::settle::{Settlement, Transition, Trial};
 use crate::source::LISTED_MAX;
 use crate::source::pacing::Pacing;
 use crate::source::pass::{Pass, Phase};
@@ -108,6 +109,8 @@ pub(super) struct Reading {
     pacing: Pacing,
     /// The rows that the engine has returned. They are not read again until it rewinds.
     returned: BTreeSet<i64>,
+    /// A hash of the error that was last written to each returned row. It outlasts rewinds.
+    written_errors: BTreeMap<i64, u64>,
     /// The engine's count of its rewinds, as of its last request.
     rewinds: u64,
     /// Whether a row that looks untried may have been published. That lasts until a pass has taken every due row.
@@ -148,6 +151,12 @@ impl Reading {
             self.locks = Locks::default();
         }
     }
+}
+
+/// Hashes the error of a row that is released after a failed publish.
+fn error_hash(settlement: &Settlement) -> Option<u64> {
+    let Transition::Release { why, .. } = settlement.to() else { return None };
+    (settlement.trial() == Trial::Tried).then(|| BuildHasherDefault::<DefaultHasher>::default().hash_one(why))
 }
 
 /// The methods of a [`Leader`] that concern the order. They are separate, because `Leader` is part of the API.
@@ -268,21 +277,35 @@ impl InSequence<'_> {
         Some((row.held.checksum?, row.sequence))
     }
 
-    /// Returns false for a row that is still NEW, and that the engine returns untried. A failed attempt is written, so
-    /// that its error and the next duplicate flag survive this process.
+    /// Returns false for a returned row that is still NEW, unless it has a new error. That is written once, so that it
+    /// and the next duplicate flag survive this process.
     pub fn needs_write(&self, settlement: &Settlement) -> bool {
-        !(settlement.is_returned
-            && settlement.trial() == Trial::Untried
-            && self.unclaimed(settlement).is_some())
+        let Some((_, sequence)) = self.unclaimed(settlement).filter(|_| settlement.is_returned) else {
+            return true;
+        };
+        let written = || self.0.reading.as_ref()?.written_errors.get(&sequence?).copied();
+        error_hash(settlement).is_some_and(|error| written() != Some(error))
     }
 
     /// Like [`Leader::settled`], and keeps a returned row from being read before the next rewind.
     pub fn settled(&mut self, settlement: &Settlement) {
         let row = self.0.untrack(settlement.id().as_str(), settlement.token().bits());
-        if let Some(row) = row.filter(|_| settlement.is_returned) {
+        let Some((row, sequence)) = row.and_then(|row| Some((row, row.sequence?))) else { return };
+        if row.is_claimed() || !settlement.is_returned {
+            // This settle has replaced the row's error.
+            if let Some(reading) = &mut self.0.reading {
+                reading.written_errors.remove(&sequence);
+            }
+        }
+        if settlement.is_returned {
             let reading = self.reading();
-            reading.returned.extend(row.sequence);
+            reading.returned.insert(sequence);
             reading.may_repeat |= row.may_repeat;
+            reading.written_errors.extend(error_hash(settlement).map(|error| (sequence, error)));
+            // A row that was deleted while it waited leaves its entry behind.
+            if reading.written_errors.len() > 2 * LISTED_MAX {
+                reading.written_errors.pop_first();
+            }
         }
     }
 

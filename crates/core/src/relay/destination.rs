@@ -12,6 +12,7 @@ use crate::settle::Settlement;
 use crate::time::Monotonic;
 
 use super::circuit::Circuit;
+use super::late_routes::LateRoutes;
 use super::provider_state::{Call, Group, ProviderState};
 use super::stagger::Stagger;
 use super::stall::Stall;
@@ -36,8 +37,11 @@ pub(super) struct DestinationState {
     pub(super) in_flight_weight: usize,
     /// Set while an operator has paused the destination, to the delay of its rows.
     pub(super) paused: Option<Duration>,
-    /// The rows that wait for this destination in a source table.
+    /// The rows that wait for this destination in their table.
     pub(super) stall: Stall,
+    pub(super) late_routes: LateRoutes,
+    /// When the adapter last lost or regained its connection.
+    pub(super) readiness_changed_at: Monotonic,
     /// Set while some route has recently refused an event.
     pub(super) throttle: Option<Throttle>,
     quarantined: usize,
@@ -72,6 +76,8 @@ impl DestinationState {
             in_flight_weight: 0,
             paused: None,
             stall: Stall::default(),
+            late_routes: LateRoutes::default(),
+            readiness_changed_at: now,
             throttle: None,
             quarantined: 0,
             stagger: Stagger::default(),
@@ -208,6 +214,13 @@ impl DestinationState {
         }
         if let Some(throttle) = &mut self.throttle {
             throttle.record_start(&pending.event, &route);
+        }
+        if let Some(age) = self.late_routes.awaited_for(now, &route)
+            && pending.lease.is_in_sequence
+            && mode == PublishMode::Window
+            && !self.stall.yields(now)
+        {
+            self.stall.probe_late_route(now, &pending.event, &route, age);
         }
         self.in_flight_weight += weight;
         self.quarantined += usize::from(mode == PublishMode::Quarantine);

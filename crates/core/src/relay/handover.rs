@@ -33,9 +33,9 @@ const DESTINATION: &str = "destination ";
 /// A relay that stands by claims nothing and cannot renew its request. It tries the outbox again after this long.
 const REQUEST_LIFE: Duration = Duration::from_mins(10);
 /// The outbox is idle for at most this long after the last relay that offers a route was killed.
-const OFFER_LIFE: Duration = Duration::from_secs(5);
+pub(super) const OFFER_LIFE: Duration = Duration::from_secs(5);
 /// How often entries are exchanged while there is a request.
-const EXCHANGE_EVERY: Duration = Duration::from_secs(1);
+pub(super) const EXCHANGE_EVERY: Duration = Duration::from_secs(1);
 /// Length of one offered route's turn. Moving partitions or leadership takes up to two seconds of it.
 const TURN: Duration = Duration::from_secs(5);
 /// Maximum number of unwritten requests, since a producer can use any number of event types.
@@ -73,6 +73,16 @@ impl Handover {
 
     pub(super) const fn standby(&self) -> Option<&(String, Monotonic)> {
         self.standby.as_ref()
+    }
+
+    /// Stands by until then, unless the relay already does.
+    pub(super) fn stand_by(&mut self, lacking: String, until: Monotonic) {
+        self.standby.get_or_insert((lacking, until));
+    }
+
+    /// Moves the next exchange forward to `at`.
+    pub(super) fn exchange_by(&mut self, at: Monotonic) {
+        self.exchange_at = Some(self.exchange_at.map_or(at, |due| due.min(at)));
     }
 
     /// Ends the standby once its offer has expired.
@@ -118,18 +128,19 @@ impl Handover {
 }
 
 /// Encodes a request or offer as a failure note, whose pause is the entry's lifetime.
-fn entry(kind: &str, route: &str, life: Duration) -> SystemicFailureNote {
+pub(super) fn entry(kind: &str, route: &str, life: Duration) -> SystemicFailureNote {
     SystemicFailureNote::Failed {
         scope: scope(&format!("{HANDOVER_MARK}{kind}{route}")),
         ago: Duration::ZERO,
-        reason: "not a failure: relays with different routes agree on which of them publishes".into(),
+        reason: "not a failure: relays with different routes or connections agree on which of them publishes"
+            .into(),
         pause: Some(life),
     }
 }
 
 /// Returns the unexpired entries of one kind. An entry with more than `life` left predates a backward jump of
 /// the database's clock, and is ignored.
-fn live<'e>(
+pub(super) fn live<'e>(
     entries: &'e [SystemicFailure],
     kind: &'static str,
     life: Duration,
@@ -154,7 +165,7 @@ fn serves_route(routes: &RouteTable, route: &str) -> bool {
 }
 
 impl<D: RandomSource> Relay<D> {
-    /// Returns the route (`event type T` or `destination D`) for which this relay yields to another relay.
+    /// Returns the route (`event type T` or `destination D`) or the connection for which this relay yields to another.
     /// The engine then claims nothing, and the caller must call [`crate::ports::OutboxStore::stand_by`].
     pub fn standing_by_for(&self) -> Option<&str> {
         self.handover.standby().map(|(route, _)| route.as_str())

@@ -31,6 +31,8 @@ const FIRST_RETRY: Duration = Duration::from_millis(100);
 const PARTITION_RETRY: Duration = Duration::from_secs(1);
 /// That delay doubles with the row's age up to this value, so that the retries leave time for the other partitions.
 const PARTITION_RETRY_MAX: Duration = Duration::from_secs(4);
+/// The delay once a partition has failed for so long that its rows lose their place. Each retry then writes the row.
+const LASTING_PARTITION_RETRY: Duration = Duration::from_secs(16);
 
 /// When to dead-letter an event that caused its own failure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -72,6 +74,9 @@ impl<D: RandomSource> Relay<D> {
                 let destination = self.destination(name);
                 destination.provider.evidence.record_success(now, &publish.pending.event.id, publish.started);
                 destination.stall.record_success(now, &publish.pending.event.id, publish.started);
+                if destination.late_routes.record_success(now, &publish) {
+                    destination.stall.retry_soon(now);
+                }
                 if let Some(route) = self.route_circuits.record_success(now, &self.routes, &publish) {
                     self.report(Report::Resumed(route));
                 }
@@ -167,7 +172,11 @@ impl<D: RandomSource> Relay<D> {
             UnroutablePolicy::Dead => DeadLetterWhen::AtOnce,
             UnroutablePolicy::Retry => DeadLetterWhen::AfterLastAttempt,
         };
-        let to = self.attribute_failure(now, &publish, why, when);
+        let to = if self.awaits_late_route(now, &publish) {
+            Transition::Release { delay: Duration::ZERO, why }
+        } else {
+            self.attribute_failure(now, &publish, why, when)
+        };
         self.push_settlement(now, publish.pending.settle(to));
     }
 
@@ -252,7 +261,9 @@ impl<D: RandomSource> Relay<D> {
         // Whole seconds, because the store updates rows with equal delays in one statement.
         let staggered = Duration::from_secs(destination.return_delay(now, PARTITION_RETRY).as_secs());
         let age = publish.pending.age.clamp(PARTITION_RETRY, PARTITION_RETRY_MAX);
-        let delay = staggered.max(Duration::from_secs(1 << age.as_secs().ilog2()));
+        let by_age = Duration::from_secs(1 << age.as_secs().ilog2());
+        let delay =
+            staggered.max(if destination.stall.yields(now) { LASTING_PARTITION_RETRY } else { by_age });
         self.push_settlement(now, publish.pending.settle(Transition::Release { delay, why }));
     }
 

@@ -237,6 +237,9 @@ impl<D: RandomSource> Relay<D> {
     pub(super) fn update_readiness(&mut self, now: Monotonic, name: DestinationName, readiness: Readiness) {
         let Some(destination) = self.destinations.get_mut(&name) else { return };
         destination.stall.record_connection_change(now);
+        if destination.circuit.is_unavailable() == (readiness == Readiness::Accepting) {
+            destination.readiness_changed_at = now;
+        }
         match readiness {
             Readiness::Accepting => {
                 destination.mark_available(now);

@@ -9,8 +9,9 @@
 //! claimed A1 B1 A2 ──► A1 is refused ──► A1 and A2 are returned, B1 is published ──► rewind ──► claimed A1 A2
 //! ```
 //!
-//! - In the default mode, a row is returned if its broker failed, and `stall.rs` says which rows wait behind it. A row
-//!   that fails by itself is retried later and is overtaken, and so is a failed HTTP call.
+//! - In the default mode, a row is returned if its broker failed or its route is late (`late_routes.rs`), and `stall.rs`
+//!   says which rows wait behind it. A row that fails by itself is retried later and is overtaken, and so is a
+//!   failed HTTP call.
 //! - In ordered mode, the failed row always goes to the retry table, where it blocks its aggregate. The rest of its
 //!   chain is returned (`chains.rs`).
 
@@ -19,7 +20,8 @@ use std::time::Duration;
 
 use crate::event::Event;
 use crate::failure::FailureReason;
-use crate::lease::Claim;
+use crate::lease::{Claim, PublishId};
+use crate::ports::PublishMode;
 use crate::route::{DestinationName, Route};
 use crate::settle::{Settlement, Transition, Trial};
 use crate::source::{LISTED_MAX, SourceSafeguard};
@@ -27,6 +29,7 @@ use crate::time::{Monotonic, RandomSource};
 
 use super::circuit::Admission;
 use super::destination::{DestinationState, InFlight};
+use super::late_routes::longest_wait;
 use super::{Order, Relay};
 
 #[derive(Debug, Default)]
@@ -37,6 +40,8 @@ pub(super) struct Rewind {
     pub(super) is_pending: bool,
     /// The number of rows that were returned since the last rewind.
     returned_rows: usize,
+    /// Whether more rows were returned before the last rewind than the leader can read past.
+    was_blocked: bool,
     /// Whether the settle in progress has a result that the next rewind must wait for.
     pub(super) awaits_settle: bool,
 }
@@ -49,6 +54,27 @@ pub(super) fn precedes_rewind(settlement: &Settlement) -> bool {
 /// Releases a row because an earlier one waits in the table.
 pub(super) fn behind(claim: Claim) -> Settlement {
     claim.release(Duration::ZERO, FailureReason::BehindEarlierEvent)
+}
+
+/// Takes back a publish that the caller has not started, if an earlier event of its lane has failed since the engine's
+/// command. Returns whether it did. The caller asks about all such publishes in their order.
+pub fn withdraw_if_behind<D: RandomSource>(relay: &mut Relay<D>, now: Monotonic, id: PublishId) -> bool {
+    let withdrawn = relay.destinations.values_mut().find_map(|destination| {
+        let InFlight { pending, route, healthy_start, mode, .. } = destination.in_flight.get(&id)?;
+        // The probe of an open circuit and a quarantined event were chosen after the failures before them.
+        let is_behind = pending.lease.is_in_sequence
+            && *healthy_start
+            && *mode == PublishMode::Window
+            && destination.stall.has_returned_row(&pending.event, route);
+        let publish = is_behind.then(|| destination.finish_publish(id))??;
+        if let Some(throttle) = &mut destination.throttle {
+            throttle.record_withdrawal(&publish);
+        }
+        Some(publish)
+    });
+    let Some(InFlight { pending, .. }) = withdrawn else { return false };
+    relay.push_settlement(now, pending.withdraw(FailureReason::BehindEarlierEvent));
+    true
 }
 
 impl DestinationState {
@@ -77,6 +103,22 @@ impl<D: RandomSource> Relay<D> {
             && !self.is_provider(name)
             && !self.destinations[name].stall.yields(now)
             && SourceSafeguard::OutageKeepsRows.is_enabled()
+    }
+
+    /// Records an unroutable event, and returns whether its row keeps its place until the route appears.
+    pub(super) fn awaits_late_route(&mut self, now: Monotonic, publish: &InFlight) -> bool {
+        let name = &publish.route.destination;
+        let event = &publish.pending.event;
+        if !publish.pending.lease.is_in_sequence || !self.keeps_place(now, name) {
+            return false;
+        }
+        let has_open_circuit = !self.route_circuits.open_cause(&self.routes, name, event).is_empty();
+        let wait_max = if self.rewind.was_blocked || has_open_circuit {
+            Duration::ZERO
+        } else {
+            longest_wait(&self.retry_policy(event, name))
+        };
+        self.destination(name).late_routes.record_failure(now, publish, wait_max)
     }
 
     /// Decides whether a released row is returned to its table, and stalls the rows behind it.
@@ -146,7 +188,8 @@ impl<D: RandomSource> Relay<D> {
         self.rewind.returned_rows += 1;
         // The leader lists the returned rows in each read, unless it can leave out their types.
         let starves_others = self.rewind.returned_rows > LISTED_MAX && self.destinations.len() > 1;
-        let DestinationState { stall, circuit, throttle, .. } = self.destination(&route.destination);
+        let DestinationState { stall, circuit, throttle, late_routes, .. } =
+            self.destination(&route.destination);
         let is_refused =
             matches!(reason, FailureReason::RouteRefused(_)) && SourceSafeguard::PauseStallsLane.is_enabled();
         if is_refused {
@@ -154,6 +197,14 @@ impl<D: RandomSource> Relay<D> {
             stall.await_route(now, event, route, trial, until.unwrap_or(now));
         }
         match trial {
+            Trial::Tried if matches!(reason, FailureReason::Unroutable(_)) => {
+                stall.await_late_route(
+                    now,
+                    event,
+                    route,
+                    late_routes.awaited_for(now, route).unwrap_or_default(),
+                );
+            }
             Trial::Tried => stall.stall_lane(now, event, route, circuit.probe_at()),
             Trial::Untried if is_refused || reason == FailureReason::BehindEarlierEvent => {
                 stall.record_waiting(now, event);
@@ -167,9 +218,13 @@ impl<D: RandomSource> Relay<D> {
 
     /// Rewinds if stalled rows are due, as soon as the leader knows all rows that must wait.
     pub(super) fn rewind(&mut self, now: Monotonic) {
-        let can_read_on = self.backlog && self.rewind.returned_rows <= LISTED_MAX;
+        let is_blocked = self.rewind.returned_rows > LISTED_MAX;
+        let can_read_on = self.backlog && !is_blocked;
         for DestinationState { stall, circuit, .. } in self.destinations.values_mut() {
             stall.record_reading(now, can_read_on && circuit.is_healthy());
+            if is_blocked && circuit.is_healthy() {
+                stall.record_blocked_reading(now);
+            }
         }
         self.rewind.is_pending |= self.chains.has_stalled_aggregates()
             || self.destinations.values().any(|destination| destination.is_stall_due(now));
@@ -189,10 +244,10 @@ impl<D: RandomSource> Relay<D> {
         }
         for destination in self.destinations.values_mut().filter(|destination| destination.is_stall_due(now))
         {
-            destination.stall.lift(now);
+            destination.stall.lift(now, destination.in_flight.values());
         }
         self.chains.lift_stalls();
-        self.rewind = Rewind { count: self.rewind.count + 1, ..Rewind::default() };
+        self.rewind = Rewind { count: self.rewind.count + 1, was_blocked: is_blocked, ..Rewind::default() };
         self.wake(now);
     }
 

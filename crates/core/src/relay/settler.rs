@@ -2,7 +2,7 @@
 //!
 //! Results wait briefly (*linger*), so that one commit records many. Only one batch is written at a time. A
 //! batch that fails is queued in `unsettled` and retried before any new one. If the database rejects some
-//! row, the batch is halved until that row is alone.
+//! row, the batch is halved until that row is alone. A batch that times out is halved too.
 
 use std::time::Duration;
 
@@ -14,6 +14,7 @@ use crate::settle::{SettleBatch, Settled, Settlement, Transition, Trial};
 use crate::time::{Monotonic, RandomSource};
 
 use super::rewind::precedes_rewind;
+use super::sizing::ClaimLimit;
 use super::{Command, Order, Phase, Relay, Report};
 
 /// How long a result waits for those of the other in-flight publishes, unless `settle_linger` is shorter.
@@ -87,6 +88,7 @@ impl<D: RandomSource> Relay<D> {
         };
         let Some(batch) = batch else { return };
         self.settling = batch.settlements.len();
+        self.settle_began = now;
         self.rewind.awaits_settle = batch.settlements.iter().any(precedes_rewind);
         self.settle_due = self.something_to_settle().then_some(now);
         self.linger_until = self.settle_due.unwrap_or(now.plus(self.settings.settle_linger));
@@ -168,6 +170,12 @@ impl<D: RandomSource> Relay<D> {
             }
             return;
         } else if is_enabled(Safeguard::SettleAgain) {
+            // Each failed row can need its own statement, so a distant database may never finish the whole batch in time.
+            let rows = batch.settlements.len();
+            if rows > 1 && now.since(self.settle_began) >= ClaimLimit::SLOW_FAILURE {
+                let settlements = batch.settlements.split_off(rows / 2);
+                self.unsettled.push_front(SettleBatch { settlements, repeat: batch.repeat });
+            }
             self.unsettled.push_front(batch);
         }
         self.settle_due = self.something_to_settle().then_some(next_try);

@@ -136,7 +136,7 @@ impl ClaimLimit {
     /// The factor by which the limit shrinks after a timeout, and grows at most. Large rows may follow a few small ones.
     const FACTOR: u32 = 4;
     /// A claim that fails after this long may have timed out. A wait for a row lock ends earlier.
-    const SLOW_FAILURE: Duration = Duration::from_secs(8);
+    pub(super) const SLOW_FAILURE: Duration = Duration::from_secs(8);
 
     pub(super) const fn record_request(&mut self, now: Monotonic, rows: u32) {
         self.began = now;

@@ -2,11 +2,12 @@
 //!
 //! A failed publish stalls its *lane*: the events with its aggregate id, or without one, those with its route key. An
 //! unavailable or paused destination stalls all lanes. A row of a route that `throttle.rs` has paused stalls its lane too.
+//! A lane stays stalled until none of its events is in flight, because each of those may still fail.
 //!
 //! An event that keeps failing while others succeed is the cause of its own failure, and must not hold its lane for
 //! ever. The stall then *yields*: failed rows lose their place and are retried later, as those of a table without an order do.
 
-use std::collections::{BTreeSet, HashSet};
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::time::Duration;
 
 use crate::event::{Event, EventId};
@@ -15,9 +16,11 @@ use crate::settle::Trial;
 use crate::source::SourceSafeguard;
 use crate::time::Monotonic;
 
+use super::destination::InFlight;
+
 /// How long an event may fail while others succeed, before they overtake it. Kafka elects a new leader for a partition
 /// in less time. A stall also stops yielding after this long without a failure.
-const PATIENCE: Duration = Duration::from_mins(1);
+pub(super) const PATIENCE: Duration = Duration::from_mins(1);
 /// The bounds of the pause before a stalled lane is tried again.
 const PAUSE_MIN: Duration = Duration::from_millis(100);
 const PAUSE_MAX: Duration = Duration::from_secs(5);
@@ -33,6 +36,11 @@ const TYPES_MAX: usize = 1024;
 
 fn lane<'a>(event: &'a Event, route: &'a Route) -> &'a str {
     event.aggregate.id.as_deref().unwrap_or(&route.key)
+}
+
+/// Returns the pause of a lane whose cause has lasted for `age`.
+fn pause(age: Duration) -> Duration {
+    (age / 4).clamp(PAUSE_MIN, PAUSE_MAX)
 }
 
 /// The failures since the event `first` failed, until that event is confirmed.
@@ -53,7 +61,8 @@ struct Series {
 pub(super) struct Stall {
     /// Set while all lanes are stalled, to the event types that are known to have this destination.
     types: Option<BTreeSet<String>>,
-    lanes: HashSet<String>,
+    /// The stalled lanes, each with the event that probes a late route for it, if one does.
+    lanes: HashMap<String, Option<EventId>>,
     /// When `lanes` are tried again.
     lanes_until: Monotonic,
     /// When the first of `lanes` began to wait for a paused route.
@@ -85,7 +94,13 @@ impl Stall {
 
     /// Returns whether an earlier event of this one's lane waits in the table.
     pub(super) fn holds_back(&self, event: &Event, route: &Route) -> bool {
-        self.types.is_some() || !self.lanes.is_empty() && self.lanes.contains(lane(event, route))
+        let is_behind = |probe: &Option<EventId>| probe.as_ref() != Some(&event.id);
+        self.types.is_some() || self.lanes.get(lane(event, route)).is_some_and(is_behind)
+    }
+
+    /// Returns whether this event's lane is stalled for a row of its own, and not only for a probe.
+    pub(super) fn has_returned_row(&self, event: &Event, route: &Route) -> bool {
+        self.lanes.get(lane(event, route)).is_some_and(Option::is_none)
     }
 
     /// Returns whether failed rows go to the retry table.
@@ -128,8 +143,7 @@ impl Stall {
         trial: Trial,
         until: Monotonic,
     ) {
-        let age = self.series.as_ref().map_or(Duration::ZERO, |series| now.since(series.began));
-        let floor = (age / 4).clamp(PAUSE_MIN, ROUTE_PAUSE_FLOOR_MAX);
+        let floor = self.pause_of_series(now).min(ROUTE_PAUSE_FLOOR_MAX);
         let until = now.plus(until.since(now).clamp(floor, PAUSE_MAX));
         self.awaits_route_since.get_or_insert(now);
         self.awaited_key.take_if(|key| *key != route.key);
@@ -142,7 +156,37 @@ impl Stall {
         } else {
             self.lanes_until = self.lanes_until.min(until);
         }
-        self.lanes.insert(lane(event, route).to_owned());
+        self.lanes.insert(lane(event, route).to_owned(), None);
+    }
+
+    fn pause_of_series(&self, now: Monotonic) -> Duration {
+        pause(self.series.as_ref().map_or(Duration::ZERO, |series| now.since(series.began)))
+    }
+
+    /// Stalls the lane of a row whose route has been late for `age` (`late_routes.rs`).
+    pub(super) fn await_late_route(&mut self, now: Monotonic, event: &Event, route: &Route, age: Duration) {
+        if self.lanes.is_empty() {
+            self.lanes_until = now.plus(pause(age));
+        }
+        self.lanes.insert(lane(event, route).to_owned(), None);
+    }
+
+    /// Stalls the rows behind an event that is published to a late route, which could appear between two of them.
+    pub(super) fn probe_late_route(&mut self, now: Monotonic, event: &Event, route: &Route, age: Duration) {
+        self.await_late_route(now, event, route, age);
+        self.lanes.insert(lane(event, route).to_owned(), Some(event.id.clone()));
+    }
+
+    /// Shortens the pause of the stalled lanes, because its cause has ended.
+    pub(super) fn retry_soon(&mut self, now: Monotonic) {
+        self.lanes_until = self.lanes_until.min(now.plus(PAUSE_MIN));
+    }
+
+    /// Records that so many rows wait that the leader cannot read on. The rows behind them would have succeeded, if others did.
+    pub(super) fn record_blocked_reading(&mut self, now: Monotonic) {
+        if let Some(Series { others_succeeded: Some((_, last)), .. }) = &mut self.series {
+            *last = now;
+        }
     }
 
     pub(super) const fn awaits_route_since(&self) -> Option<Monotonic> {
@@ -187,13 +231,13 @@ impl Stall {
         let is_events_fault = series.lane == lane(event, route)
             && series.others_succeeded.is_some_and(|(first, last)| last.since(first) >= PATIENCE);
         if self.lanes.is_empty() {
-            self.lanes_until = now.plus((age / 4).clamp(PAUSE_MIN, PAUSE_MAX));
+            self.lanes_until = now.plus(pause(age));
         }
         // If the first event always probed, a fault of its own would keep the circuit open for all.
         if let Some(probe_at) = probe_at.filter(|_| age >= PATIENCE / 2) {
             self.lanes_until = probe_at.plus(PROBE_HEAD_START);
         }
-        self.lanes.insert(lane(event, route).to_owned());
+        self.lanes.insert(lane(event, route).to_owned(), None);
         if is_events_fault && SourceSafeguard::StallYields.is_enabled() {
             self.start_yielding(now);
         }
@@ -226,10 +270,15 @@ impl Stall {
     }
 
     /// Ends the stalls that are due. Only a rewind may do that.
-    pub(super) fn lift(&mut self, now: Monotonic) {
+    pub(super) fn lift<'a>(&mut self, now: Monotonic, in_flight: impl Iterator<Item = &'a InFlight>) {
         self.types = None;
         if now >= self.lanes_until || self.yields(now) {
-            self.lanes.clear();
+            let in_flight =
+                in_flight.filter(|publish| publish.pending.lease.is_in_sequence && !self.yields(now));
+            let busy: HashSet<&str> =
+                in_flight.map(|publish| lane(&publish.pending.event, &publish.route)).collect();
+            self.lanes.retain(|lane, _| busy.contains(lane.as_str()));
+            self.lanes_until = now.plus(self.pause_of_series(now));
             self.awaits_route_since = None;
             self.awaited_key = None;
             self.unread_since.take_if(|since| now.since(*since) >= UNREAD_MAX + PAUSE_MAX);

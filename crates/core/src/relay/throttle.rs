@@ -211,6 +211,10 @@ impl Throttle {
         }
     }
 
+    pub(super) fn record_withdrawal(&mut self, publish: &InFlight) {
+        self.probing.remove(&route_id(&publish.pending.event, &publish.route));
+    }
+
     pub(super) fn record_success(&mut self, now: Monotonic, publish: &InFlight) {
         let id = route_id(&publish.pending.event, &publish.route);
         self.probing.remove(&id);

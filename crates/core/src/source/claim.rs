@@ -16,7 +16,7 @@ use crate::lease::ClaimRequest;
 use crate::ports::Claimed;
 use crate::time::Monotonic;
 
-use super::handover::Progress;
+use super::handover::{Handover, Progress};
 use super::page::CurrentPage;
 use super::scan::Scan;
 use super::step::{Answer, Step, StoredState};
@@ -51,7 +51,7 @@ impl SourceLeader {
     ) -> Step {
         self.table = table;
         // Another relay may have been the leader between two leases, so a new lease needs a new term.
-        self.term.take_if(|term| term.lease_token != lease_token);
+        self.has_outlived_term |= self.term.take_if(|term| term.lease_token != lease_token).is_some();
         self.claiming = Claiming { lease_token, began: now, ..Claiming::default() };
         if self.turns.take_retry_turn() {
             return Step::ClaimRetries;
@@ -71,7 +71,11 @@ impl SourceLeader {
                 self.schedule_next_follow(now, is_done);
                 self.enter_term(now, request)
             }
-            Answer::State(Some(stored)) => {
+            Answer::State(Some(mut stored)) => {
+                // Otherwise a few outages of the database would make healthy rows suspects.
+                if self.has_outlived_term && matches!(stored.handover, Handover::Crashed(_)) {
+                    stored.handover = stored.handover.without_last_crash();
+                }
                 self.claiming.new_term = Some(stored);
                 // A leader cannot record its crash afterwards, so it does that before its first read.
                 Step::Record(Progress { handover: stored.handover.with_one_more_crash(), rows: 0 })
@@ -130,6 +134,7 @@ impl SourceLeader {
     fn confirm_record(&mut self, now: Monotonic, progress: Progress) {
         let Claiming { lease_token, new_term, .. } = self.claiming;
         if let Some(stored) = new_term {
+            self.has_outlived_term = false;
             self.term = Some(Term::new(now, lease_token, stored, self.table.sequence, self.held_max));
         } else if let Some(term) = &mut self.term {
             term.recorder.confirm(now, progress);

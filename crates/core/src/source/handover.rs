@@ -47,7 +47,7 @@ impl Handover {
         Self::from_open_terms(self.open_terms() + 1)
     }
 
-    const fn without_last_crash(self) -> Self {
+    pub(super) const fn without_last_crash(self) -> Self {
         Self::from_open_terms(self.open_terms().saturating_sub(1))
     }
 }

@@ -10,6 +10,7 @@ mod pausing;
 mod poison;
 mod providers;
 mod publishing;
+mod reach;
 mod reconfiguring;
 mod refusals;
 mod rejected_status;

@@ -2,7 +2,7 @@
 //!
 //! A row's id is its place in the table followed by its aggregate, such as `1a`.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -23,6 +23,8 @@ use crate::harness::{
     Harness, channel_closed, confirmed, connection_lost, event, millis, queue_full, refused, rejected, row,
     seconds, timed_out,
 };
+
+mod outages;
 
 const LEASE_TOKEN: u128 = 1;
 const ORDERED: Order = Order::PerAggregate { dead: DeadHead::Block };
@@ -114,12 +116,12 @@ impl Source {
             let key = RowKey { aggregate, ..RowKey::of(*id) };
             Row { key, event: Ok(event_of(id)), age: Duration::ZERO, delay: Duration::ZERO }
         };
-        let is_next = |row: &Row| {
-            !read.excluded_ids.contains(&row.key.id)
-                && read.after.as_ref().is_none_or(|after| row.key.id > after.id)
+        let excluded: HashSet<&str> = read.excluded_ids.iter().map(|id| &**id).collect();
+        let is_next = |id: &&&str| {
+            read.after.as_ref().is_none_or(|after| **id > &*after.id) && !excluded.contains(**id)
         };
         let rows: Vec<Row> =
-            self.pending.iter().map(to_row).filter(is_next).take(read.limit as usize).collect();
+            self.pending.iter().filter(is_next).take(read.limit as usize).map(to_row).collect();
         self.reads.push(read);
         let last = rows.last().map(|row| Cursor { id: Arc::clone(&row.key.id), sequence: None });
         Page { rows, last, ..Page::default() }
@@ -129,7 +131,9 @@ impl Source {
         let batch = self.relay.settles.pop_front().expect("a settle is pending");
         let mut settling = self.leader.begin_settle(&batch, Some(LEASE_TOKEN));
         while let Some(write) = settling.next_write() {
-            self.pending.retain(|id| write.rows.iter().all(|row| *row.id != **id));
+            for row in &write.rows {
+                self.pending.remove(&*row.id);
+            }
             if let Action::Transfer(_) = write.action {
                 self.transferred.extend(write.rows.iter().map(|row| row.id.to_string()));
             }

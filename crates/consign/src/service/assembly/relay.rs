@@ -106,6 +106,8 @@ impl<B: Backend> RelaySpec<B> {
         self.start_reporting(service, Arc::clone(&stalls), shutdown.clone());
         let name = self.options.outbox_name;
         let table = self.outbox.table().clone();
+        let has_leases = !matches!(self.outbox, RelayOutbox::Competing(_));
+        let lease = has_leases.then_some(self.options.partition_lease);
         let member = Member::new(self.group, name.clone(), self.wakeup.clone());
         let (store, destinations) = measured_with_routes(
             monitor.registry(),
@@ -124,7 +126,7 @@ impl<B: Backend> RelaySpec<B> {
             wakeup: self.wakeup,
             reload: self.reload,
         };
-        let relay = runtime.run_with_pauses(shutdown.clone(), self.pauses, table).boxed();
+        let relay = runtime.run_in_service(shutdown.clone(), self.pauses, table, lease).boxed();
         let relay = Arc::clone(monitor).watch_relay(&name, relay);
         service.spawn(TaskKind::Relay, relay.map(|totals| Ended::Relay(name, totals)).boxed());
     }

@@ -289,3 +289,21 @@ fn a_repeated_batch_that_is_narrowed_down_stays_a_repeat() {
     assert_eq!(harness.settling().len(), 1);
     assert!(harness.settles[0].repeat);
 }
+
+#[test]
+fn a_batch_that_times_out_is_halved() {
+    let mut harness = Harness::publishing(4);
+    harness.complete_all("e", 0..4, &confirmed());
+    harness.wait_for_settle();
+
+    harness.pass(seconds(15));
+    harness.settle_failed(StoreError::CommitUnknown("timed out".into()));
+
+    for half in [["e0", "e1"], ["e2", "e3"]] {
+        harness.wait_for_settle();
+        let ids: Vec<String> = harness.settling().into_iter().map(|(id, _)| id).collect();
+        assert_eq!(ids, half);
+        assert!(harness.settles[0].repeat);
+        harness.settled(Settled::Applied);
+    }
+}

@@ -1,0 +1,202 @@
+//! The order of a leader's rows while the database, a destination, a partition or a route fails.
+
+use consign_core::internal::sequence::{Fetched, InSequence};
+use consign_core::internal::source::{
+    Answer, Handover, LISTED_MAX, Sequence, SourceLeader, Step, StoredState, Table,
+};
+use consign_core::internal::withdraw_if_behind;
+use consign_core::leader::{Held, Leader};
+use consign_core::outcome::{Outcome, partition_reason};
+use consign_core::ports::Claimed;
+use consign_core::relay::{Input, Order, RelaySettings};
+use consign_core::retry::{RetryPolicy, UnroutablePolicy};
+use consign_core::settle::Settled;
+
+use super::{LEASE_TOKEN, Source};
+use crate::harness::{Harness, confirmed, row, seconds, timed_out, unroutable};
+
+fn no_leader() -> Outcome {
+    Outcome::Refused { reason: partition_reason("no leader"), retry_after: None }
+}
+
+impl Source {
+    /// Works for a second. Then the publishes of the aggregate `a` fail, and the others succeed.
+    fn fail_a(&mut self, failure: &Outcome) {
+        self.work();
+        while let Some(id) = self.relay.in_flight_ids().first().map(ToString::to_string) {
+            self.relay.complete(&id, if id.ends_with('a') { failure.clone() } else { confirmed() });
+        }
+    }
+
+    /// Returns the seconds until a failing row loses its place, if that happens within `limit`.
+    fn seconds_in_place(&mut self, failure: &Outcome, others_succeed: bool, limit: u32) -> Option<u32> {
+        (0..limit).find(|_| {
+            self.pending.extend(others_succeed.then_some("9b"));
+            self.fail_a(failure);
+            !self.transferred.is_empty()
+        })
+    }
+
+    fn add_more_rows_than_a_read_can_skip(&mut self) {
+        self.pending.extend((0..LISTED_MAX + 5000).map(|place| &*format!("2{place:05}a").leak()));
+    }
+}
+
+#[test]
+fn a_failed_row_is_retried_only_when_the_rows_behind_it_have_their_outcomes() {
+    let mut source = Source::with_window(10, "1a 2a");
+    source.pending.extend(["3a", "4b"]);
+
+    source.relay.complete("1a", timed_out());
+    source.work();
+
+    assert_eq!(source.relay.in_flight_ids(), ["2a", "4b"], "3a would overtake 2a if that failed too");
+    source.relay.complete("2a", timed_out());
+    assert_eq!(source.confirm_all(), "4b 1a 2a 3a");
+}
+
+#[test]
+fn a_publish_that_has_not_started_is_withdrawn_behind_a_failure() {
+    let mut source = Source::with_window(10, "1a 2b 3a");
+
+    source.relay.complete("1a", no_leader());
+    let Harness { relay, in_flight, now, .. } = &mut source.relay;
+    in_flight.retain(|publish| !withdraw_if_behind(relay, *now, publish.id));
+    source.relay.feed(Input::Timer);
+
+    assert_eq!(source.confirm_all(), "2b 1a 3a");
+}
+
+#[test]
+fn only_the_first_row_of_each_aggregate_probes_a_late_route() {
+    let mut source = Source::with_window(10, "1a 2a");
+    source.fail_a(&unroutable());
+    source.pending.extend(["3b", "4b"]);
+
+    source.work();
+
+    let mut probes = source.relay.in_flight_ids();
+    probes.sort_unstable();
+    assert_eq!(probes, ["1a", "3b"]);
+    source.relay.complete("1a", unroutable());
+    source.relay.complete("3b", confirmed());
+    assert_eq!(source.confirm_all(), "1a 2a 4b");
+    assert_eq!(source.transferred, [""; 0]);
+}
+
+#[test]
+fn a_late_route_is_awaited_for_five_minutes_or_for_one_while_others_succeed() {
+    for (others_succeed, expected) in [(false, 300..310), (true, 60..70)] {
+        let waited =
+            Source::with_window(10, "1a").seconds_in_place(&unroutable(), others_succeed, 400).unwrap();
+
+        assert!(expected.contains(&waited), "{waited} s");
+    }
+}
+
+#[test]
+fn a_late_route_is_awaited_again_only_after_it_has_worked() {
+    let mut source = Source::with_window(10, "1a");
+    source.seconds_in_place(&unroutable(), false, 400).unwrap();
+    let fail_later = |source: &mut Source, id| {
+        source.transferred.clear();
+        (0..60).for_each(|_| source.work());
+        source.pending.insert(id);
+        source.seconds_in_place(&unroutable(), false, 30)
+    };
+
+    assert_eq!(fail_later(&mut source, "2a"), Some(1));
+    source.pending.insert("3a");
+    assert_eq!(source.confirm_all(), "3a");
+    assert_eq!(fail_later(&mut source, "4a"), None);
+}
+
+#[test]
+fn a_late_route_is_not_awaited_against_the_retry_policy() {
+    let defaults = RetryPolicy::default();
+    for (retry, expected) in [
+        (RetryPolicy { unroutable: UnroutablePolicy::Dead, ..defaults }, 1..2),
+        (RetryPolicy { min_age_before_dead: seconds(10), ..defaults }, 10..16),
+        (RetryPolicy { max_age: Some(seconds(10)), ..defaults }, 10..16),
+    ] {
+        let mut source =
+            Source::new(RelaySettings { retry, ..RelaySettings::default() }, Sequence::Serial, "1a");
+
+        let waited = source.seconds_in_place(&unroutable(), false, 30).unwrap();
+
+        assert!(expected.contains(&waited), "{waited} s with {retry:?}");
+    }
+}
+
+#[test]
+fn a_late_route_gives_up_its_order_when_its_backlog_blocks_the_table() {
+    let mut source = Source::with_window(10, "1a");
+    source.add_more_rows_than_a_read_can_skip();
+
+    assert!(source.seconds_in_place(&unroutable(), false, 10).is_some());
+}
+
+#[test]
+fn a_partition_whose_backlog_blocks_the_table_gives_up_its_order_only_if_others_have_succeeded() {
+    for others_succeed in [false, true] {
+        let mut source = Source::with_window(10, "1a");
+        assert_eq!(source.seconds_in_place(&no_leader(), others_succeed, 50), None);
+        source.add_more_rows_than_a_read_can_skip();
+
+        let waited = source.seconds_in_place(&no_leader(), others_succeed, 25);
+
+        assert_eq!(waited.is_some(), others_succeed);
+    }
+}
+
+#[test]
+fn exclusive_mode_writes_a_waiting_row_only_when_its_error_changes() {
+    let mut relay = Harness::with_defaults();
+    let mut leader = Leader::new(10);
+    let until = relay.now.plus(seconds(100));
+    leader.begin(LEASE_TOKEN, until, false);
+    let mut leader = InSequence(&mut leader);
+
+    let writes = [no_leader(), no_leader(), unroutable(), unroutable(), confirmed()].map(|outcome| {
+        relay.pass(seconds(5));
+        relay.claimed([]);
+        let request = relay.claim_request();
+        let held = Held { token: request.token().bits(), until, checksum: Some(0) };
+        let claimed = Claimed { claims: vec![row("e", "a").claim(&request)], ..Claimed::default() };
+        let fetched =
+            Fetched { taken: (claimed, vec![("e".into(), held)]), sequences: vec![1], ..Fetched::default() };
+        relay.feed(Input::Claimed(leader.receive(relay.now, LEASE_TOKEN, fetched)));
+        relay.complete("e", outcome);
+        relay.wait_for_settle();
+        let settlement = &relay.settles[0].settlements[0];
+        let needs_write = leader.needs_write(settlement);
+        leader.settled(settlement);
+        relay.settled(Settled::Applied);
+        needs_write
+    });
+
+    assert_eq!(writes, [true, false, true, false, true]);
+}
+
+#[test]
+fn a_lease_that_its_relay_outlives_does_not_count_as_a_crash() {
+    let mut relay = Harness::with_defaults();
+    let request = relay.claim_request();
+    let table = Table { sequence: Sequence::Serial, ..Table::default() };
+    for (processes, expected) in [(1, 2), (2, 2), (6, 6)] {
+        let mut leaders: Vec<_> = (0..processes).map(|_| SourceLeader::new(Order::Competing, 10)).collect();
+        let mut stored = StoredState::default();
+
+        for (lease_token, process) in (0..6).zip((0..processes).cycle()) {
+            let leader = &mut leaders[process];
+            assert!(matches!(leader.begin_claim(relay.now, &request, lease_token, table), Step::LoadState));
+            let step = leader.resume(relay.now, &request, Answer::State(Some(stored)));
+            let Step::Record(progress) = step else { panic!("unexpected {step:?}") };
+            stored.handover = progress.handover;
+            let step = leader.resume(relay.now, &request, Answer::Recorded(Some(progress)));
+            assert!(matches!(step, Step::Read(_)), "{step:?}");
+        }
+
+        assert_eq!(stored.handover, Handover::Crashed(expected), "{processes} processes");
+    }
+}
