@@ -87,6 +87,13 @@ impl Process {
         poll(deadline, QUICKLY, async || self.status()).await
     }
 
+    /// Returns whether the process has a handler for the signal; `None` without `/proc`. See `proc_pid_status(5)`.
+    pub fn handles(&self, signal: Signal) -> Option<bool> {
+        let status = std::fs::read_to_string(format!("/proc/{}/status", self.child.id())).ok()?;
+        let mask = status.lines().find_map(|line| line.strip_prefix("SigCgt:"))?;
+        Some(u64::from_str_radix(mask.trim(), 16).ok()? & (1 << (signal.as_raw() - 1)) != 0)
+    }
+
     /// Samples the resident heap and stacks until `work` ends, and returns their peak. Linux only.
     ///
     /// Mapped files do not count: a test build's own code takes over 50 MiB, and grows with every feature. Nor do

@@ -84,6 +84,9 @@ impl Child {
 
     /// Sends SIGTERM and asserts that the process exits with 0 before `deadline`.
     pub async fn drain(&mut self, deadline: Duration) {
+        // Another process may have done all the work while this one was still starting.
+        let has_started = async || (self.handles(Signal::TERM) != Some(false)).then_some(());
+        poll(WAIT_LIMIT, QUICKLY, has_started).await;
         self.terminate();
         assert!(self.wait(deadline).await.success(), "{}", self.log());
     }

@@ -97,7 +97,7 @@ async fn deploy_with_applied_event(handler: &Handler) -> Deployment {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_failed_read_of_a_command_or_a_page_is_reported() {
+async fn every_failed_read_of_a_command_is_reported() {
     let handler = Handler::start().await;
     let deployment = deploy_with_applied_event(&handler).await;
 
@@ -113,6 +113,12 @@ async fn every_failed_read_of_a_command_or_a_page_is_reported() {
             fail_each_read(&arguments.join(" "), fault, &run).await;
         }
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn every_failed_read_of_a_page_is_reported() {
+    let handler = Handler::start().await;
+    let deployment = deploy_with_applied_event(&handler).await;
     let program = Child::monitored("dashboard", &deployment.config, &[]);
     let client = Client::of(&program).await;
     let faults = || program.log().matches("failpoint: ").count();
