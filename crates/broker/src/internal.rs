@@ -25,7 +25,7 @@ pub use crate::rabbitmq::{
 #[cfg(feature = "rocketmq")]
 pub use crate::rocketmq::{
     administration::{PublishPath, is_outage as is_rocketmq_outage, with_publish_path},
-    destination::classic::{ClassicConnector, KeyPlacement},
+    destination::classic::{ClassicConnector, KeyMoves, KeyPlacement},
     destination::{preview as preview_rocketmq, preview_classic},
     property::SETTABLE as ROCKETMQ_PROPERTIES,
 };

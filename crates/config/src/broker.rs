@@ -25,6 +25,7 @@ use toml::Spanned;
 use toml::de::DeValue;
 
 use crate::checker::Checker;
+use crate::order::OrderPromise;
 use crate::scratch::description::Scratch;
 use crate::shape::{Shape, Shaped};
 use crate::source::Source;
@@ -433,6 +434,11 @@ pub(crate) trait Preview: Sync {
     /// Returns a check of the queue or topic that a route key names, unless the destination declares it.
     fn probe_for(&self, _key: &str) -> anyhow::Result<Option<TargetProbe>> {
         Ok(None)
+    }
+
+    /// Warns about the settings with which the broker breaks the promised order.
+    fn check_order(&self, _at: At<'_>, _promise: OrderPromise) -> Vec<Finding> {
+        Vec::new()
     }
 
     /// Returns whether the type implements `resend_to_queue`.

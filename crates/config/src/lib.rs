@@ -46,6 +46,7 @@ mod horizon;
 mod iam;
 #[doc(hidden)]
 pub mod internal;
+mod order;
 mod other_service;
 mod outbox;
 mod overlay;
@@ -301,10 +302,11 @@ impl Config {
         let former_names = consumer::former_name::apply(&mut checker, &mut raw);
         let config = Self::check(&mut checker, raw);
         checker.check_readers(Path::new(file));
-        let (problems, findings) = checker.into_reports();
+        let (problems, mut findings) = checker.into_reports();
         match config {
             Some(mut config) if problems.is_empty() => {
                 config.written.settings.former_names = former_names;
+                findings.extend(order::findings(&config));
                 Ok(Self { findings, ..config })
             }
             _ => Err(ConfigError::new(problems)),

@@ -11,13 +11,16 @@ use consign_rocketmq::{Consumer, Filter, Options, StartError, Subscription};
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
+use super::topology::starts::find_undecided;
 use super::{Admin, Group};
 
 mod driver;
 mod mapping;
+mod start;
 mod tracker;
 
 use driver::{CLOSE_WAIT, Driver, Shared};
+use start::StartCheck;
 use tracker::{Settlement, Ticket};
 
 /// Options of a [`RocketMqSource`].
@@ -83,9 +86,16 @@ pub struct RocketMqSource {
 impl RocketMqSource {
     /// Like [`start`](Self::start), but fails if `admin` finds group members with a different subscription. If
     /// the cluster cannot be queried, only logs a warning.
+    ///
+    /// While an existing group has no offset in a queue of which only some messages have expired, the source receives
+    /// nothing, and reports that as its [`failure`](Source::failure).
     pub async fn join(options: SourceOptions, admin: Option<&Admin>) -> Result<Self, StartError> {
         let (group, Some(admin)) = (options.group.as_str(), admin) else { return Self::start(options).await };
-        let findings = options.to_group().check_members(admin).await.unwrap_or_else(|error| {
+        let wanted = options.to_group();
+        // The client has not connected yet, so it cannot have created the group.
+        let (members, undecided) =
+            tokio::join!(wanted.check_members(admin), Box::pin(find_undecided(&wanted, admin)));
+        let findings = members.unwrap_or_else(|error| {
             tracing::warn!(group, %error, "cannot check whether the consumer group has members with a different subscription");
             Vec::new()
         });
@@ -100,16 +110,21 @@ impl RocketMqSource {
                 "some members of the consumer group may not be visible"
             );
         }
-        Self::start(options).await
+        let check = StartCheck::unless_decided(wanted, admin, &undecided);
+        Self::start_after(check, options).await
     }
 
     /// Starts receiving in the background, which also fixes the start position of a new group. Must be called
     /// on a tokio runtime. Fails if the options are invalid, but not if a proxy is down.
     pub async fn start(options: SourceOptions) -> Result<Self, StartError> {
+        Self::start_after(None, options).await
+    }
+
+    async fn start_after(check: Option<StartCheck>, options: SourceOptions) -> Result<Self, StartError> {
         let subscription = Subscription { topic: options.topic.clone(), filter: options.filter.clone() };
         let consumer = Consumer::start(&options.connect, &options.group, vec![subscription]).await?;
         let shared = Arc::new(Shared::new(&options));
-        let driver = tokio::spawn(Driver::new(Arc::clone(&shared), consumer, options).run());
+        let driver = tokio::spawn(Driver::new(Arc::clone(&shared), consumer, options).run(check));
         Ok(Self { shared, driver, stopped: false })
     }
 }

@@ -13,6 +13,7 @@ mod durability;
 mod groups;
 mod proxies;
 pub(super) mod proxy_route;
+pub(super) mod starts;
 mod topics;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -107,6 +108,38 @@ struct Difference {
     found: String,
 }
 
+/// The progress of one `apply` through the masters.
+#[derive(Default)]
+struct Setup {
+    /// The groups that no master had, except as an interrupted setup left them.
+    new_groups: BTreeSet<String>,
+    /// The groups to enable once all masters have their offsets, each with its master's address.
+    unfinished: Vec<(String, GroupConfig)>,
+    applied: Applied,
+    /// The first difference in an existing topic or group.
+    differing: Option<TopologyError>,
+}
+
+impl Setup {
+    async fn begin(groups: &[Group], admin: &Admin, masters: &[Broker]) -> Result<Self, AdminError> {
+        let mut new_groups: BTreeSet<String> = groups.iter().map(|group| group.name.clone()).collect();
+        for broker in masters {
+            if !new_groups.is_empty() {
+                let existing = admin.groups(&broker.address).await?;
+                new_groups.retain(|name| !existing.get(name).is_some_and(starts::is_finished));
+            }
+        }
+        Ok(Self { new_groups, ..Self::default() })
+    }
+
+    async fn finish(self, admin: &Admin) -> Result<Applied, TopologyError> {
+        for (address, group) in &self.unfinished {
+            admin.put_group(address, group).await?;
+        }
+        self.differing.map_or(Ok(self.applied), Err)
+    }
+}
+
 /// Returns the warning for a destination that has no name server and therefore cannot be checked.
 pub fn without_name_server(destination: &str) -> Finding {
     Finding::warning(
@@ -121,42 +154,25 @@ pub fn without_name_server(destination: &str) -> Finding {
 impl Topology {
     /// Creates missing topics and groups on every master. Where a group has no offset in a queue, sets one;
     /// otherwise the group could skip messages sent before its first receive. A new group starts at the current end.
+    /// An existing group gets no offset in a queue of which only some messages have expired: [`check`](Self::check) reports
+    /// that, and [`RocketMqSource::join`](super::RocketMqSource::join) waits for an operator.
     ///
     /// # Errors
     /// The cluster is unreachable, rejects a call, or has a topic or group with different settings.
     pub async fn apply(&self, admin: &Admin) -> Result<Applied, TopologyError> {
         let masters = admin.masters().await?;
-        let new_groups = self.new_groups(admin, &masters).await?;
-        let mut applied = Applied::default();
-        let mut differing: Option<TopologyError> = None;
+        let mut setup = Setup::begin(&self.groups, admin, &masters).await?;
         for broker in &masters {
-            differing = differing.or(self.apply_to(admin, broker, &new_groups, &mut applied).await?);
+            self.apply_to(admin, broker, &mut setup).await?;
             proxies::create_sync_group(admin, broker).await?;
         }
-        differing.map_or(Ok(applied), Err)
+        setup.finish(admin).await
     }
 
-    /// Returns the groups that no master has yet.
-    async fn new_groups(&self, admin: &Admin, masters: &[Broker]) -> Result<Vec<&Group>, AdminError> {
-        let mut new_groups: Vec<&Group> = self.groups.iter().collect();
-        for broker in masters {
-            if !new_groups.is_empty() {
-                let existing = admin.groups(&broker.address).await?;
-                new_groups.retain(|group| !existing.contains_key(&group.name));
-            }
-        }
-        Ok(new_groups)
-    }
-
-    /// Creates what one master lacks, and returns the first difference in what it already has.
-    async fn apply_to(
-        &self,
-        admin: &Admin,
-        broker: &Broker,
-        new_groups: &[&Group],
-        applied: &mut Applied,
-    ) -> Result<Option<TopologyError>, AdminError> {
-        let mut differing = None;
+    /// Creates what one master lacks.
+    async fn apply_to(&self, admin: &Admin, broker: &Broker, setup: &mut Setup) -> Result<(), AdminError> {
+        let applied = &mut setup.applied;
+        let mut differing = setup.differing.take();
         for topic in &self.topics {
             if let Some(found) = admin.topic(&broker.address, &topic.name).await? {
                 differing = differing.or(differs("topic", &topic.name, broker, topic.differences(&found)));
@@ -166,16 +182,19 @@ impl Topology {
             }
         }
         for group in &self.groups {
-            if let Some(found) = admin.group(&broker.address, &group.name).await? {
+            if let Some(found) = admin.group(&broker.address, &group.name).await?.filter(starts::is_finished)
+            {
                 differing = differing.or(differs("group", &group.name, broker, group.differences(&found)));
             } else {
-                admin.put_group(&broker.address, &group.config()).await?;
+                admin.put_group(&broker.address, &starts::unfinished(group)).await?;
+                setup.unfinished.push((broker.address.clone(), group.config()));
                 applied.groups += 1;
             }
-            let is_new = new_groups.iter().any(|new| new.name == group.name);
-            applied.starts += groups::record_starts(group, is_new, admin, broker).await?;
+            let is_new = setup.new_groups.contains(&group.name);
+            applied.starts += starts::record(group, is_new, admin, broker).await?;
         }
-        Ok(differing)
+        setup.differing = differing;
+        Ok(())
     }
 
     /// Returns an error finding wherever a master is configured to reject the message type of a topic that
@@ -255,10 +274,10 @@ impl Topology {
         }
         let existing = admin.groups(&broker.address).await?;
         for group in &self.groups {
-            let found = existing.get(&group.name);
+            let found = existing.get(&group.name).filter(|found| starts::is_finished(found));
             findings.extend(groups::compare(group, broker, found));
             if found.is_some() {
-                findings.extend(groups::check_starts(group, admin, broker).await?);
+                findings.extend(starts::check(group, admin, broker).await?);
                 findings.extend(groups::check_dead_letters(group, admin, broker).await?);
             }
         }

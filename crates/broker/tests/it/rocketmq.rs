@@ -8,6 +8,7 @@ mod consumer;
 mod destination;
 mod fixture;
 mod misconfiguration;
+mod starts;
 mod suite;
 mod topology;
 

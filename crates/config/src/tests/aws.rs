@@ -85,6 +85,18 @@ fn ordered_mode_warns_of_a_standard_topic() {
 
 #[cfg(feature = "aws")]
 #[test]
+fn exclusive_mode_warns_also_of_a_fifo_topic() {
+    let exclusive = format!("relay.mode = 'exclusive'\n{TOPICS}")
+        .replace("sqlite:points.db", "mysql://app@localhost/points");
+
+    let findings = read(&exclusive.replace("orders\"", "orders.fifo\"")).unwrap().findings;
+
+    let finding = findings.iter().find(|finding| finding.code == "order-lost").unwrap();
+    assert!(finding.fix.starts_with("set relay.mode = \"ordered\"; or"), "{finding:?}");
+}
+
+#[cfg(feature = "aws")]
+#[test]
 fn a_login_to_rds_needs_verified_tls_and_a_user_without_a_password() {
     let crate::Database::MySql { url, .. } = read(RDS).unwrap().store.database else { panic!() };
     assert!(consign_socket::password::Password::new(&url.client_password().unwrap()).is_generated());

@@ -161,8 +161,8 @@ fn incompatible_message_types_are_rejected() {
         (
             "endpoints",
             "message_type = \"fifo\"\nendpoints",
-            "7: destination.points.message_type: \"fifo\" cannot preserve order while relay.mode is \
-             \"competing\", which publishes an aggregate's events concurrently: set relay.mode = \
+            "7: destination.points.message_type: \"fifo\" cannot preserve order outside ordered mode, because \
+             the relay then publishes an aggregate's events concurrently: set relay.mode = \
              \"ordered\", or use \"normal\"",
         ),
         (

@@ -13,10 +13,11 @@ use consign_core::time::Monotonic;
 use consign_rocketmq::{CallError, Code, Consumer, GroupSettings, Handle, HandleKept, Received};
 use tokio::sync::{Notify, watch};
 use tokio::task::{JoinError, JoinSet};
-use tokio::time::{Instant, sleep_until};
+use tokio::time::{Instant, sleep, sleep_until};
 
 use super::SourceOptions;
 use super::mapping::arrival;
+use super::start::StartCheck;
 use super::tracker::{Answer, Call, Limits, Request, Settlement, Ticket, Tracker};
 use crate::rocketmq::CONNECT_ADVICE;
 
@@ -31,7 +32,7 @@ const RECEIVES_MIN: usize = 2;
 const RECEIVES_MAX: usize = 16;
 /// Interval between refreshes of the number of receive targets.
 const TARGETS_INTERVAL: Duration = Duration::from_secs(30);
-/// Interval between queries of the group's settings while a mismatch blocks receiving.
+/// Interval between queries of the group's settings or offsets while they block receiving.
 const GROUP_INTERVAL: Duration = Duration::from_secs(3);
 /// Timeout of one settlement call.
 const CALL_WAIT: Duration = Duration::from_secs(3);
@@ -188,8 +189,15 @@ impl Driver {
     }
 
     /// Runs until the source is closed and either all messages are settled or `CLOSE_WAIT` has passed.
-    pub async fn run(mut self) {
+    pub async fn run(mut self, check: Option<StartCheck>) {
         let shared = Arc::clone(&self.shared);
+        if let Some(check) = check {
+            let mut closing = shared.closing.subscribe();
+            tokio::select! {
+                () = Box::pin(self.wait_for_start(check)) => {}
+                _ = closing.wait_for(|is_closing| *is_closing) => {}
+            }
+        }
         loop {
             self.start_due_work();
             self.report_failure();
@@ -209,6 +217,15 @@ impl Driver {
             shared.arrived.notify_one();
         }
         self.consumer.close().await;
+    }
+
+    async fn wait_for_start(&mut self, mut check: StartCheck) {
+        while let Some(reason) = check.find_obstacle(&self.consumer).await {
+            self.log_failure(&reason);
+            self.report_failure();
+            sleep(GROUP_INTERVAL).await;
+        }
+        self.receive_failure = None;
     }
 
     fn start_due_work(&mut self) {

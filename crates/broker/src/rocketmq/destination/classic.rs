@@ -8,6 +8,7 @@
 //! - `cluster`: routes, connections and readiness.
 //! - `layout`: the queue of a key.
 //! - `holds`: the keys that wait for a retry.
+//! - `pauses`: the masters that get only probes.
 //! - `request`: sends a batch, and isolates a message that fails it.
 //! - `outcome`: the meaning of each response.
 
@@ -36,13 +37,24 @@ mod dispatcher;
 mod holds;
 mod layout;
 mod outcome;
+mod pauses;
 mod request;
+
+/// When a key leaves its broker.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum KeyMoves {
+    /// Also when the broker fails a request. This is for events without a promise of order.
+    OnFailure,
+    /// When the name server no longer lists the broker, as with the Java client.
+    #[default]
+    WithRoute,
+    Never,
+}
 
 /// What happens to a key while its broker is unavailable.
 #[derive(Clone, Debug, Default)]
 pub struct KeyPlacement {
-    /// Whether the key waits. Otherwise the keys are spread over the remaining brokers, as by the Java client.
-    pub waits: bool,
+    pub moves: KeyMoves,
     /// For some topics, all brokers in order, each with its number of queues. The keys of these topics always wait.
     pub fixed: BTreeMap<String, Vec<(String, u32)>>,
 }
@@ -92,6 +104,7 @@ impl ClassicDestination {
         mode: PublishMode,
         publish: Publish,
         index: usize,
+        arrived_at: Instant,
         outcomes: &Outcomes,
     ) -> Result<Queued, Outcome> {
         let message = self.mapping.message(&publish.event, publish.route.key)?;
@@ -102,7 +115,11 @@ impl ClassicDestination {
             id: message.message_id,
             topic: message.topic,
             deadline: self.origin + publish.deadline.since_origin(),
+            arrival: 0,
             index,
+            arrived_at,
+            failed_brokers: Vec::new(),
+            may_be_stored: false,
             outcomes: outcomes.clone(),
         })
     }
@@ -119,8 +136,9 @@ impl Destination for ClassicDestination {
         let (sender, mut outcomes) = mpsc::unbounded_channel();
         let mut is_waiting = vec![false; batch.len()];
         let mut valid = Vec::with_capacity(batch.len());
+        let now = Instant::now();
         for (index, publish) in batch.into_iter().enumerate() {
-            match self.prepare(mode, publish, index, &sender) {
+            match self.prepare(mode, publish, index, now, &sender) {
                 Ok(queued) => {
                     is_waiting[index] = true;
                     valid.push(queued);

@@ -8,7 +8,7 @@ use consign_rocketmq::TopicKind;
 use consign_rocketmq::admin::{Admin, AdminError, Broker};
 use consign_rocketmq::internal::{PublishRoute, publish_route};
 
-use super::{Applied, Topology, TopologyError, durability, groups, topics, unreachable};
+use super::{Applied, Setup, Topology, TopologyError, durability, groups, topics, unreachable};
 use crate::rocketmq::destination::classic::KeyPlacement;
 
 /// The routes of the topics that exist or have fixed brokers.
@@ -25,14 +25,11 @@ impl ClassicTopology<'_> {
     pub async fn apply(&self) -> Result<Applied, TopologyError> {
         let routes = self.routes().await?;
         let masters = self.admin.masters().await?;
-        let new_groups = self.topology.new_groups(self.admin, &masters).await?;
-        let mut applied = Applied::default();
-        let mut differing = None;
+        let mut setup = Setup::begin(&self.topology.groups, self.admin, &masters).await?;
         for broker in masters {
-            let share = self.share_of(&broker, &routes).await?;
-            differing = differing.or(share.apply_to(self.admin, &broker, &new_groups, &mut applied).await?);
+            self.share_of(&broker, &routes).await?.apply_to(self.admin, &broker, &mut setup).await?;
         }
-        differing.map_or(Ok(applied), Err)
+        setup.finish(self.admin).await
     }
 
     /// Like [`Topology::check`]. The requests use the addresses, credentials and TLS settings of a publish.
@@ -54,7 +51,7 @@ impl ClassicTopology<'_> {
             }
         }
         for (topic, route) in &routes {
-            findings.extend(judge_route(topic, route, self.placement.waits));
+            findings.extend(judge_route(topic, route, self.placement));
         }
         topics::check_routes(self.topology, self.admin, findings).await
     }
@@ -121,7 +118,7 @@ impl ClassicTopology<'_> {
     }
 }
 
-fn judge_route(topic: &str, route: &PublishRoute, keys_wait: bool) -> Option<Finding> {
+fn judge_route(topic: &str, route: &PublishRoute, placement: &KeyPlacement) -> Option<Finding> {
     let subject = format!("topic {topic:?}");
     let names: Vec<&str> = route.brokers.iter().map(|broker| broker.name.as_str()).collect();
     let closed: Vec<&str> = names.iter().copied().filter(|name| route.master_of(name).is_none()).collect();
@@ -133,15 +130,7 @@ fn judge_route(topic: &str, route: &PublishRoute, keys_wait: bool) -> Option<Fin
             "start the master, allow writes to it and run consign topology apply; or correct the topic's brokers",
         ));
     }
-    (keys_wait && !route.is_fixed && names.len() > 1).then(|| {
-        Finding::warning(
-            "topic-brokers-unlisted",
-            subject,
-            "is on several brokers: a relay that starts while one is down does not know of it, and sends keys to other \
-             queues, which can reorder their events",
-            format!("write brokers = {names:?} in the topic"),
-        )
-    })
+    placement.check_listed(topic, route)
 }
 
 #[cfg(test)]
@@ -149,22 +138,27 @@ mod tests {
     use consign_rocketmq::internal::BrokerQueues;
 
     use super::*;
+    use crate::rocketmq::destination::classic::KeyMoves;
 
     #[test]
     fn an_ordered_topic_on_several_brokers_must_list_them_correctly() {
         let broker =
             |name: &str| BrokerQueues { name: name.into(), queues: 4, master: Some("host:1".into()) };
         let route = PublishRoute { brokers: vec![broker("a"), broker("b")], is_fixed: false };
+        let judge = |route: &PublishRoute, moves| {
+            judge_route("t", route, &KeyPlacement { moves, ..KeyPlacement::default() })
+        };
         let listed = |names: [&str; 2]| {
-            judge_route("t", &route.fixed_to(&names.map(|name| (name.to_owned(), 4))), true).map(|it| it.code)
+            judge(&route.fixed_to(&names.map(|name| (name.to_owned(), 4))), KeyMoves::Never).map(|it| it.code)
         };
 
-        let finding = judge_route("t", &route, true).unwrap();
+        let finding = judge(&route, KeyMoves::Never).unwrap();
 
         assert_eq!(finding.code, "topic-brokers-unlisted");
         assert_eq!(finding.fix, r#"write brokers = ["a", "b"] in the topic"#);
         assert_eq!(listed(["a", "b"]), None);
         assert_eq!(listed(["a", "mistyped"]), Some("topic-closed"));
-        assert_eq!(judge_route("t", &route, false), None);
+        assert_eq!(judge(&route, KeyMoves::WithRoute).unwrap().fix, finding.fix);
+        assert_eq!(judge(&route, KeyMoves::OnFailure), None);
     }
 }

@@ -1,4 +1,4 @@
-//! Checks consumer groups: their settings, members, dead letters and start offsets.
+//! Checks consumer groups: their settings, members and dead letters.
 
 use std::collections::BTreeSet;
 
@@ -188,109 +188,6 @@ fn is_same_subscription(own: &Subscription, found: &Subscribed) -> bool {
             Filter::Tag(wanted) => language == "TAG" && tags(wanted) == tags(&found.expression),
             Filter::Sql(wanted) => language == "SQL92" && *wanted == found.expression,
         }
-}
-
-/// A queue in which a group has no offset.
-struct Unstarted<'a> {
-    topic: &'a str,
-    queue: u32,
-    /// The queue's end offset, which is the number of messages ever stored.
-    end: u64,
-}
-
-/// Warns about queues in which the group has no offset and could skip messages. At the group's first receive,
-/// the broker starts at the last stored message, or at the first if that is still in memory.
-pub(super) async fn check_starts(
-    group: &Group,
-    admin: &Admin,
-    broker: &Broker,
-) -> Result<Vec<Finding>, AdminError> {
-    let mut findings = Vec::new();
-    for Subscription { topic, .. } in &group.subscriptions {
-        let unstarted = find_unstarted(group, topic, admin, broker).await?;
-        if unstarted.is_empty() {
-            continue;
-        }
-        let messages: u64 = unstarted.iter().map(|queue| queue.end).sum();
-        findings.push(Finding::warning(
-            "group-start-unset",
-            format!("group {:?} in topic {topic:?} on broker {:?}", group.name, broker.name),
-            format!(
-                "it has no start offset in {} of the topic's queues (messages sent to them: {messages}): \
-                 messages sent before its first receive may never be delivered to it",
-                unstarted.len()
-            ),
-            "run consign topology apply before sending messages: it sets the start offset",
-        ));
-    }
-    Ok(findings)
-}
-
-/// Sets the group's missing offsets, and returns their number. A new group starts at the current end.
-pub(super) async fn record_starts(
-    group: &Group,
-    is_new: bool,
-    admin: &Admin,
-    broker: &Broker,
-) -> Result<usize, AdminError> {
-    let mut recorded = 0;
-    for Subscription { topic, .. } in &group.subscriptions {
-        for unstarted in find_unstarted(group, topic, admin, broker).await? {
-            let Unstarted { queue, end, .. } = unstarted;
-            let start =
-                if is_new { end } else { start_of_existing(group, &unstarted, admin, broker).await? };
-            admin.put_group_offset(&broker.address, &group.name, topic, queue, start).await?;
-            recorded += 1;
-        }
-    }
-    Ok(recorded)
-}
-
-/// Returns the offset at which an existing group starts in a queue.
-///
-/// Such a group lacks an offset if a queue was added, or if the broker crashed before it saved the offset. It
-/// starts at the queue's first message if that is still stored. So does the broker by itself, while that message is
-/// in memory (`PopMessageProcessor.getInitOffset`). In an older queue, it starts at the end with a warning: the group may
-/// have been created by hand, to replace a consumer that has already applied the stored messages.
-async fn start_of_existing(
-    group: &Group,
-    &Unstarted { topic, queue, end }: &Unstarted<'_>,
-    admin: &Admin,
-    broker: &Broker,
-) -> Result<u64, AdminError> {
-    let oldest_stored = admin.first_offset(&broker.address, topic, queue).await?;
-    if oldest_stored == 0 {
-        return Ok(0);
-    }
-    if oldest_stored < end {
-        tracing::warn!(
-            group = group.name,
-            topic,
-            broker = broker.name,
-            queue,
-            skipped = end - oldest_stored,
-            "the consumer group has no offset in this queue, and skips the stored messages; if the \
-             group needs them, run `consign replay` or `mqadmin resetOffsetByTime`"
-        );
-    }
-    Ok(end)
-}
-
-async fn find_unstarted<'a>(
-    group: &Group,
-    topic: &'a str,
-    admin: &Admin,
-    broker: &Broker,
-) -> Result<Vec<Unstarted<'a>>, AdminError> {
-    let queues = admin.topic(&broker.address, topic).await?.map_or(0, |found| found.read_queues);
-    let mut unstarted = Vec::new();
-    for queue in 0..queues {
-        if admin.group_offset(&broker.address, &group.name, topic, queue).await?.is_none() {
-            let end = admin.end_offset(&broker.address, topic, queue).await?;
-            unstarted.push(Unstarted { topic, queue, end });
-        }
-    }
-    Ok(unstarted)
 }
 
 #[cfg(test)]

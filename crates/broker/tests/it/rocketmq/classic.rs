@@ -1,9 +1,12 @@
 //! Publishing over the classic protocol.
 
 mod failures;
-mod peer;
+mod masters;
+pub mod peer;
 mod storage;
 mod suite;
+
+use std::time::Duration;
 
 use consign_broker::custom::{Connector, CustomDestination};
 use consign_broker::internal::{ClassicConnector, KeyPlacement};
@@ -15,7 +18,7 @@ use tokio::time::Instant;
 
 use crate::events::{PATIENCE, PUBLISH_WAIT, event, publish};
 
-fn admin_of(name_server: &str) -> Admin {
+pub fn admin_of(name_server: &str) -> Admin {
     Admin::new(AdminOptions { deadline: PATIENCE, ..AdminOptions::new(name_server).unwrap() })
 }
 
@@ -49,9 +52,12 @@ impl Publisher {
 
     /// Publishes the events as one batch, and returns their outcomes in the same order.
     async fn publish(&self, events: Vec<Event>) -> Vec<Outcome> {
+        self.publish_within(PUBLISH_WAIT, events).await
+    }
+
+    async fn publish_within(&self, wait: Duration, events: Vec<Event>) -> Vec<Outcome> {
         let mut outcomes = vec![None; events.len()];
-        let batch =
-            events.into_iter().map(|event| publish(event, &self.topic, self.origin, PUBLISH_WAIT)).collect();
+        let batch = events.into_iter().map(|event| publish(event, &self.topic, self.origin, wait)).collect();
         let mut report = |index: usize, outcome| assert_eq!(outcomes[index].replace(outcome), None);
         self.destination.publish_batch(PublishMode::Window, batch, &mut report).await;
         outcomes.into_iter().map(Option::unwrap).collect()

@@ -17,6 +17,7 @@ use super::{
 };
 use crate::broker::{At, BrokerConfig, Preview, Reach, Reader, TargetProbe, Work};
 use crate::checker::Checker;
+use crate::order::OrderPromise;
 use crate::scratch::description::Scratch;
 
 impl RabbitMqConfig {
@@ -62,6 +63,10 @@ impl Preview for RabbitMqConfig {
         Box::pin(async move {
             resend_to_rabbitmq(&self.destination_options(at)?, self.lean_properties, queue, events).await
         })
+    }
+
+    fn check_order(&self, at: At<'_>, _: OrderPromise) -> Vec<Finding> {
+        order::findings(at.config, at.name, self)
     }
 
     fn probe_for(&self, key: &str) -> anyhow::Result<Option<TargetProbe>> {
@@ -191,7 +196,6 @@ impl BrokerConfig for RabbitMqConfig {
         Box::pin(async move {
             let administration = topology::to_administration(self, at)?;
             let mut findings = Vec::from_iter(timeout_in_milliseconds(at.name, &administration.connect));
-            findings.extend(order::findings(at.config, at.name, self));
             findings.extend(administration.check_topology(at.name).await?);
             Ok(findings)
         })

@@ -1,8 +1,7 @@
-//! Checks that a RabbitMQ destination preserves the order of an ordered relay.
+//! Checks that a RabbitMQ destination preserves the order in which the relay publishes.
 
 use consign_broker::rabbitmq::ExchangeKind;
 use consign_core::finding::Finding;
-use consign_core::relay::Order;
 use consign_core::route::DestinationName;
 
 use crate::{Config, RabbitMqConfig};
@@ -11,7 +10,7 @@ use crate::{Config, RabbitMqConfig};
 /// queues.
 pub fn findings(config: &Config, name: &DestinationName, broker: &RabbitMqConfig) -> Vec<Finding> {
     let spreading = broker.exchange().filter(|exchange| exchange.kind == ExchangeKind::ConsistentHash);
-    let (Some(exchange), Order::PerAggregate { .. }) = (spreading, config.relay.settings.order) else {
+    let Some(exchange) = spreading else {
         return Vec::new();
     };
     let rules = config.routes.rules().iter();
@@ -37,12 +36,12 @@ mod tests {
     use std::path::Path;
 
     use super::*;
-    use crate::{DestinationConfig, Environment};
+    use crate::Environment;
 
     fn subjects(mode: &str, exchange: &str) -> Vec<String> {
         let text = format!(
             r#"
-            store.url = "sqlite:points.db"
+            store.url = "mysql://app@localhost/points"
             relay.mode = "{mode}"
             [destination.points]
             type = "rabbitmq"
@@ -58,15 +57,18 @@ mod tests {
             "#
         );
         let config = Config::read("consign.toml", &text, Path::new(""), &Environment::default()).unwrap();
-        let Some((name, DestinationConfig::RabbitMq(broker))) = config.destinations.iter().next() else {
-            panic!()
-        };
-        findings(&config, name, broker).into_iter().map(|finding| finding.subject).collect()
+        config
+            .findings
+            .into_iter()
+            .filter(|finding| finding.code == "order-lost-by-key")
+            .map(|finding| finding.subject)
+            .collect()
     }
 
     #[test]
     fn ordered_routes_to_a_hash_exchange_need_the_aggregate_id_in_their_key() {
         assert_eq!(subjects("ordered", "x-consistent-hash"), ["route \"OrderPaid\""]);
+        assert_eq!(subjects("exclusive", "x-consistent-hash"), ["route \"OrderPaid\""]);
         assert!(subjects("competing", "x-consistent-hash").is_empty(), "competing mode guarantees no order");
         assert!(subjects("ordered", "topic").is_empty(), "a topic exchange does not hash its keys");
     }

@@ -21,7 +21,7 @@ pub fn check(
     if cluster.message_type == MessageType::Fifo && order == Order::Competing {
         checker.reject(
             &format!("destination.{name}.message_type"),
-            "\"fifo\" cannot preserve order while relay.mode is \"competing\", which publishes an aggregate's \
+            "\"fifo\" cannot preserve order outside ordered mode, because the relay then publishes an aggregate's \
              events concurrently: set relay.mode = \"ordered\", or use \"normal\"",
         );
     }

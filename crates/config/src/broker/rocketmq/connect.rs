@@ -9,11 +9,11 @@ use consign_broker::rocketmq::{
     RocketMqSource, SourceOptions, Topology, Transactions,
 };
 use consign_core::finding::Finding;
-use consign_core::relay::Order;
 use consign_core::route::DestinationName;
 use consign_rocketmq::{Credentials, Options};
 
 use super::TIMEOUT_MAX;
+use crate::order::OrderPromise;
 use crate::{Config, ConsumerConfig, GroupConfig, RocketMqConfig, TransactionConfig};
 
 /// Returns the client options for a cluster.
@@ -104,29 +104,18 @@ pub fn admin(config: &RocketMqConfig) -> anyhow::Result<Option<Admin>> {
     Ok(Some(Admin::new(options)))
 }
 
-/// Warns if an ordered relay publishes to a cluster with a message type other than fifo, which loses the
-/// order.
+/// Warns if the relay publishes in order, but the cluster does not keep the order of this type of message.
 pub fn order_lost(config: &Config, name: &DestinationName, cluster: &RocketMqConfig) -> Option<Finding> {
-    let loses = match cluster.message_type {
+    let promise = OrderPromise::of(config).filter(|_| config.routes.leads_to(name))?;
+    let cause = match cluster.message_type {
         MessageType::Normal if cluster.is_classic() => return None,
-        MessageType::Normal => "spread over their topic's queues",
-        MessageType::Delay(_) => "delivered in order of their due time",
+        MessageType::Normal => "the proxy spreads messages of type normal over their topic's queues",
+        MessageType::Delay(_) => "messages of type delay are delivered by their due time",
         MessageType::Fifo => return None,
     };
-    let ordered = config.relay.settings.order != Order::Competing;
-    (ordered && config.routes.leads_to(name)).then(|| {
-        let word = cluster.message_word();
-        Finding::warning(
-            "order-lost",
-            format!("destination {name}"),
-            format!(
-                "relay.mode is \"ordered\", but messages of type {word} are {loses}, so consumers may \
-                 receive them out of order"
-            ),
-            "set message_type = \"fifo\" and use fifo topics; or publish normal messages over the classic protocol, \
-             which keeps the order on an ordinary topic (name_servers without url); or give the consumers a version guard",
-        )
-    })
+    let steps = "set message_type = \"fifo\" and use fifo topics; or publish normal messages over the classic protocol, \
+                 which keeps the order on an ordinary topic (name_servers without url)";
+    Some(promise.warn(format!("destination {name}"), cause, Some(steps)))
 }
 
 /// Returns the topics, groups and transaction settings that the cluster must have.

@@ -4,7 +4,7 @@ use consign::adapters::AnyBroker;
 use consign_broker::admin::{BrokerAdmin, Inspector};
 use consign_broker::custom::CustomBroker;
 use consign_broker::internal::{
-    ClassicConnector, KeyPlacement, PublishPath, WireMessage, preview_classic, preview_rocketmq,
+    ClassicConnector, KeyMoves, KeyPlacement, PublishPath, WireMessage, preview_classic, preview_rocketmq,
     with_publish_path,
 };
 use consign_broker::rocketmq::{Administration, DestinationOptions, Filter, Topic, TopicKind, Topology};
@@ -19,6 +19,7 @@ use super::{GroupConfig, RocketMqConfig, cluster, consumer};
 use crate::broker::{At, BrokerConfig, Destinations, Preview, Reach, Reader, Target, TargetProbe, Work};
 use crate::checker::Checker;
 use crate::internal::rocketmq_lookup_admin;
+use crate::order::OrderPromise;
 
 impl RocketMqConfig {
     fn destination_options(&self, at: At<'_>) -> anyhow::Result<DestinationOptions> {
@@ -43,7 +44,11 @@ impl RocketMqConfig {
 
 fn key_placement(At { config, name }: At<'_>) -> KeyPlacement {
     KeyPlacement {
-        waits: config.relay.settings.order != Order::Competing,
+        moves: match OrderPromise::of(config) {
+            None => KeyMoves::OnFailure,
+            Some(OrderPromise::InSequence) => KeyMoves::WithRoute,
+            Some(OrderPromise::OneAtATime) => KeyMoves::Never,
+        },
         fixed: config.settings().fixed_queues.get(name.as_str()).cloned().unwrap_or_default(),
     }
 }
@@ -52,6 +57,10 @@ impl Preview for RocketMqConfig {
     fn preview(&self, at: At<'_>, event: &Event, key: &str) -> Result<WireMessage, String> {
         let preview = if self.is_classic() { preview_classic } else { preview_rocketmq };
         preview(&self.destination_options(at).map_err(|error| error.to_string())?, event, key)
+    }
+
+    fn check_order(&self, at: At<'_>, _: OrderPromise) -> Vec<Finding> {
+        Vec::from_iter(order_lost(at.config, at.name, self))
     }
 
     fn probe_for(&self, key: &str) -> anyhow::Result<Option<TargetProbe>> {
@@ -116,9 +125,6 @@ impl BrokerConfig for RocketMqConfig {
     fn open<'a>(&'a self, at: At<'a>) -> Work<'a, Option<AnyBroker>> {
         Box::pin(async move {
             let options = self.destination_options(at)?;
-            if let Some(Finding { subject, text, fix, .. }) = order_lost(at.config, at.name, self) {
-                tracing::warn!("{subject}: {text}; {fix}");
-            }
             if self.is_classic()
                 && let Some(admin) = admin(self)?
             {
@@ -140,14 +146,5 @@ impl BrokerConfig for RocketMqConfig {
             rocketmq_lookup_admin(self)?,
             Topology { groups, ..Topology::default() },
         ))))
-    }
-
-    fn check<'a>(&'a self, At { config, name }: At<'a>) -> Work<'a, Vec<Finding>> {
-        Box::pin(async move {
-            let administration = self.administration(At { config, name })?;
-            let mut findings = Vec::from_iter(order_lost(config, name, self));
-            findings.extend(administration.check_topology(name).await?);
-            Ok(findings)
-        })
     }
 }

@@ -14,6 +14,7 @@ use super::AwsConfig;
 use crate::TlsFiles;
 use crate::broker::{At, BrokerConfig, Destinations, Preview, Reach, Target, TargetProbe, Work};
 use crate::checker::Checker;
+use crate::order::OrderPromise;
 use crate::scratch::description::Scratch;
 
 impl AwsConfig {
@@ -67,6 +68,21 @@ fn needs_subscriber(routes: &RouteTable, destination: &DestinationName, topic: &
 impl Preview for AwsConfig {
     fn preview(&self, at: At<'_>, event: &Event, key: &str) -> Result<WireMessage, String> {
         preview_aws(&self.broker, &at.sender(), event, key)
+    }
+
+    fn check_order(&self, At { config, name }: At<'_>, promise: OrderPromise) -> Vec<Finding> {
+        let noun = self.broker.connect.service.noun();
+        let check = |rule: &Rule| {
+            let subject = format!("route {:?}", rule.event_type);
+            let key = rule.key.to_string();
+            if is_fifo(&key) {
+                let cause = format!("several requests to the {noun} {key:?} are in flight at once");
+                return (promise == OrderPromise::InSequence).then(|| promise.warn(subject, &cause, None));
+            }
+            let step = format!("use a FIFO {noun}, whose name ends in .fifo");
+            Some(promise.warn(subject, &format!("{key:?} is a standard {noun}"), Some(&step)))
+        };
+        config.routes.rules().iter().filter(|rule| rule.destination == *name).filter_map(check).collect()
     }
 
     fn probe_for(&self, key: &str) -> anyhow::Result<Option<TargetProbe>> {
@@ -139,25 +155,12 @@ impl BrokerConfig for AwsConfig {
         checker: &mut Checker<'_>,
         _: &DestinationName,
         _: &Destinations,
-        order: Order,
+        _: Order,
         targets: &[Target],
     ) {
         for Target { key, topic, .. } in targets {
             let Some(name) = topic else { continue };
             self.check_target(checker, key, name);
-            if order != Order::Competing && key.starts_with("route") && !is_fifo(name) {
-                let noun = self.broker.connect.service.noun();
-                checker.add_finding(Finding::warning(
-                    "order-lost",
-                    key,
-                    format!(
-                        "relay.mode is \"ordered\", but the standard {noun} {name:?} does not keep the order"
-                    ),
-                    format!(
-                        "use a FIFO {noun}, whose name ends in .fifo, or give the consumers a version guard"
-                    ),
-                ));
-            }
         }
     }
 

@@ -52,3 +52,29 @@ fn the_default_window_is_larger_without_a_proxy() {
 
     assert_eq!(["", "url = 'rocketmq://proxy.example'"].map(window), [4000, 256]);
 }
+
+#[test]
+fn a_leaders_order_is_lost_only_behind_a_proxy() {
+    let source = |columns: &str| {
+        format!(
+            "[[outbox]]\ntable = 'retries'\n[outbox.source]\ntable = 'messages'\ncolumns = {{ {columns} }}\n\
+             pending = {{ status = 0 }}\nsent = {{ status = 1 }}"
+        )
+    };
+    for (outbox, promises_order) in [
+        (String::new(), false),
+        ("[relay]\nmode = 'exclusive'".to_owned(), true),
+        (source("aggregate_id = 'order_no'"), false),
+        (source("aggregate_id = 'order_no', sequence = 'id'"), true),
+        (source("aggregate_id = { sql = 'LOWER(order_no)' }, sequence = 'id'"), true),
+    ] {
+        let warns = |url: &str| {
+            let route = "[[route]]\nevent_type = '*'\ndestination = 'points'\nkey = 't'";
+            let text = classic(&format!("{url}\ntopic = [{{ name = 't' }}]\n{route}\n{outbox}"));
+            let config = read(&text.replace("sqlite:points.db", "mysql://app@localhost/points")).unwrap();
+            config.findings.iter().any(|it| it.code == "order-lost" && it.fix.contains("mode = \"ordered\""))
+        };
+
+        assert_eq!(["", "url = 'rocketmq://proxy.example'"].map(warns), [false, promises_order], "{outbox}");
+    }
+}

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use consign_core::finding::Finding;
 use consign_core::outcome::Outcome;
 use consign_core::ports::Readiness;
 use consign_rocketmq::admin::{Admin, AdminError};
@@ -14,7 +15,8 @@ use tokio::time::{Instant, sleep_until};
 
 use super::layout::select;
 use super::outcome::{missing_topic, postponed};
-use super::{ClassicConnector, KeyPlacement};
+use super::request::Queued;
+use super::{ClassicConnector, KeyMoves, KeyPlacement};
 use crate::rocketmq::{MessageType, PROBE_TOPIC};
 
 /// The interval between the lookups of a route, as in the Java client.
@@ -140,6 +142,25 @@ impl Cluster {
         Some(Queue { topic: name.to_owned(), broker: broker.to_owned(), id })
     }
 
+    /// Returns a queue on a broker that is up and has not failed the event, unless the event must keep its queue.
+    pub fn select_other_queue(&self, event: &Queued) -> Option<Queue> {
+        let topic = self.topics.get(&event.topic)?;
+        let layout = topic.layout.as_ref()?;
+        if event.key.is_some() && (layout.is_fixed || self.placement.moves != KeyMoves::OnFailure) {
+            return None;
+        }
+        let is_usable = |broker: &&BrokerQueues| {
+            !event.failed_brokers.contains(&broker.name) && !is_down(&self.links, broker)
+        };
+        let (broker, id) = select(layout.brokers.iter().filter(is_usable), event.key.unwrap_or(topic.turn))?;
+        Some(Queue { topic: event.topic.clone(), broker: broker.to_owned(), id })
+    }
+
+    /// Returns whether the topics in use have several masters. Otherwise a master's failure is the destination's.
+    pub fn has_several_masters(&self) -> bool {
+        self.links.len() > 1
+    }
+
     /// Returns the link to a queue's master, if the route has one.
     pub fn link(&self, queue: &Queue) -> Option<Link> {
         self.links.get(self.layout(&queue.topic)?.master_of(&queue.broker)?).cloned()
@@ -176,7 +197,14 @@ impl Cluster {
         topic.refresh_at = Some(Instant::now() + if lookup.is_ok() { REFRESH } else { Duration::ZERO });
         let failure = match lookup {
             Ok(Some(route)) => {
-                topic.layout = Some(self.placement.next_layout(name, topic.layout.as_ref(), route));
+                let layout = self.placement.next_layout(name, topic.layout.as_ref(), route);
+                if topic.layout.is_none()
+                    && let Some(Finding { code, subject, text, fix, .. }) =
+                        self.placement.check_listed(name, &layout)
+                {
+                    tracing::warn!(code, fix, "{subject} {text}");
+                }
+                topic.layout = Some(layout);
                 self.update_links();
                 return Ok(());
             }

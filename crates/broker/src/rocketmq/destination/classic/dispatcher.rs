@@ -4,18 +4,21 @@
 use std::collections::hash_map::Entry;
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
+use std::time::Duration;
 
 use consign_core::outcome::Outcome;
 use consign_core::ports::Readiness;
 use consign_rocketmq::internal::Queue;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
+use tokio::time::Instant;
 
 use super::ClassicConnector;
 use super::cluster::Cluster;
 use super::holds::Holds;
-use super::outcome::postponed;
-use super::request::{Queued, Request};
+use super::outcome::{is_broker_failure, postponed};
+use super::pauses::Pauses;
+use super::request::{Finished, Queued, Request};
 use crate::rocketmq::StoredStatus;
 
 const BATCH_MESSAGES_MAX: usize = 256;
@@ -33,7 +36,10 @@ pub(super) struct Dispatcher {
     /// The queues that can start a request.
     idle: Vec<Queue>,
     holds: Holds,
-    requests: JoinSet<(Queue, Vec<(Queued, Outcome)>)>,
+    pauses: Pauses,
+    /// The number of batches that have arrived.
+    arrivals: u64,
+    requests: JoinSet<Finished>,
 }
 
 impl Dispatcher {
@@ -49,6 +55,8 @@ impl Dispatcher {
             waiting: HashMap::new(),
             idle: Vec::new(),
             holds: Holds::default(),
+            pauses: Pauses::default(),
+            arrivals: 0,
             requests: JoinSet::new(),
         }
     }
@@ -60,8 +68,8 @@ impl Dispatcher {
     pub async fn run(mut self, mut arrivals: mpsc::UnboundedReceiver<Vec<Queued>>) {
         loop {
             tokio::select! {
-                Some(events) = arrivals.recv() => self.assign(events),
-                Some(Ok((queue, outcomes))) = self.requests.join_next() => self.finish(queue, outcomes),
+                Some(events) = arrivals.recv() => self.accept(events),
+                Some(Ok(finished)) = self.requests.join_next() => self.finish(finished),
                 lookup = self.cluster.next_change() => {
                     if let Some((topic, routed)) = lookup {
                         self.resume(&topic, routed);
@@ -71,7 +79,7 @@ impl Dispatcher {
                 }
             }
             while let Ok(events) = arrivals.try_recv() {
-                self.assign(events);
+                self.accept(events);
             }
             while let Some(queue) = self.idle.pop() {
                 self.start_request(queue);
@@ -79,26 +87,55 @@ impl Dispatcher {
         }
     }
 
+    fn accept(&mut self, mut events: Vec<Queued>) {
+        self.arrivals += 1;
+        for event in &mut events {
+            event.arrival = self.arrivals;
+        }
+        self.assign(events);
+    }
+
     fn assign(&mut self, events: Vec<Queued>) {
         for event in events {
-            if !self.holds.admit(&event) {
-                continue;
-            }
             if !self.cluster.has_route(&event.topic) {
                 self.cluster.look_up(&event.topic);
                 self.unrouted.entry(event.topic.clone()).or_default().push(event);
-            } else if let Some(queue) = self.cluster.select_queue(&event.topic, event.key) {
-                let entry = self.waiting.entry(queue);
-                if let Entry::Vacant(vacant) = &entry {
-                    self.idle.push(vacant.key().clone());
-                }
-                entry.or_default().push_back(event);
+                continue;
+            }
+            if !self.holds.admit(&event) {
+                continue;
+            }
+            if let Some(queue) = self.cluster.select_queue(&event.topic, event.key) {
+                self.enqueue(queue, event);
             } else {
                 self.cluster.expire(&event.topic);
                 let reason = format!("topic {} has no writable queue: run consign doctor", event.topic);
                 self.holds.report(event, postponed(&reason));
             }
         }
+    }
+
+    fn enqueue(&mut self, queue: Queue, event: Queued) {
+        if let Err(refusal) = self.pauses.admit(&queue.broker, event.deadline) {
+            return self.report_or_move(&queue, event, refusal);
+        }
+        let entry = self.waiting.entry(queue);
+        if let Entry::Vacant(vacant) = &entry {
+            self.idle.push(vacant.key().clone());
+        }
+        entry.or_default().push_back(event);
+    }
+
+    /// Reports an event's outcome in `queue`, unless that broker has failed and the event may try another one.
+    fn report_or_move(&mut self, queue: &Queue, mut event: Queued, outcome: Outcome) {
+        if is_broker_failure(&outcome) && event.deadline > Instant::now() {
+            event.failed_brokers.push(queue.broker.clone());
+            if let Some(other) = self.cluster.select_other_queue(&event) {
+                event.may_be_stored |= matches!(outcome, Outcome::Unknown(_));
+                return self.enqueue(other, event);
+            }
+        }
+        self.holds.report(event, outcome);
     }
 
     fn resume(&mut self, topic: &str, routed: Result<(), Outcome>) {
@@ -119,24 +156,43 @@ impl Dispatcher {
             self.waiting.remove(&queue);
             return;
         };
-        let request =
-            Request { link: self.cluster.link(&queue), queue, accepted: Arc::clone(&self.accepted) };
-        self.requests.spawn(async move {
-            let outcomes = request.send(batch).await;
-            (request.queue, outcomes)
-        });
+        let request = Request {
+            link: self.cluster.link(&queue),
+            accepted: Arc::clone(&self.accepted),
+            has_other_masters: self.cluster.has_several_masters(),
+            timeout: self.timeout(&queue, &batch[0]),
+            queue,
+        };
+        self.requests.spawn(request.send(batch));
     }
 
-    /// Reports a request's outcomes, and refuses the waiting events that would overtake a failed one.
-    fn finish(&mut self, queue: Queue, outcomes: Vec<(Queued, Outcome)>) {
-        if outcomes.iter().any(|(_, outcome)| !matches!(outcome, Outcome::Confirmed(_))) {
-            self.cluster.expire(&queue.topic);
-        }
+    /// One of several masters gets half of a publish's time, which leaves the rest for another master. A probe that
+    /// cannot move gets all of it, so that a slow master can still confirm.
+    fn timeout(&self, queue: &Queue, first: &Queued) -> Option<Duration> {
+        let is_fixed_probe =
+            self.pauses.refusal(&queue.broker).is_some() && self.cluster.select_other_queue(first).is_none();
+        (self.cluster.has_several_masters() && first.failed_brokers.is_empty() && !is_fixed_probe)
+            .then(|| first.deadline.saturating_duration_since(first.arrived_at) / 2)
+    }
+
+    /// Reports a request's outcomes. After a failure, withdraws the waiting events that would overtake a failed one, or
+    /// whose master is paused.
+    fn finish(&mut self, Finished { queue, health, outcomes }: Finished) {
+        self.pauses.record(&queue.broker, health);
+        let has_failed = outcomes.iter().any(|(_, outcome)| !matches!(outcome, Outcome::Confirmed(_)));
         for (event, outcome) in outcomes {
-            self.holds.report(event, outcome);
+            self.report_or_move(&queue, event, outcome);
         }
-        if let Some(waiting) = self.waiting.get_mut(&queue) {
-            waiting.retain(|event| self.holds.admit(event));
+        if has_failed {
+            self.cluster.expire(&queue.topic);
+            let mut kept = VecDeque::new();
+            for event in self.waiting.remove(&queue).unwrap_or_default() {
+                match self.pauses.refusal(&queue.broker).or_else(|| self.holds.refusal(&event)) {
+                    Some(refusal) => self.report_or_move(&queue, event, refusal),
+                    None => kept.push_back(event),
+                }
+            }
+            self.waiting.insert(queue.clone(), kept);
         }
         self.idle.push(queue);
     }

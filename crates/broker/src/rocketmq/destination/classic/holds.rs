@@ -16,6 +16,9 @@ const HOLD_MAX: Duration = Duration::from_secs(2);
 
 struct Hold {
     event_id: String,
+    place: (u64, usize),
+    /// The last `publish_batch` in which the hold refused an event.
+    refused_arrival: Option<u64>,
     refusal: Outcome,
     until: Instant,
 }
@@ -25,25 +28,38 @@ struct Hold {
 pub(super) struct Holds(HashMap<String, HashMap<u32, Hold>>);
 
 impl Holds {
-    /// Reports an outcome, and starts a hold if it is the first failure of its key.
+    /// Reports an outcome, and starts a hold unless an earlier event of the key has one.
     pub fn report(&mut self, event: Queued, outcome: Outcome) {
         let refusal = refusal_behind(&outcome);
         event.report(outcome);
-        if let (Some(key), Some(refusal)) = (event.key, refusal) {
-            let hold = Hold { event_id: event.id, refusal, until: Instant::now() + HOLD_MAX };
-            self.0.entry(event.topic).or_default().entry(key).or_insert(hold);
+        let (Some(key), Some(refusal)) = (event.key, refusal) else { return };
+        let place = event.place();
+        let keys = self.0.entry(event.topic).or_default();
+        if keys.get(&key).is_none_or(|hold| place < hold.place || hold.event_id == event.id) {
+            let until = Instant::now() + HOLD_MAX;
+            keys.insert(key, Hold { event_id: event.id, place, refused_arrival: None, refusal, until });
         }
     }
 
-    /// Returns whether an event may be sent, and otherwise reports its refusal. The retry ends its key's hold.
+    /// Returns whether a new event may be sent, and otherwise reports its refusal. The retry ends its key's hold,
+    /// unless it would overtake a refused event of its own batch.
     pub fn admit(&mut self, event: &Queued) -> bool {
         let (Some(key), Some(keys)) = (event.key, self.0.get_mut(&event.topic)) else { return true };
-        if let Some(hold) = keys.get(&key).filter(|hold| hold.event_id != event.id) {
+        if let Some(hold) = keys.get_mut(&key)
+            && (hold.event_id != event.id || hold.refused_arrival == Some(event.arrival))
+        {
+            hold.refused_arrival = Some(event.arrival);
             event.report(hold.refusal.clone());
             return false;
         }
         keys.remove(&key);
         true
+    }
+
+    /// Returns the refusal of an admitted event, if an earlier one of its key has failed since.
+    pub fn refusal(&self, event: &Queued) -> Option<Outcome> {
+        let hold = self.0.get(&event.topic)?.get(&event.key?)?;
+        (hold.place < event.place()).then(|| hold.refusal.clone())
     }
 
     pub fn remove_expired(&mut self) {
@@ -57,6 +73,8 @@ impl Holds {
 
 #[cfg(test)]
 mod tests {
+    use std::sync::atomic::{AtomicU64, Ordering};
+
     use consign_rocketmq::Message;
     use consign_rocketmq::internal::EncodedMessage;
 
@@ -64,6 +82,7 @@ mod tests {
     use super::*;
 
     fn event(topic: &str, key: u32, id: &str) -> Queued {
+        static ARRIVALS: AtomicU64 = AtomicU64::new(0);
         Queued {
             id: id.into(),
             message: EncodedMessage::new(&Message::default()).unwrap(),
@@ -71,7 +90,11 @@ mod tests {
             key: Some(key),
             is_alone: false,
             deadline: Instant::now(),
+            arrival: ARRIVALS.fetch_add(1, Ordering::Relaxed),
             index: 0,
+            arrived_at: Instant::now(),
+            failed_brokers: Vec::new(),
+            may_be_stored: false,
             outcomes: tokio::sync::mpsc::unbounded_channel().0,
         }
     }
@@ -86,6 +109,28 @@ mod tests {
         assert!(holds.admit(&event("t", 8, "4")) && holds.admit(&event("other", 7, "5")));
         let admitted = ["3", "2", "1", "2", "3"].map(|id| holds.admit(&event("t", 7, id)));
         assert_eq!(admitted, [false, false, true, true, true]);
+    }
+
+    #[test]
+    fn a_probe_that_fails_after_a_later_event_takes_over_the_hold() {
+        let mut holds = Holds::default();
+        let [probe, later] = ["1", "2"].map(|id| event("t", 7, id));
+        holds.report(later, postponed("paused"));
+        assert_eq!(holds.refusal(&probe), None);
+
+        holds.report(probe, timed_out());
+
+        assert_eq!(["2", "1"].map(|id| holds.admit(&event("t", 7, id))), [false, true]);
+    }
+
+    #[test]
+    fn a_retry_does_not_overtake_a_refused_event_of_its_batch() {
+        let mut holds = Holds::default();
+        holds.report(event("t", 7, "2"), timed_out());
+        let first = event("t", 7, "1");
+        let retry = Queued { arrival: first.arrival, index: 1, ..event("t", 7, "2") };
+
+        assert_eq!([first, retry].map(|event| holds.admit(&event)), [false, false]);
     }
 
     #[tokio::test(start_paused = true)]

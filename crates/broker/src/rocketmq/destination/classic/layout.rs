@@ -1,9 +1,10 @@
 //! The list of queues over which a topic's keys are spread. Any change to that list moves most keys to other queues,
 //! where their events can overtake unconsumed ones.
 
+use consign_core::finding::Finding;
 use consign_rocketmq::internal::{BrokerQueues, PublishRoute};
 
-use super::KeyPlacement;
+use super::{KeyMoves, KeyPlacement};
 
 impl KeyPlacement {
     /// Returns the layout that follows `known` when a name server reports `route`.
@@ -20,7 +21,7 @@ impl KeyPlacement {
             return route;
         }
         route.brokers.retain(|broker| broker.master.is_some());
-        if self.waits
+        if self.moves == KeyMoves::Never
             && let Some(known) = known
         {
             for broker in &known.brokers {
@@ -31,6 +32,24 @@ impl KeyPlacement {
             route.brokers.sort_by(|one, other| one.name.cmp(&other.name));
         }
         route
+    }
+
+    /// Warns if the loss of one broker can move keys whose order is promised.
+    pub(in crate::rocketmq) fn check_listed(&self, topic: &str, route: &PublishRoute) -> Option<Finding> {
+        let relay = match self.moves {
+            KeyMoves::OnFailure => return None,
+            KeyMoves::WithRoute => "while one is down, the relay",
+            KeyMoves::Never => "a relay that starts while one is down does not know of it, and",
+        };
+        let names: Vec<&str> = route.brokers.iter().map(|broker| broker.name.as_str()).collect();
+        (!route.is_fixed && names.len() > 1).then(|| {
+            Finding::warning(
+                "topic-brokers-unlisted",
+                format!("topic {topic:?}"),
+                format!("is on several brokers: {relay} sends keys to other queues, which can reorder their events"),
+                format!("write brokers = {names:?} in the topic"),
+            )
+        })
     }
 }
 
@@ -66,8 +85,8 @@ mod tests {
         let fixed = [("t".to_owned(), vec![("a".to_owned(), 4), ("b".to_owned(), 4)])].into();
         let cases = [
             (KeyPlacement::default(), Some(&both), "b"),
-            (KeyPlacement { waits: true, ..KeyPlacement::default() }, Some(&both), "a"),
-            (KeyPlacement { waits: false, fixed }, None, "a"),
+            (KeyPlacement { moves: KeyMoves::Never, ..KeyPlacement::default() }, Some(&both), "a"),
+            (KeyPlacement { moves: KeyMoves::OnFailure, fixed }, None, "a"),
         ];
         for (placement, known, broker) in cases {
             let during = placement.next_layout("t", known, route(&["b"]));

@@ -2,6 +2,7 @@
 //!
 //! The failure of one broker is reported as that of a partition, so that the other brokers keep getting their events.
 
+use consign_core::failure::FailureReason;
 use consign_core::outcome::{Outcome, Proof, UnknownReason, partition_reason};
 use consign_rocketmq::internal::{LinkError, Queue, SendResponse};
 
@@ -44,6 +45,39 @@ pub(super) fn may_concern_one_message(response: &SendResponse) -> bool {
     matches!(meaning(response), Meaning::Failed(Cause::Message | Cause::Unknown))
 }
 
+/// What a request shows about its master.
+pub(super) enum Health {
+    Confirms,
+    LeavesInDoubt(String),
+    Undecided,
+}
+
+pub(super) fn health(
+    result: &Result<SendResponse, LinkError>,
+    broker: &str,
+    accepted: &[StoredStatus],
+) -> Health {
+    let failed =
+        |how: &str| Health::LeavesInDoubt(format!("broker {broker} {how}: check that master and its slaves"));
+    match result.as_ref().map(meaning) {
+        Ok(Meaning::NotDurable(status)) if !accepted.contains(&status) => {
+            failed(&format!("answered {}", status.name()))
+        }
+        Ok(Meaning::Stored | Meaning::NotDurable(_)) => Health::Confirms,
+        Err(LinkError::TimedOut) => failed("did not respond in time"),
+        Ok(Meaning::Failed(_)) | Err(LinkError::NotSent(_) | LinkError::Lost(_)) => Health::Undecided,
+    }
+}
+
+/// Returns whether the broker, and not the message, has caused this outcome.
+pub(super) fn is_broker_failure(outcome: &Outcome) -> bool {
+    matches!(
+        outcome,
+        Outcome::Refused { reason, .. } | Outcome::Unknown(UnknownReason::Inconclusive(reason))
+            if matches!(FailureReason::parse(reason), FailureReason::PartitionUnavailable(_))
+    )
+}
+
 /// Returns the outcome of the message at `position` in the request.
 pub(super) fn outcome(
     result: &Result<SendResponse, LinkError>,
@@ -71,7 +105,7 @@ pub(super) fn outcome(
         Meaning::NotDurable(status) if accepted.contains(&status) => {
             Outcome::Confirmed(Proof::AcceptedAs { status: status.name() })
         }
-        // Each retry stores a duplicate, so this must be able to open the circuit.
+        // Each retry stores a duplicate, so the only master must be able to open the circuit.
         Meaning::NotDurable(status) => inconclusive(format!("broker {broker} answered {}", status.name())),
         Meaning::Failed(Cause::Route) => unroutable(response.code, text()),
         Meaning::Failed(Cause::Message) => Outcome::Rejected { reason: text() },

@@ -2,14 +2,18 @@
 
 use std::collections::HashMap;
 use std::sync::Arc;
+use std::time::Duration;
 
-use consign_core::outcome::Outcome;
+use consign_core::outcome::{Outcome, UnknownReason};
 use consign_rocketmq::internal::{EncodedMessage, Link, LinkError, Queue, SendResponse};
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 
-use super::outcome::{in_doubt, may_concern_one_message, outcome, postponed};
+use super::outcome::{
+    Health, health, in_doubt, is_broker_failure, may_concern_one_message, outcome, postponed,
+};
 use crate::rocketmq::StoredStatus;
+use crate::rocketmq::destination::outcome::refused;
 
 /// Takes the outcomes of one `publish_batch`, each with the index of its event.
 pub(super) type Outcomes = mpsc::UnboundedSender<(usize, Outcome)>;
@@ -24,12 +28,29 @@ pub(super) struct Queued {
     /// Whether it needs a request of its own.
     pub is_alone: bool,
     pub deadline: Instant,
+    /// The number of its `publish_batch`, which the dispatcher assigns.
+    pub arrival: u64,
     pub index: usize,
+    pub arrived_at: Instant,
+    /// The brokers that have failed it during this publish.
+    pub failed_brokers: Vec<String>,
+    /// Whether one of them may have the message, so that a refusal would be untrue.
+    pub may_be_stored: bool,
     pub outcomes: Outcomes,
 }
 
 impl Queued {
-    pub fn report(&self, outcome: Outcome) {
+    /// Returns its place in the order of publishes.
+    pub const fn place(&self) -> (u64, usize) {
+        (self.arrival, self.index)
+    }
+
+    pub fn report(&self, mut outcome: Outcome) {
+        if self.may_be_stored
+            && let Outcome::Refused { reason, .. } = outcome
+        {
+            outcome = Outcome::Unknown(UnknownReason::Inconclusive(reason));
+        }
         // The receiver is gone after the deadline.
         let _ = self.outcomes.send((self.index, outcome));
     }
@@ -39,11 +60,15 @@ impl Queued {
 pub(super) fn refusal_behind(outcome: &Outcome) -> Option<Outcome> {
     match outcome {
         Outcome::Refused { .. } => Some(outcome.clone()),
+        Outcome::Unroutable { .. } => Some(postponed("an earlier event of its key was unroutable")),
+        // The relay rewrites a waiting row whenever its reason changes.
+        Outcome::Unknown(UnknownReason::Inconclusive(reason)) if is_broker_failure(outcome) => {
+            Some(refused(reason))
+        }
         Outcome::Unknown(_) => Some(postponed("an earlier event of its key was not confirmed")),
         // An event that fails by itself holds back its key only in ordered mode, where the relay does that.
         Outcome::Confirmed(_)
         | Outcome::Rejected { .. }
-        | Outcome::Unroutable { .. }
         | Outcome::Declined { .. }
         | Outcome::Doubtful { .. } => None,
     }
@@ -68,11 +93,21 @@ pub(super) struct Request {
     /// `None` while the queue's broker has no writable master.
     pub link: Option<Link>,
     pub accepted: Arc<[StoredStatus]>,
+    /// Whether the destination has other masters, which this one's failure must not stop.
+    pub has_other_masters: bool,
+    /// Limits the wait for a response further than the events' deadlines do.
+    pub timeout: Option<Duration>,
+}
+
+/// The result of a [`Request`].
+pub(super) struct Finished {
+    pub queue: Queue,
+    pub health: Health,
+    pub outcomes: Vec<(Queued, Outcome)>,
 }
 
 impl Request {
-    /// Returns each event with its outcome.
-    pub async fn send(&self, batch: Vec<Queued>) -> Vec<(Queued, Outcome)> {
+    pub async fn send(self, batch: Vec<Queued>) -> Finished {
         let now = Instant::now();
         let mut failed = FailedKeys::default();
         let mut done = Vec::with_capacity(batch.len());
@@ -95,7 +130,7 @@ impl Request {
                 live.into_iter().zip(0..).map(|(event, position)| (event, self.outcome(&result, position))),
             );
         }
-        done
+        Finished { health: self.health(&result), queue: self.queue, outcomes: done }
     }
 
     /// Repeats a failed batch one message at a time, because the broker does not name the message that failed it.
@@ -130,10 +165,19 @@ impl Request {
             )
         })?;
         let messages: Vec<&EncodedMessage> = events.iter().map(|event| &event.message).collect();
+        let deadline = self.timeout.map_or(deadline, |timeout| deadline.min(Instant::now() + timeout));
         link.send(&self.queue, &messages, deadline).await
     }
 
+    fn health(&self, result: &Result<SendResponse, LinkError>) -> Health {
+        let health = health(result, &self.queue.broker, &self.accepted);
+        if self.has_other_masters || matches!(health, Health::Confirms) { health } else { Health::Undecided }
+    }
+
     fn outcome(&self, result: &Result<SendResponse, LinkError>, position: i64) -> Outcome {
-        outcome(result, &self.queue, position, &self.accepted)
+        match self.health(result) {
+            Health::LeavesInDoubt(reason) => in_doubt(&reason),
+            Health::Confirms | Health::Undecided => outcome(result, &self.queue, position, &self.accepted),
+        }
     }
 }

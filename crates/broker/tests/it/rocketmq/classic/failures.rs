@@ -3,8 +3,9 @@
 
 use std::time::Duration;
 
-use consign_broker::internal::ClassicConnector;
+use consign_broker::internal::{ClassicConnector, KeyMoves};
 use consign_broker::rocketmq::{Admin, AdminOptions, Credentials, MessageType};
+use consign_core::event::Event;
 use consign_core::outcome::Outcome;
 use consign_testkit::servers::proxied;
 
@@ -55,8 +56,8 @@ async fn a_message_that_causes_an_unknown_error_holds_back_only_its_key() {
 }
 
 #[tokio::test]
-async fn a_waiting_event_does_not_overtake_a_refused_or_unknown_one() {
-    for (code, kind) in [(2, "Refused"), (10, "Unknown")] {
+async fn a_waiting_event_does_not_overtake_a_failed_one() {
+    for (code, kind) in [(2, "Refused"), (10, "Unknown"), (17, "Unroutable")] {
         let (_name_server, mut broker, publisher) = one_broker(|_| {}).await;
         let later = async {
             let in_flight = broker.expect("first").await;
@@ -74,6 +75,19 @@ async fn a_waiting_event_does_not_overtake_a_refused_or_unknown_one() {
     }
 }
 
+/// The silence ends just after the deadline of the first event, and before that of the second.
+#[tokio::test]
+async fn a_waiting_event_does_not_overtake_one_that_timed_out() {
+    let (_name_server, _broker, publisher) = one_broker(|_| {}).await;
+    let first = publisher.publish_within(Duration::from_secs(1), vec![keyed("0", "first")]);
+    // It is too large to share a request.
+    let second = Event { payload: Some(vec![b'x'; 512 * 1024].into()), ..keyed("0", "second") };
+
+    let (_, later) = tokio::join!(first, publisher.publish(vec![second]));
+
+    assert_eq!(kinds(&later), ["Refused"]);
+}
+
 #[tokio::test]
 async fn in_ordered_mode_a_key_waits_for_its_broker_while_the_others_continue() {
     let name_server = NameServer::start().await;
@@ -82,7 +96,8 @@ async fn in_ordered_mode_a_key_waits_for_its_broker_while_the_others_continue() 
     let (proxy, _) = proxied(&b.address).await;
     proxy.refuse();
     name_server.set_route("orders", &[("a", &a.address), ("b", &proxy.address().to_string())]);
-    let publisher = Publisher::start(&name_server.address, "orders", |it| it.placement.waits = true).await;
+    let publisher =
+        Publisher::start(&name_server.address, "orders", |it| it.placement.moves = KeyMoves::Never).await;
     let publish_waiting = || publisher.publish(vec![keyed("4", "waits")]);
     assert_eq!(kinds(&publish_waiting().await), ["Refused"]);
 

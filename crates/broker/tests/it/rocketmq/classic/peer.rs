@@ -66,23 +66,32 @@ async fn listen(handle: impl Fn(Request) + Clone + Send + 'static) -> (String, J
     (address, task)
 }
 
+/// Returns the header and the body.
+pub async fn read_frame(stream: &mut TcpStream) -> io::Result<(Value, Bytes)> {
+    let mut frame = vec![0; stream.read_u32().await? as usize];
+    stream.read_exact(&mut frame).await?;
+    let mut body = Bytes::from(frame);
+    let length = body.get_u32() as usize;
+    Ok((serde_json::from_slice(&body.split_to(length))?, body))
+}
+
+pub async fn write_frame(stream: &mut TcpStream, header: &Value, body: &[u8]) -> io::Result<()> {
+    let header = header.to_string();
+    let lengths =
+        [4 + header.len() + body.len(), header.len()].map(|it| u32::try_from(it).unwrap().to_be_bytes());
+    stream.write_all(&[lengths.as_flattened(), header.as_bytes(), body].concat()).await
+}
+
 async fn serve(mut stream: TcpStream, handle: impl Fn(Request)) -> io::Result<()> {
     loop {
-        let mut frame = vec![0; stream.read_u32().await? as usize];
-        stream.read_exact(&mut frame).await?;
-        let mut body = Bytes::from(frame);
-        let length = body.get_u32() as usize;
-        let header: Value = serde_json::from_slice(&body.split_to(length))?;
+        let (header, body) = read_frame(&mut stream).await?;
         let opaque = header["opaque"].clone();
         let (response, answered) = oneshot::channel();
         handle(Request { header, body, response });
         let Ok((code, body)) = answered.await else { return Ok(()) };
         let header =
-            json!({ "code": code, "flag": 1, "opaque": opaque, "extFields": { "queueOffset": "0" } })
-                .to_string();
-        let lengths =
-            [4 + header.len() + body.len(), header.len()].map(|it| u32::try_from(it).unwrap().to_be_bytes());
-        stream.write_all(&[lengths.as_flattened(), header.as_bytes(), body.as_bytes()].concat()).await?;
+            json!({ "code": code, "flag": 1, "opaque": opaque, "extFields": { "queueOffset": "0" } });
+        write_frame(&mut stream, &header, body.as_bytes()).await?;
     }
 }
 
@@ -126,6 +135,7 @@ impl NameServer {
 pub struct Broker {
     pub address: String,
     sends: mpsc::UnboundedReceiver<Request>,
+    unanswered: Vec<Request>,
     _task: JoinSet<()>,
 }
 
@@ -140,7 +150,24 @@ impl Broker {
             }
         };
         let (address, task) = listen(handle).await;
-        Self { address, sends, _task: task }
+        Self { address, sends, unanswered: Vec::new(), _task: task }
+    }
+
+    /// Answers every send with `code`, or never, until `work` ends. Also returns the number of messages received.
+    pub async fn serve<T>(&mut self, code: Option<i32>, work: impl Future<Output = T>) -> (T, usize) {
+        let mut work = Box::pin(work);
+        let mut messages = 0;
+        loop {
+            let request = tokio::select! {
+                result = &mut work => return (result, messages),
+                request = self.sends.recv() => request.unwrap(),
+            };
+            messages += request.bodies().split(' ').count();
+            match code {
+                Some(code) => request.answer(code),
+                None => self.unanswered.push(request),
+            }
+        }
     }
 
     /// Returns the next send, which must have these bodies.

@@ -1,0 +1,52 @@
+//! The order that a config promises, and the warnings about brokers that cannot keep it.
+
+use consign_core::finding::Finding;
+use consign_core::relay::Order;
+use consign_store::SourceTable;
+
+use crate::{At, Config, OutboxConfig};
+
+/// How the relays keep the order of an aggregate's events.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum OrderPromise {
+    /// A leader publishes in sequence, without waiting for confirms: in exclusive mode, or from a source table.
+    InSequence,
+    /// Ordered mode waits for each confirm.
+    OneAtATime,
+}
+
+impl OrderPromise {
+    /// Returns the promise of any outbox, because the outboxes share their destinations.
+    pub fn of(config: &Config) -> Option<Self> {
+        if config.relay.settings.order != Order::Competing {
+            return Some(Self::OneAtATime);
+        }
+        let has_order = |table: &SourceTable| {
+            table.sequence.is_some() && (table.has_aggregate_id || table.expression("aggregate_id").is_some())
+        };
+        let is_in_sequence =
+            |outbox: &OutboxConfig| outbox.append_only.as_ref().map_or(config.relay.exclusive, has_order);
+        config.outboxes.iter().any(is_in_sequence).then_some(Self::InSequence)
+    }
+
+    /// Returns the warning for a broker that keeps the order only in ordered mode, and after these further `steps`.
+    pub fn warn(self, subject: String, cause: &str, steps: Option<&str>) -> Finding {
+        let mode = (self == Self::InSequence).then_some("set relay.mode = \"ordered\"");
+        let steps: Vec<&str> = mode.into_iter().chain(steps).collect();
+        Finding::warning(
+            "order-lost",
+            subject,
+            format!(
+                "the relay publishes an aggregate's events in order, but {cause}, so consumers may receive them out of order"
+            ),
+            format!("{}; or give the consumers a version guard", steps.join(", ")),
+        )
+    }
+}
+
+/// Returns the warnings of all destinations. They need no server.
+pub fn findings(config: &Config) -> Vec<Finding> {
+    let Some(promise) = OrderPromise::of(config) else { return Vec::new() };
+    let destinations = config.destinations.iter();
+    destinations.flat_map(|(name, it)| it.previewer().check_order(At { config, name }, promise)).collect()
+}
