@@ -119,7 +119,7 @@ async fn explain_unclaimed(config: &Config, destination: &DestinationName) -> St
     };
     match connection_error {
         Some(error) => format!("the destination is unreachable from here: {error}"),
-        None => "no relay is running, or the relays have a backlog".into(),
+        None => "it waits behind a failed event or a backlog, or no relay is running".into(),
     }
 }
 
