@@ -6,15 +6,18 @@ on!(mysql, postgres: reading_the_layout_of_an_outbox_takes_few_round_trips);
 
 async fn reading_the_layout_of_an_outbox_takes_few_round_trips(place: Place) {
     let site = Site::migrated(place).await;
-    let (proxy, open) = site.behind_proxy().await;
-    let database = open(1);
-    database.run("SELECT 1").await.unwrap();
-    let before = proxy.round_trips();
+    let mut counts = Vec::new();
+    // Depending on the timing, the pool adds up to three pings, so only the lowest count is the layout's own.
+    for _ in 0..3 {
+        let (proxy, open) = site.behind_proxy().await;
+        let database = open(1);
+        database.run("SELECT 1").await.unwrap();
+        let before = proxy.round_trips();
 
-    outbox_on(database).shape().await.unwrap();
+        outbox_on(database).shape().await.unwrap();
 
-    let round_trips = proxy.round_trips() - before;
-    println!("{round_trips} round trips");
-    // A new connection prepares each query first, and the pool may add a ping before and after.
-    assert!((1..=20).contains(&round_trips));
+        counts.push(proxy.round_trips() - before);
+    }
+    // A new connection prepares each query first.
+    assert!((1..=20).contains(counts.iter().min().unwrap()), "{counts:?}");
 }
