@@ -38,7 +38,13 @@ pub fn sent(claim: Claim) -> Settlement {
 /// Returns the settlement for an unroutable message that is retried after `delay`.
 pub fn retry(claim: Claim, delay: Duration) -> Settlement {
     let jitter = delay.saturating_sub(RETRY_FLOOR);
-    let policy = RetryPolicy { base: jitter, cap: jitter, ..RetryPolicy::default() };
+    // With a minimum age, a leader's row would first wait in its place for the route.
+    let policy = RetryPolicy {
+        base: jitter,
+        cap: jitter,
+        min_age_before_dead: Duration::ZERO,
+        ..RetryPolicy::default()
+    };
     settled(claim, Outcome::Unroutable { code: 312, text: "NO_ROUTE".into() }, policy).0
 }
 
