@@ -90,6 +90,8 @@ async fn a_partitioned_table_is_reported_and_keeps_the_order_in_the_suggested_mo
     set_up(&deployment.config);
     let guide = read("docs/operations/retention.md");
     let (_, statements) = blocks(&guide).into_iter().find(|(_, code)| code.contains("PARTITION BY")).unwrap();
+    // The test server may put tables into its shared tablespace, which cannot hold partitions.
+    deployment.run("ALTER TABLE outbox_event TABLESPACE innodb_file_per_table").await;
     deployment.sql().run(statements).await;
 
     assert_doctor_and_log_warn(&deployment, "ordered").await;
