@@ -7,12 +7,14 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result};
 use serde_json::Value;
-use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
+use tokio::io::{AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
 use tokio::time::sleep;
+
+use crate::http::read_request;
 
 /// A sampled trace context. Relays export a span for a confirmed publish only if its event has one.
 pub const TRACEPARENT: &str = "00-000000000000000000000000000000ab-00000000000000cd-01";
@@ -116,22 +118,8 @@ async fn accept(listener: TcpListener, publishes: Arc<Publishes>) {
 /// Answers one request. A relay opens a new connection for each.
 async fn serve(stream: TcpStream, publishes: &Publishes) -> Result<()> {
     let mut stream = BufReader::new(stream);
-    // An HTTP destination opens connections that it may never use.
-    if stream.fill_buf().await?.is_empty() {
-        return Ok(());
-    }
-    let mut length = None;
-    let mut line = String::new();
-    while line != "\r\n" {
-        line.clear();
-        ensure!(stream.read_line(&mut line).await? > 0, "the request is incomplete");
-        if let Some(value) = line.to_ascii_lowercase().strip_prefix("content-length:") {
-            length = Some(value.trim().parse()?);
-        }
-    }
-    let mut body = vec![0; length.context("the request has no Content-Length")?];
-    stream.read_exact(&mut body).await?;
-    let parsed = parse(&serde_json::from_slice(&body)?)?;
+    let Some(request) = read_request(&mut stream).await? else { return Ok(()) };
+    let parsed = parse(&serde_json::from_str(&request.body)?)?;
     publishes.lock().extend(parsed);
     Ok(stream.write_all(b"HTTP/1.1 200 OK\r\nContent-Length: 0\r\nConnection: close\r\n\r\n").await?)
 }

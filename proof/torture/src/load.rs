@@ -288,10 +288,8 @@ impl Shared {
     ) -> sqlx::Result<()> {
         let has_source_table = self.mode.has_source_table();
         let is_exclusive = self.mode == Mode::Exclusive;
-        // The multiplication spreads the keys as random UUIDs are spread.
-        let uuid =
-            |number: u64| format!("{:08x}-0000-4000-8000-{number:012}", number * 0x9e37_79b1 % (1 << 32));
-        let id = |number| if self.mode.has_leader() { uuid(number) } else { format!("e-{number:09}") };
+        let id =
+            |number| if self.mode.has_leader() { scattered_id(number) } else { format!("e-{number:09}") };
         let (table, rest) = if let Some(table) = self.shape.table {
             (format!("{table} (event_id, aggregate_id, event_type, payload)"), String::new())
         } else if has_source_table {
@@ -324,8 +322,9 @@ impl Shared {
             let id = id(number);
             let event = format!("'{id}', '{aggregate}', '{EVENT_TYPE}', '{payload}'{rest}");
             if self.shape.second_one_in.is_some_and(|one_in| number % one_in == 0) {
+                let payload = format!(r#"{{"number": {number}}}"#);
                 format!(
-                    "{event}), ('{SECOND_ID_PREFIX}{id}', '{number}', '{SECOND_EVENT_TYPE}', '{{}}'{rest}"
+                    "{event}), ('{SECOND_ID_PREFIX}{id}', '{number}', '{SECOND_EVENT_TYPE}', '{payload}'{rest}"
                 )
             } else {
                 event
@@ -346,6 +345,11 @@ impl Shared {
         }
         self.database.transact(&sql, if late { LATE } else { Duration::ZERO }, commit).await
     }
+}
+
+/// Returns an event's id in the modes with a leader. The multiplication spreads the ids as random UUIDs are spread.
+pub fn scattered_id(number: u64) -> String {
+    format!("{:08x}-0000-4000-8000-{number:012}", number * 0x9e37_79b1 % (1 << 32))
 }
 
 fn user(number: u64) -> u64 {

@@ -6,7 +6,7 @@
 //! - [`database`]: the differences between MySQL and PostgreSQL; [`kafka`]: reads the cluster with `kcat`
 //! - [`load`]: the producers; [`fleet`]: the relay and consumer processes
 //! - [`audit`]: counts lost and duplicated events; [`collector`]: records the relays' publish spans
-//! - [`tenants`]: the outboxes that a round adds and removes
+//! - [`tenants`]: the outboxes that a round adds and removes; [`http`]: reads the relays' HTTP requests
 //! - [`promises`]: the table of promises, on the config of `consign init`; [`rocketmq`]: reads its RocketMQ topics
 //!
 //! Run it with `cargo xtask torture`, which builds `consign` with failpoints.
@@ -16,6 +16,7 @@ mod collector;
 mod database;
 mod fault;
 mod fleet;
+mod http;
 mod kafka;
 mod load;
 mod promises;

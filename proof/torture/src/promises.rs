@@ -2,12 +2,14 @@
 //!
 //! - [`table`]: the rows, each a path and a fault
 //! - [`deployment`]: sets up a row's path; [`destination`]: the differences between the brokers
+//! - [`endpoint`]: receives pushes and webhooks
 //! - [`fault`]: injects a row's fault; [`verdict`]: checks the promises afterwards
 //!
 //! Each relay has its own proxies, so the rows run side by side on one set of servers.
 
 mod deployment;
 mod destination;
+mod endpoint;
 mod fault;
 mod table;
 mod verdict;

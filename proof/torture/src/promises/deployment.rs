@@ -15,9 +15,9 @@ use tokio::time::{Instant, sleep};
 
 use super::Run;
 use super::destination::Destination;
+use super::endpoint::{Endpoint, count_unapplied};
 use super::table::{Extra, Row, Table};
 use super::verdict::log_writes;
-use crate::collector::Collector;
 use crate::database::{Database, Kind};
 use crate::fleet::{Fleet, Host, Mode, Paths, Role};
 use crate::load::{EVENT_TYPE, Load, SECOND_EVENT_TYPE, Shape};
@@ -26,7 +26,7 @@ use crate::stage::{self, LEADER, TABLES};
 /// The time limit for any progress. A takeover may wait for a silent connection (30 s) and for two leader leases.
 pub const PROGRESS_LIMIT: Duration = Duration::from_secs(90);
 pub const SCHEDULED_ROWS: u64 = 5000;
-const POLL_INTERVAL: Duration = Duration::from_millis(500);
+pub const POLL_INTERVAL: Duration = Duration::from_millis(500);
 const INIT_CONFIG: &str = "consign.toml";
 /// The processes share one machine, so they cannot all use the port that `init` writes.
 const ANY_PORT: (&str, &str) = ("CONSIGN__DASHBOARD__LISTEN", "127.0.0.1:0");
@@ -59,6 +59,7 @@ pub struct Deployment {
     pub row: Row,
     pub database: Database,
     pub destination: Destination,
+    pub endpoint: Endpoint,
     /// The relays have the first two slots.
     pub fleet: Fleet,
     /// Indexed by the relay's slot.
@@ -69,8 +70,6 @@ pub struct Deployment {
     name: String,
     server: Database,
     folder: TempDir,
-    /// It answers every JSON request with 200.
-    _webhook: Collector,
 }
 
 impl Deployment {
@@ -92,7 +91,10 @@ impl Deployment {
 
         let folder = tempfile::tempdir()?;
         let init_config = folder.path().join(INIT_CONFIG);
-        let init = [["init", "--yes", "--database", &url], destination.init_arguments()].concat();
+        let endpoint = Endpoint::start().await?;
+        let endpoint_url = endpoint.url();
+        let mut init = vec!["init", "--yes", "--database", url.as_str()];
+        init.extend(destination.init_arguments(&endpoint_url));
         stage::run(programs[0], &init, &init_config).await?;
         let written = std::fs::read_to_string(&init_config)?;
         let paths = Paths {
@@ -102,14 +104,16 @@ impl Deployment {
             folder: folder.path().into(),
             collector_url: None,
         };
-        let webhook = Collector::start().await?;
         // The first matching route applies, so the second route precedes the one that `init` wrote.
-        std::fs::write(&paths.relay_config, second_route(row, &destination, &webhook) + &written)?;
+        let config =
+            second_route(row, &destination, &endpoint) + &written + &destination.push_config(&endpoint_url);
+        std::fs::write(&paths.relay_config, &config)?;
         stage::run(programs[0], &["migrate"], &paths.relay_config).await?;
         if row.has(Extra::EarlierLeader) {
             stage::run(&run.program, &["migrate"], &paths.relay_config).await?;
         }
-        let consumer = destination.consumer_config(&written);
+        let consumer =
+            if row.pushes_from_queue() { Some(config) } else { destination.consumer_config(&written) };
         if let Some(text) = &consumer {
             std::fs::write(&paths.consumer_config, text)?;
             stage::run(&run.program, &["migrate"], &paths.consumer_config).await?;
@@ -125,15 +129,15 @@ impl Deployment {
         for program in programs {
             let (store, store_url) = proxied(&url).await;
             let (broker, address) = destination.start_proxies().await?;
-            let variables =
-                vec![("CONSIGN__STORE__URL", store_url), address, (ANY_PORT.0, ANY_PORT.1.into())];
+            let mut variables = vec![("CONSIGN__STORE__URL", store_url), (ANY_PORT.0, ANY_PORT.1.into())];
+            variables.extend(address);
             links.push(Links { store, broker, host: Host { program: Some(program.clone()), variables } });
         }
         let shape = Shape {
             table: Some(row.table.name()),
             aggregates_per_writer: 4,
             large_one_in: row.has(Extra::Large).then_some(2),
-            second_one_in: row.has_second_route().then_some(10),
+            second_one_in: (row.has_second_route() || row.has(Extra::Push)).then_some(10),
         };
         let mut random = Random::new(run.seed);
         Ok(Self {
@@ -141,6 +145,7 @@ impl Deployment {
             load: Load::start_shaped(database.clone(), row.table.mode(), shape, &mut random),
             database,
             destination,
+            endpoint,
             fleet: Fleet::start(paths, 0, 0)?,
             links,
             random,
@@ -148,7 +153,6 @@ impl Deployment {
             name,
             server,
             folder,
-            _webhook: webhook,
         })
     }
 
@@ -200,6 +204,16 @@ impl Deployment {
         }
     }
 
+    /// Waits until the endpoint has applied the events whose ids a query returns.
+    pub async fn wait_until_applied(&self, query: &str) -> Result<()> {
+        let ids = self.database.column(query).await?;
+        let unapplied = || count_unapplied(&self.endpoint.calls(), &ids);
+        let applied = poll(PROGRESS_LIMIT, POLL_INTERVAL, async || (unapplied() == 0).then_some(())).await;
+        applied.with_context(|| {
+            format!("the endpoint had not applied {} events after {PROGRESS_LIMIT:?}", unapplied())
+        })
+    }
+
     pub async fn remove(self) -> Result<()> {
         self.server.drop_database(&self.name).await?;
         self.destination.remove().await
@@ -239,13 +253,13 @@ fn scheduled_rows(table: Table) -> String {
     )
 }
 
-fn second_route(row: Row, destination: &Destination, webhook: &Collector) -> String {
+fn second_route(row: Row, destination: &Destination, webhook: &Endpoint) -> String {
     if row.has(Extra::SecondTopic) {
         destination.second_route()
     } else if row.has(Extra::Webhook) {
         format!(
             "[destination.webhook]\ntype = \"http\"\nurl = \"{}\"\nduplicates = \"harmless\"\nproxy = \"none\"\n\
-             allow_networks = [\"127.0.0.1/32\"]\n\
+             allow_networks = [\"127.0.0.1/32\"]\nkey_header = \"webhook-id\"\n\
              [[route]]\nevent_type = \"{SECOND_EVENT_TYPE}\"\ndestination = \"webhook\"\n",
             webhook.url()
         )

@@ -8,18 +8,21 @@ use consign_amqp::{Connection, ExchangeDeclaration, FieldTable, QueueDeclaration
 use consign_testkit::proxy::Proxy;
 use consign_testkit::servers::{address, rewriting, with_address};
 
-use super::table::{Broker, Extra, Fault, Row};
+use super::table::{Broker, Extra, Fault, Row, Table};
 use crate::audit::{self, Received};
 use crate::load::{EVENT_TYPE, SECOND_EVENT_TYPE};
 use crate::servers::Servers;
 use crate::stage::{CONSUMER, QUERY_TIMEOUT, run};
 use crate::{kafka, rocketmq};
 
+/// The name of the consumer that pushes from a queue, and thus the `destination` of the rows that it stores.
+pub const PUSH_CONSUMER: &str = "app";
+
 pub struct Destination {
     row: Row,
     /// The name of the topic, or of the exchange and its queue.
     topic: String,
-    /// The URL of the first node, or the address of RocketMQ's name server.
+    /// The URL of the first node, or the address of RocketMQ's name server. It is empty without a broker.
     url: String,
     /// The nodes that store messages.
     pub nodes: Vec<SocketAddr>,
@@ -31,11 +34,15 @@ enum Cluster {
     Kafka(kafka::Cluster),
     Rabbitmq,
     Rocketmq(Box<rocketmq::Cluster>),
+    Absent,
 }
 
 impl Destination {
     pub async fn connect(servers: &Servers, program: &Path, row: Row, topic: String) -> Result<Self> {
-        let url = servers.url(row.broker_servers()[0]).await?;
+        let url = match row.broker_servers().first() {
+            Some(name) => servers.url(name).await?,
+            None => String::new(),
+        };
         let (nodes, cluster) = match row.broker {
             Broker::Kafka => {
                 let cluster = kafka::Cluster::of_nodes(servers, row.broker_servers()).await?;
@@ -49,19 +56,46 @@ impl Destination {
                 let cluster = rocketmq::Cluster::connect(&url).await?;
                 (cluster.masters.clone(), Cluster::Rocketmq(cluster.into()))
             }
+            Broker::Direct => (Vec::new(), Cluster::Absent),
         };
         Ok(Self { row, topic, url, nodes, cluster, program: program.into() })
     }
 
     /// Returns the arguments that name this destination to `consign init`.
-    pub fn init_arguments(&self) -> [&str; 4] {
-        let flag = if self.row.broker == Broker::Rocketmq { "--name-server" } else { "--broker" };
-        [flag, &self.url, "--name", &self.topic]
+    pub fn init_arguments<'a>(&'a self, endpoint: &'a str) -> Vec<&'a str> {
+        let mut arguments = match self.row.broker {
+            Broker::Kafka | Broker::Rabbitmq => {
+                vec!["--broker", self.url.as_str(), "--name", self.topic.as_str()]
+            }
+            Broker::Rocketmq => vec!["--name-server", self.url.as_str(), "--name", self.topic.as_str()],
+            Broker::Direct => vec!["--push-to", endpoint],
+        };
+        if self.row.has(Extra::Ordered) && self.row.table == Table::New {
+            arguments.extend(["--ordered", "yes"]);
+        }
+        arguments
+    }
+
+    /// Returns the lines that the row's pushes need after the output of `init`. That command writes no consumer for a
+    /// queue, and has `--ordered` only for a new table.
+    pub fn push_config(&self, endpoint: &str) -> String {
+        let is_ordered = self.row.has(Extra::Ordered);
+        if self.row.pushes_from_queue() {
+            format!(
+                "\n[[consumer]]\nname = \"{PUSH_CONSUMER}\"\nsource = \"main\"\nqueue = \"{}\"\n\
+                 push_to = \"{endpoint}\"\nordered = {is_ordered}\n",
+                self.topic
+            )
+        } else if is_ordered && self.row.table == Table::Existing {
+            "\nordered = true\n".into()
+        } else {
+            String::new()
+        }
     }
 
     /// Starts a proxy for each node, and then one for RocketMQ's name server. Also returns the environment variable
     /// that makes a relay use them. The addresses that the servers advertise are replaced with those of the proxies.
-    pub async fn start_proxies(&self) -> Result<(Vec<Proxy>, (&'static str, String))> {
+    pub async fn start_proxies(&self) -> Result<(Vec<Proxy>, Option<(&'static str, String)>)> {
         const URL: &str = "CONSIGN__DESTINATION__MAIN__URL";
         let mut proxies = Vec::new();
         for &node in &self.nodes {
@@ -75,6 +109,7 @@ impl Destination {
             server
         };
         let variable = match self.row.broker {
+            Broker::Direct => return Ok((proxies, None)),
             Broker::Rabbitmq => (URL, with_address(&self.url, fronts[0])),
             Broker::Kafka => {
                 let encode = |it: SocketAddr| {
@@ -94,7 +129,7 @@ impl Destination {
                 ("CONSIGN__DESTINATION__MAIN__NAME_SERVERS", list)
             }
         };
-        Ok((proxies, variable))
+        Ok((proxies, Some(variable)))
     }
 
     /// Returns the route for [`Extra::SecondTopic`].
@@ -119,7 +154,8 @@ impl Destination {
         format!("{}{}", self.topic, if is_late { "-late" } else { "" })
     }
 
-    /// Adds a SQL consumer to the output of `init`. Returns `None` for RocketMQ, where a consumer needs a proxy.
+    /// Adds a SQL consumer to the output of `init`. Returns `None` without a broker, and for RocketMQ, where a
+    /// consumer needs a proxy.
     pub fn consumer_config(&self, written: &str) -> Option<String> {
         let name = self.subscribed();
         let source = match self.row.broker {
@@ -127,13 +163,16 @@ impl Destination {
                 "[[destination.main.group]]\nname = \"{name}\"\ntopic = \"{name}\"\n[[consumer]]\ngroup = \"{name}\""
             ),
             Broker::Rabbitmq => format!("[[consumer]]\nqueue = \"{name}\""),
-            Broker::Rocketmq => return None,
+            Broker::Rocketmq | Broker::Direct => return None,
         };
         Some(format!("{}\n{source}\n{CONSUMER}", written.replace(&self.topic, &name)))
     }
 
     /// Creates the topology of `config`, which `init` wrote, except for the part that the row's fault delays.
     pub async fn prepare(&self, config: &Path) -> Result<()> {
+        if self.row.broker == Broker::Direct {
+            return Ok(());
+        }
         if self.row.has(Extra::SecondTopic) {
             self.apply_topology(config, &self.second_topic()).await?;
         }
@@ -180,6 +219,7 @@ impl Destination {
             Cluster::Kafka(cluster) => cluster.read(&self.topic).await,
             Cluster::Rabbitmq => audit::read_queue(&self.url, &self.audit_queue()).await,
             Cluster::Rocketmq(cluster) => cluster.read(&self.topic).await,
+            Cluster::Absent => bail!("the row has no broker"),
         }
     }
 
@@ -192,7 +232,7 @@ impl Destination {
             Cluster::Rocketmq(_) => (0..self.nodes.len())
                 .flat_map(|node| [node; rocketmq::PARTITIONS_PER_MASTER as usize])
                 .collect(),
-            Cluster::Rabbitmq => bail!("a RabbitMQ queue has no partitions"),
+            Cluster::Rabbitmq | Cluster::Absent => bail!("only Kafka and RocketMQ have partitions"),
         };
         let locate = |copy: Received| {
             let node =
@@ -206,7 +246,7 @@ impl Destination {
     pub async fn remove(&self) -> Result<()> {
         let names = [self.subscribed(), self.second_topic()];
         match &self.cluster {
-            Cluster::Kafka(_) => {}
+            Cluster::Kafka(_) | Cluster::Absent => {}
             Cluster::Rocketmq(cluster) => {
                 for name in names {
                     cluster.delete_topic(&name).await?;

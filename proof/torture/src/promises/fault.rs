@@ -1,5 +1,7 @@
 //! The faults of the table. Each one checks that it had its effect, and that unaffected events moved while it lasted.
 
+mod push;
+
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
@@ -9,6 +11,7 @@ use consign_testkit::waiting::{QUICKLY, poll};
 use tokio::time::{Instant, sleep, sleep_until};
 
 use super::deployment::{Deployment, PROGRESS_LIMIT};
+use super::endpoint::Behaviour;
 use super::table::{Extra, Fault, Table};
 use crate::collector::unix_time;
 use crate::load::SECOND_ID_PREFIX;
@@ -61,7 +64,11 @@ pub async fn inject(deployment: &mut Deployment) -> Result<()> {
         Fault::RefusingMaster => refuse_on_master(deployment).await,
         Fault::BrokerCutOff | Fault::DatabaseCutOff => cut_off_leader(deployment).await,
         Fault::Frozen => freeze_leader(deployment).await,
+        Fault::Killed if deployment.row.has(Extra::Push) => push::kill_sender(deployment).await,
         Fault::Killed | Fault::RollingRestart => replace_leaders(deployment).await,
+        Fault::Deployment => push::redeploy(deployment).await,
+        Fault::HandlerOutage => push::fail_one_handler(deployment).await,
+        Fault::EndpointOutage => push::fail_endpoint(deployment).await,
     };
     heal(deployment);
     injected?;
@@ -81,12 +88,23 @@ async fn wait_for_progress(deployment: &Deployment, when: &str) -> Result<()> {
     let end = deployment.load.next_number() + PROGRESS_EVENTS;
     let committed = format!("SELECT COUNT(*) FROM ledger WHERE number >= {end}");
     deployment.wait_for_count(&committed, |count| count > 0, "events were committed").await?;
+    let started = Instant::now();
     for prefix in ["", SECOND_ID_PREFIX] {
         let waiting = events(deployment, prefix, &format!("number < {end} AND sent_at IS NULL"));
         let query = format!("SELECT COUNT(*) FROM {waiting}");
         let sent = deployment.wait_for_count(&query, |count| count == 0, "events still waited").await;
         sent.with_context(|| format!("events did not keep moving {when}"))?;
+        if deployment.row.has(Extra::Push) {
+            // A sent event may only have reached the queue.
+            let earlier = events(deployment, prefix, &format!("number < {end}"));
+            let query = format!("SELECT {}.event_id FROM {earlier}", deployment.row.table.name());
+            let applied = deployment.wait_until_applied(&query).await;
+            applied.with_context(|| format!("pushes did not keep moving {when}"))?;
+        }
     }
+    // Each of the waits has its own limit, but the promise covers all of them.
+    let elapsed = started.elapsed();
+    ensure!(elapsed < PROGRESS_LIMIT, "events needed {elapsed:?} to move {when}");
     Ok(())
 }
 
@@ -102,6 +120,7 @@ fn hold_confirms(deployment: &Deployment, relay: usize) {
 }
 
 fn heal(deployment: &Deployment) {
+    deployment.endpoint.set(Behaviour::Working);
     deployment.links.iter().flat_map(|links| links.broker.iter().chain([&links.store])).for_each(Proxy::heal);
 }
 

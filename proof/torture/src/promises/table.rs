@@ -5,11 +5,12 @@ use serde::Serialize;
 
 use crate::database::Kind::{self, Mysql, Postgres};
 use crate::servers::{KAFKA, KAFKA_CLUSTER, RABBITMQ, ROCKETMQ_MASTERS};
-use Broker::{Kafka, Rabbitmq, Rocketmq};
-use Extra::{EarlierLeader, EarlierStandby, Large, Scheduled, SecondTopic, Webhook};
+use Broker::{Direct, Kafka, Rabbitmq, Rocketmq};
+use Extra::{EarlierLeader, EarlierStandby, Large, Ordered, Push, Scheduled, SecondTopic, Webhook};
 use Fault::{
-    BrokerCutOff, DatabaseCutOff, DatabaseSilences, Frozen, Killed, LongSilences, MediumSilences,
-    MissingTopic, RefusingMaster, RollingRestart, ShortSilences, SilentNode,
+    BrokerCutOff, DatabaseCutOff, DatabaseSilences, Deployment, EndpointOutage, Frozen, HandlerOutage,
+    Killed, LongSilences, MediumSilences, MissingTopic, RefusingMaster, RollingRestart, ShortSilences,
+    SilentNode,
 };
 use Table::{Existing, New};
 
@@ -26,6 +27,18 @@ const ROWS: &[Row] = &[
     row(MediumSilences, Kafka, Postgres, New, &[]).gating(),
     row(MediumSilences, Rabbitmq, Mysql, Existing, &[]),
     row(MediumSilences, Rocketmq, Postgres, Existing, &[Large, Scheduled, Webhook]),
+    row(EndpointOutage, Direct, Postgres, New, &[Push, Scheduled]),
+    row(EndpointOutage, Direct, Mysql, Existing, &[Push]),
+    row(EndpointOutage, Rabbitmq, Mysql, New, &[Push, Ordered]),
+    row(HandlerOutage, Direct, Mysql, New, &[Push, Ordered]),
+    row(HandlerOutage, Direct, Postgres, Existing, &[Push]),
+    row(HandlerOutage, Rabbitmq, Mysql, New, &[Push]),
+    row(Deployment, Direct, Postgres, New, &[Push, Ordered]).gating(),
+    row(Deployment, Direct, Mysql, Existing, &[Push, Ordered, Large]),
+    row(Deployment, Rabbitmq, Postgres, New, &[Push]),
+    row(Killed, Direct, Mysql, New, &[Push]),
+    row(Killed, Direct, Postgres, Existing, &[Push, Ordered]),
+    row(Killed, Rabbitmq, Postgres, New, &[Push, Large]),
     row(ShortSilences, Kafka, Postgres, New, &[Large, Scheduled, Webhook]),
     row(ShortSilences, Rabbitmq, Mysql, Existing, &[Large]),
     row(ShortSilences, Rocketmq, Postgres, New, &[]),
@@ -90,10 +103,16 @@ pub enum Fault {
     DatabaseCutOff,
     /// SIGSTOP for the leader.
     Frozen,
-    /// SIGKILL for the leader.
+    /// SIGKILL for the leader, or for a relay that is pushing.
     Killed,
     /// SIGTERM and a restart for each relay, while it leads.
     RollingRestart,
+    /// The endpoint cuts its connections, refuses new ones, and then answers 503 for a while.
+    Deployment,
+    /// The endpoint answers 503 for one of two event types.
+    HandlerOutage,
+    /// The endpoint answers 503 for all events.
+    EndpointOutage,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -103,6 +122,9 @@ pub enum Broker {
     Rabbitmq,
     /// RocketMQ 4 with two masters, over the classic protocol.
     Rocketmq,
+    /// The relays push straight from the table.
+    #[serde(rename = "none")]
+    Direct,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -117,6 +139,10 @@ pub enum Table {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Extra {
+    /// A consumer with `push_to` gets two event types, from the broker's queue if there is a broker.
+    Push,
+    /// That consumer has `ordered = true`.
+    Ordered,
     /// Half of the payloads are so large that a relay reads them with a separate statement.
     Large,
     /// The table begins with rows that are due tomorrow.
@@ -148,6 +174,19 @@ impl Row {
         self.has(Webhook) || self.has(SecondTopic)
     }
 
+    pub fn pushes_from_queue(&self) -> bool {
+        self.has(Push) && self.broker != Direct
+    }
+
+    pub fn promises_order(&self) -> bool {
+        !self.has(Push) || self.has(Ordered)
+    }
+
+    /// Returns whether one relay stands by. Otherwise the relays share the work.
+    pub fn has_leader(&self) -> bool {
+        self.table == Existing || (self.broker != Direct && !self.has(Ordered))
+    }
+
     pub fn earlier_relay(&self) -> Option<Extra> {
         [EarlierLeader, EarlierStandby].into_iter().find(|&extra| self.has(extra))
     }
@@ -159,12 +198,15 @@ impl Row {
             Kafka => &[KAFKA],
             Rabbitmq => &[RABBITMQ],
             Rocketmq => &ROCKETMQ_MASTERS,
+            Direct => &[],
         }
     }
 
     /// Returns a name that `--only` accepts.
     pub fn name(&self) -> String {
-        let words: Vec<_> = self.main_words().into_iter().chain(self.earlier_relay().map(word)).collect();
+        let extras =
+            [Push, Ordered, EarlierLeader, EarlierStandby].into_iter().filter(|&extra| self.has(extra));
+        let words: Vec<_> = self.main_words().into_iter().chain(extras.map(word)).collect();
         words.join("/")
     }
 

@@ -5,7 +5,9 @@ use serde::Serialize;
 use tokio::time::timeout;
 
 use super::deployment::{Deployment, PROGRESS_LIMIT, SCHEDULED_ROWS};
-use super::table::{Extra, Table};
+use super::destination::PUSH_CONSUMER;
+use super::endpoint;
+use super::table::{Extra, Fault, Table};
 use crate::audit::{self, Findings};
 use crate::database::{Database, Kind};
 use crate::load::SECOND_ID_PREFIX;
@@ -13,6 +15,9 @@ use crate::load::SECOND_ID_PREFIX;
 /// The relays' writes to the outbox and the retry table, on average for each event. A healthy event needs one. In an
 /// outage, each of the two relays may also claim and release it once.
 const WRITES_PER_EVENT_MAX: u64 = 5;
+/// The same for pushes that wait up to a minute for their endpoint. Five claims and releases need ten writes, waking the
+/// row one, and sending it two. The rest is for probes, and for the copy and the marker of a poller's row.
+pub const WRITES_PER_WAITING_PUSH_MAX: u64 = 16;
 /// Gives the audit's queries a poller's table in the form of consign's own.
 const ALL_EVENTS: &str = "
 CREATE VIEW all_events AS
@@ -21,6 +26,7 @@ const UNAPPLIED: &str = "SELECT COUNT(*) FROM ledger LEFT JOIN effect USING (num
 
 #[derive(Debug, Default, Serialize)]
 pub struct Verdict {
+    /// Includes the rows that store pushes from a queue.
     pub events: u64,
     pub duplicates: u64,
     pub writes: u64,
@@ -44,10 +50,12 @@ impl Verdict {
         let row = deployment.row;
         let table = row.table.name();
         let acknowledged = deployment.load.finish(PROGRESS_LIMIT).await?;
+        self.record(wait_for_endpoint(deployment).await);
         let due = format!("SELECT COUNT(*) FROM {table} WHERE event_id NOT LIKE 'scheduled-%'");
         let waiting = format!("{due} AND sent_at IS NULL");
         self.record(deployment.wait_for_count(&waiting, |count| count == 0, "events were not sent").await);
-        if deployment.has_consumer {
+        let has_sql_consumer = deployment.has_consumer && !row.has(Extra::Push);
+        if has_sql_consumer {
             self.record(
                 deployment.wait_for_count(UNAPPLIED, |count| count == 0, "events were not applied").await,
             );
@@ -72,25 +80,48 @@ impl Verdict {
 
         // The audit expects only the events of the main route.
         database.run(&format!("DELETE FROM {table} WHERE event_id LIKE '{SECOND_ID_PREFIX}%'")).await?;
+        if row.pushes_from_queue() {
+            database
+                .run(&format!(
+                    "DELETE FROM {} WHERE destination = '{PUSH_CONSUMER}'",
+                    row.table.retry_table()
+                ))
+                .await?;
+        }
         if row.table == Table::Existing {
             database.run(ALL_EVENTS).await?;
         }
-        let copies = timeout(PROGRESS_LIMIT, deployment.destination.read())
-            .await
-            .context("timed out reading the messages")??;
+        let calls = deployment.endpoint.calls();
+        self.forbid(
+            endpoint::count_changed_ids(&calls),
+            "calls had another webhook-id than their event's first call",
+        );
+        let copies = if row.has(Extra::Push) {
+            endpoint::copies(calls)
+        } else {
+            timeout(PROGRESS_LIMIT, deployment.destination.read())
+                .await
+                .context("timed out reading the messages")??
+        };
         audit::store(database, &copies, &acknowledged).await?;
         let mode = row.table.mode();
-        let mut findings = if deployment.has_consumer {
+        let mut findings = if has_sql_consumer {
             audit::query_findings(database, mode).await?
         } else {
             audit::query_message_findings(database, mode).await?
         };
-        findings.out_of_order = audit::count_out_of_order(database, mode).await?;
-        self.judge(&findings);
+        if row.promises_order() {
+            findings.out_of_order = audit::count_out_of_order(database, mode).await?;
+        }
+        let all_pushes_wait = matches!(row.fault, Fault::Deployment | Fault::EndpointOutage);
+        self.judge(
+            &findings,
+            if all_pushes_wait { WRITES_PER_WAITING_PUSH_MAX } else { WRITES_PER_EVENT_MAX },
+        );
         Ok(())
     }
 
-    fn judge(&mut self, findings: &Findings) {
+    fn judge(&mut self, findings: &Findings, writes_max: u64) {
         self.duplicates = findings.duplicates;
         self.forbid(
             findings.out_of_order,
@@ -100,13 +131,27 @@ impl Verdict {
             self.failures.push(format!("not every event was delivered and applied once: {findings:?}"));
         }
         // The lower bound shows that the triggers work.
-        if !(self.events..=self.events * WRITES_PER_EVENT_MAX).contains(&self.writes) {
+        if !(self.events..=self.events * writes_max).contains(&self.writes) {
             self.failures.push(format!(
-                "the relays wrote {} rows for {} events, instead of 1 to {WRITES_PER_EVENT_MAX} for each",
+                "the relays wrote {} rows for {} events, instead of 1 to {writes_max} for each",
                 self.writes, self.events
             ));
         }
     }
+}
+
+/// Waits until the endpoint has applied every committed event that is routed to it.
+async fn wait_for_endpoint(deployment: &Deployment) -> Result<()> {
+    let row = deployment.row;
+    if row.has(Extra::Push) {
+        deployment.wait_until_applied("SELECT event_id FROM ledger").await?;
+    }
+    if row.has(Extra::Push) || row.has(Extra::Webhook) {
+        let second =
+            format!("SELECT event_id FROM {} WHERE event_id LIKE '{SECOND_ID_PREFIX}%'", row.table.name());
+        deployment.wait_until_applied(&second).await?;
+    }
+    Ok(())
 }
 
 /// Creates triggers that log each write of a relay in `row_write`. MySQL's own statistics omit some updates.
@@ -137,7 +182,7 @@ mod tests {
     fn each_broken_promise_is_one_failure() {
         let failures = |writes, findings: Findings| {
             let mut verdict = Verdict { events: 100, writes, ..Verdict::default() };
-            verdict.judge(&findings);
+            verdict.judge(&findings, WRITES_PER_EVENT_MAX);
             verdict.failures.len()
         };
         let clean = Findings::default;

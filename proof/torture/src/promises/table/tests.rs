@@ -5,18 +5,9 @@ use std::collections::BTreeSet;
 use super::*;
 
 /// Returns the pairs of values of two factors that none of `rows` has.
-fn missing_pairs(rows: &[Row]) -> Vec<String> {
-    let factors = |row: &Row| {
-        let flags = [
-            ("large", row.has(Large)),
-            ("scheduled", row.has(Scheduled)),
-            ("second", row.has_second_route()),
-        ];
-        let flags = flags.map(|(name, is_set)| format!("{name}={is_set}"));
-        [&row.main_words()[..], &flags].concat()
-    };
+fn missing_pairs(rows: &[Row], factors: fn(&Row) -> Vec<String>) -> Vec<String> {
     let rows: Vec<_> = rows.iter().map(factors).collect();
-    let values: BTreeSet<_> = ROWS.iter().flat_map(|row| factors(row).into_iter().enumerate()).collect();
+    let values: BTreeSet<_> = rows.iter().flat_map(|row| row.iter().cloned().enumerate()).collect();
     let mut missing = Vec::new();
     for (factor, first) in &values {
         for (_, second) in values.iter().filter(|(other, _)| other > factor) {
@@ -29,11 +20,33 @@ fn missing_pairs(rows: &[Row]) -> Vec<String> {
 }
 
 #[test]
-fn the_rows_cover_every_possible_pair_of_factors() {
+fn the_rows_without_pushes_cover_every_possible_pair_of_factors() {
+    let mut rows = select(&[], false, false).unwrap();
+    rows.retain(|row| !row.has(Push));
+    let factors = |row: &Row| {
+        let flags = [
+            ("large", row.has(Large)),
+            ("scheduled", row.has(Scheduled)),
+            ("second", row.has_second_route()),
+        ];
+        let flags = flags.map(|(name, is_set)| format!("{name}={is_set}"));
+        [&row.main_words()[..], &flags].concat()
+    };
     // Only RocketMQ has masters, and a relay uses one RabbitMQ node at a time.
     let impossible = ["refusing-master kafka", "refusing-master rabbitmq", "silent-node rabbitmq"];
 
-    assert_eq!(missing_pairs(&select(&[], false, false).unwrap()), impossible);
+    assert_eq!(missing_pairs(&rows, factors), impossible);
+}
+
+#[test]
+fn the_rows_with_pushes_cover_every_pair_of_fault_source_database_and_order() {
+    let rows = select(&["push".into()], false, false).unwrap();
+    let factors = |row: &Row| {
+        let source = if row.broker == Direct { word(row.table) } else { "queue".into() };
+        vec![word(row.fault), source, word(row.database), format!("ordered={}", row.has(Ordered))]
+    };
+
+    assert_eq!(missing_pairs(&rows, factors), Vec::<String>::new());
 }
 
 #[test]
