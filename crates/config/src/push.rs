@@ -134,7 +134,7 @@ pub fn endpoints(
         let Some(url) = consumer.push_to.take_if(|to| is_url(to)) else {
             checker.forbid(
                 &section,
-                &["signing_files"],
+                &["signing_files", "concurrency"],
                 "applies only to a URL in push_to: remove it, or set it on the destination",
             );
             checker.forbid(

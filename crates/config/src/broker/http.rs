@@ -48,9 +48,7 @@ pub fn read(
     if let Some(encoding) = raw.encode.and_then(|word| checker.choice(&key("encode"), &word, &encodings)) {
         options.encoding = encoding;
     }
-    if let Some(requests) = raw.concurrency {
-        options.limits.window = checker.within(&key("concurrency"), requests, 1..=1000);
-    }
+    set_concurrency(checker, &key("concurrency"), raw.concurrency, &mut options);
     if let Some(bytes) = raw.answer_bytes {
         options.answer_bytes = checker.within(&key("answer_bytes"), bytes, 0..=64 << 10);
     }
@@ -106,6 +104,7 @@ pub fn own_service(
     let mut options = Options::new(url, SecondCopy::Harmless);
     options.limits.deadline = relay.publish.deadline;
     options.allowed = INTERNAL.iter().filter_map(|network| network.parse().ok()).collect();
+    set_concurrency(checker, &format!("{section}.concurrency"), consumer.concurrency, &mut options);
     if let Some(status) = consumer.success_status {
         let status = checker.within(&format!("{section}.success_status"), status, 200..=299);
         options.answers.push(answers::distrust_other_successes(status));
@@ -113,6 +112,12 @@ pub fn own_service(
     let signing_files = consumer.signing_files.clone();
     options.credentials = read_credentials(checker, section, &Keys { signing_files, ..Keys::default() });
     DestinationConfig::Http(options.into())
+}
+
+fn set_concurrency(checker: &mut Checker<'_>, key: &str, requests: Option<u64>, options: &mut Options) {
+    if let Some(requests) = requests {
+        options.limits.window = checker.within(key, requests, 1..=1000);
+    }
 }
 
 fn read_url(checker: &mut Checker<'_>, key: &str, text: Option<String>) -> Option<Url> {

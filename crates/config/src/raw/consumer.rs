@@ -46,13 +46,16 @@ sections! {
         /// The URL of your service's endpoint, or the name of an HTTP destination. It needs no route. A message
         /// from `source` goes through the first outbox in the `[store]` database, and `message_bytes_max` is then at
         /// most 1048576, which is also its default. Without `source`, the only other keys are `name`, `events`,
-        /// `signing_files`, `success_status`, `ordered`, `applied`, `attempts_max` and `retry_delay_seconds`.
+        /// `signing_files`, `success_status`, `concurrency`, `ordered`, `applied`, `attempts_max` and
+        /// `retry_delay_seconds`.
         pub push_to: Option<String>,
         /// With a URL in `push_to`: files with the keys that sign each request, as for an HTTP destination.
         pub signing_files: Vec<String>,
         /// With a URL in `push_to`: the only status that acknowledges a push, such as 204. Any other 2xx is retried, because
         /// it may come from a proxy or a stub. Without this key, every 2xx is a success.
         pub success_status: Option<u64>,
+        /// With a URL in `push_to`: the maximum number of concurrent requests of each process, 1 to 1000. Default: 8.
+        pub concurrency: Option<u64>,
         /// With `push_to`: pushes a message only after the previous one of its aggregate has succeeded. `relay.mode`
         /// then defaults to `"ordered"`, and can have no other value.
         pub ordered: bool,

@@ -28,6 +28,8 @@ fn a_wrong_push_is_rejected_at_its_key_without_its_url() {
         ),
         ("external = true\nordered = true", "ordered: applies only with push_to"),
         ("push_to = 'http://a/'\nsuccess_status = 302", "success_status: 302 is out of range"),
+        ("push_to = 'http://a/'\nconcurrency = 0", "concurrency: 0 is out of range"),
+        ("external = true\nconcurrency = 9", "concurrency: applies only to a URL in push_to"),
         ("external = true\nsigning_files = ['a']", "signing_files: applies only to a URL in push_to"),
     ] {
         let found = error_messages(&pushing(keys));
@@ -37,6 +39,18 @@ fn a_wrong_push_is_rejected_at_its_key_without_its_url() {
             found[0].contains(&format!("consumer[0].{expected}")) && !found[0].contains("s3cr3t"),
             "{found:?}"
         );
+    }
+}
+
+#[test]
+fn the_consumer_sets_the_number_of_concurrent_pushes() {
+    for (key, window) in [("", 8), ("concurrency = 100", 100)] {
+        let keys = format!("push_to = 'http://a/'\n{key}");
+        for text in [pushing(&keys), format!("{LEAST}[[consumer]]\nname = 'billing'\n{keys}")] {
+            let config = read(&text).unwrap();
+
+            assert_eq!(config.providers().next().unwrap().1.limits.window, window, "{text}");
+        }
     }
 }
 
