@@ -17,7 +17,9 @@ use std::time::Duration;
 use consign_core::delivery::{AckPermit, Delivery, Receipt, ReceiptLost};
 use consign_core::lease::Publish;
 use consign_core::outcome::{Outcome, UnknownReason};
-use consign_core::ports::{Destination, PublishMode, Readiness, ReportOutcome, Source, SourceFailure};
+use consign_core::ports::{
+    ClaimedEvents, Destination, PublishMode, Readiness, ReportOutcome, Source, SourceFailure,
+};
 use tokio::time::{Instant, timeout_at};
 
 type Boxed<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
@@ -103,6 +105,10 @@ impl<D: Destination> Destination for WithDeadline<D> {
     fn deduplicates(&self) -> bool {
         self.destination.deduplicates()
     }
+
+    fn prefetch(&self, events: &mut ClaimedEvents<'_>) {
+        self.destination.prefetch(events);
+    }
 }
 
 /// Any [`Destination`].
@@ -161,6 +167,7 @@ trait DynDestination: Send + Sync {
     fn readiness_after<'a>(&'a self, known: &'a Readiness) -> Boxed<'a, Readiness>;
     fn circuit_changed(&self, open: bool);
     fn deduplicates(&self) -> bool;
+    fn prefetch(&self, events: &mut ClaimedEvents<'_>);
 }
 
 impl<D: Destination> DynDestination for Adapter<D> {
@@ -188,6 +195,10 @@ impl<D: Destination> DynDestination for Adapter<D> {
     fn deduplicates(&self) -> bool {
         self.0.deduplicates()
     }
+
+    fn prefetch(&self, events: &mut ClaimedEvents<'_>) {
+        self.0.prefetch(events);
+    }
 }
 
 impl Destination for CustomDestination {
@@ -209,6 +220,10 @@ impl Destination for CustomDestination {
 
     fn deduplicates(&self) -> bool {
         self.destination.deduplicates()
+    }
+
+    fn prefetch(&self, events: &mut ClaimedEvents<'_>) {
+        self.destination.prefetch(events);
     }
 }
 

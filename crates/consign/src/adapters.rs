@@ -17,7 +17,9 @@ use consign_broker::rocketmq::{RocketMqDestination, RocketMqReceipt, RocketMqSou
 use consign_core::delivery::{AckPermit, Delivery, Receipt, ReceiptLost};
 use consign_core::lease::Publish;
 use consign_core::outcome::Outcome;
-use consign_core::ports::{Destination, PublishMode, Readiness, ReportOutcome, Source, SourceFailure};
+use consign_core::ports::{
+    ClaimedEvents, Destination, PublishMode, Readiness, ReportOutcome, Source, SourceFailure,
+};
 
 use crate::consumer::SharedSource;
 
@@ -129,6 +131,12 @@ impl Destination for AnyDestination {
         on_each!(self, destination => destination.deduplicates(),
             #[cfg(feature = "http")]
             [Self::Http(effects)] => effects.deduplicates())
+    }
+
+    fn prefetch(&self, events: &mut ClaimedEvents<'_>) {
+        on_each!(self, destination => destination.prefetch(events),
+            #[cfg(feature = "http")]
+            [Self::Http(effects)] => effects.prefetch(events));
     }
 }
 

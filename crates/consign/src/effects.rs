@@ -7,13 +7,14 @@ use std::future::pending;
 use std::sync::Arc;
 use std::time::Duration;
 
-use consign_core::effect::Attempt;
+use consign_core::effect::{Attempt, Conversation};
 use consign_core::failure::FailureReason;
 use consign_core::lease::Publish;
 use consign_core::outcome::{Outcome, Proof, UnknownReason};
-use consign_core::ports::{Destination, PublishMode, Readiness};
+use consign_core::ports::{ClaimedEvents, Destination, PublishMode, Readiness};
 use consign_core::time::RandomSource;
 use consign_store::effect::InDoubtTable;
+use consign_store::effect::internal::{FirstPush, FirstPushes};
 use consign_store::internal::PushCutoff;
 use consign_store::{Backend, Outbox};
 use tokio::sync::oneshot;
@@ -37,6 +38,7 @@ const DEADLINE_GRACE: Duration = Duration::from_millis(250);
 pub struct Effects {
     provider: Arc<Provider>,
     doubts: InDoubtTable,
+    first_pushes: Arc<FirstPushes>,
     clock: ProcessClock,
     handler: Option<Arc<Handler>>,
     pub(crate) cutoff: Option<Arc<PushCutoff>>,
@@ -45,7 +47,9 @@ pub struct Effects {
 impl Effects {
     /// Creates the destination. Pass the relay's `clock`. Requires a tokio runtime.
     pub fn new<D: Backend>(provider: Arc<Provider>, outbox: &Outbox<D>, clock: ProcessClock) -> Self {
-        Self { provider, doubts: outbox.doubts(), clock, handler: None, cutoff: None }
+        let doubts = outbox.doubts();
+        let first_pushes = Arc::new(FirstPushes::new(doubts.clone()));
+        Self { provider, doubts, first_pushes, clock, handler: None, cutoff: None }
     }
 
     /// Treats the provider as the handler of `consumer`: only 2xx and 422 count as its decision, and the ids of its
@@ -56,14 +60,20 @@ impl Effects {
     }
 
     /// Makes the call in its own task, so that a response is recorded even after the relay stops waiting.
-    async fn attempt(self, attempt: Attempt, deadline: Instant, relay: oneshot::Sender<Outcome>) {
+    async fn attempt(
+        self,
+        attempt: Attempt,
+        first: Option<FirstPush>,
+        deadline: Instant,
+        relay: oneshot::Sender<Outcome>,
+    ) {
         let outcome = if let Some(handler) = &self.handler {
             let push = handler.as_push(&attempt.event);
             let mut conversation =
                 HandlerConversation { inner: self.provider.talk(&push, deadline), handler };
-            attempt.run(&mut conversation, &self.doubts).await
+            self.call(&attempt, first, &mut conversation).await
         } else {
-            attempt.run(&mut self.provider.talk(&attempt.event, deadline), &self.doubts).await
+            self.call(&attempt, first, &mut self.provider.talk(&attempt.event, deadline)).await
         };
         // `send` returns the outcome if the relay has stopped waiting. No settle will store the provider's
         // response then, so add it to the in-doubt record, where the next attempt finds it.
@@ -79,12 +89,36 @@ impl Effects {
             );
         }
     }
+
+    async fn call(
+        &self,
+        attempt: &Attempt,
+        first: Option<FirstPush>,
+        conversation: &mut impl Conversation,
+    ) -> Outcome {
+        match first {
+            Some(first) => first.run(attempt, conversation).await,
+            None => attempt.run(conversation, &self.doubts).await,
+        }
+    }
 }
 
 impl Destination for Effects {
+    fn prefetch(&self, events: &mut ClaimedEvents<'_>) {
+        let options = self.provider.options();
+        // Only an in-doubt record makes the next relay use the lookup.
+        if options.second_copy == SecondCopy::Harmless && options.lookup.is_none() {
+            let pushes: Vec<_> =
+                events.filter(|event| self.handler.is_some() || event.pushed_by().is_some()).collect();
+            self.first_pushes.prefetch(&pushes);
+        }
+    }
+
     async fn publish(&self, _: PublishMode, Publish { event, route, deadline }: Publish) -> Outcome {
         let options = self.provider.options();
         let deadline = self.clock.instant(deadline);
+        // The claim's read has usually finished. If it hangs, the push commits its record like any other call.
+        let first = timeout(options.limits.deadline / 4, self.first_pushes.take(&event)).await.ok().flatten();
         if let Some(cutoff) = &self.cutoff
             && let Err(not_sent) = check_cutoff(cutoff, &event, options.limits.deadline / 3).await
         {
@@ -98,7 +132,7 @@ impl Destination for Effects {
         let token = u128::from_be_bytes(SystemDraw.bits());
         let attempt = Attempt { event, destination: route.destination, terms: options.terms(), token };
         let (relay, mut outcome) = oneshot::channel();
-        tokio::spawn(self.clone().attempt(attempt, deadline, relay));
+        tokio::spawn(self.clone().attempt(attempt, first, deadline, relay));
         if let Ok(outcome) = timeout_at(deadline + DEADLINE_GRACE, &mut outcome).await {
             return outcome.unwrap_or(Outcome::Unknown(UnknownReason::Abandoned));
         }

@@ -13,6 +13,7 @@ use consign_core::failure::FailureReason;
 use consign_core::internal::{
     SPACE_IN_ROUTE_KEY, finish_recall, is_denial, withdraw_if_behind, yield_to_wider_reach,
 };
+use consign_core::lease::Claim;
 use consign_core::outcome::without_body;
 use consign_core::ports::Readiness;
 use consign_core::relay::{Command, Input, Relay, Report};
@@ -187,6 +188,9 @@ where
                 }
                 Some(input) = work.next(), if !work.is_empty() => {
                     claiming &= !matches!(input, Input::Claimed(_) | Input::ClaimFailed(_));
+                    if let Input::Claimed(claimed) = &input {
+                        self.prefetch(&claimed.claims);
+                    }
                     if let Input::Readiness(name, readiness) = &input {
                         let destination = Arc::clone(&self.destinations[name]);
                         work.push(watch_readiness(name.clone(), destination, readiness.clone()));
@@ -209,6 +213,7 @@ where
                     relay.handle(self.clock.now(), Input::Wakeup);
                 }
                 Changes { settings, routes } = self.reload.taken() => {
+                    self.routes.clone_from(&routes);
                     relay.handle(self.clock.now(), Input::Reconfigure(Box::new(settings), routes));
                 }
                 () = shutdown.requested(), if !draining => {
@@ -217,6 +222,17 @@ where
                 }
                 () = self.clock.sleep_until(timer) => relay.handle(self.clock.now(), Input::Timer),
             }
+        }
+    }
+
+    /// Passes each destination its events of a claim. Routes are resolved only for a destination that reads them.
+    fn prefetch(&self, claims: &[Claim]) {
+        for (name, destination) in &self.destinations {
+            let mut events = claims
+                .iter()
+                .map(Claim::shared_event)
+                .filter(|event| self.routes.resolve(event).is_ok_and(|route| route.destination == *name));
+            destination.prefetch(&mut events);
         }
     }
 

@@ -16,6 +16,8 @@
 //!                          └ otherwise ──────────────────────────────► operator decides
 //! ```
 //!
+//! The store postpones the record of a first push whose duplicates are harmless, until that push fails or is slow.
+//!
 //! `is_enabled(Safeguard::..)` is always true in production. Mutation tests switch such checks off.
 
 mod fingerprint;
@@ -37,6 +39,8 @@ pub use fingerprint::{Fingerprint, IdConflict};
 pub use self::InDoubtCall as Doubted;
 #[doc(hidden)]
 pub use self::InDoubtLog as Doubts;
+#[doc(hidden)]
+pub use self::OutgoingCall as Departure;
 
 /// What a provider does with a duplicate request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -60,31 +64,33 @@ pub struct Terms {
 
 impl Terms {
     /// Returns true if a duplicate is safe that arrives `within` from now, given a first call `since` ago.
-    pub fn bears_copy(&self, since: Duration, within: Duration) -> bool {
+    pub fn is_duplicate_safe(&self, since: Duration, within: Duration) -> bool {
         match self.second_copy {
             SecondCopy::Harmless => true,
             SecondCopy::Harmful => false,
-            SecondCopy::Recognised(kept) => {
-                since.saturating_add(within) < kept || !is_enabled(Safeguard::DoubtAge)
+            SecondCopy::Recognised(key_lifetime) => {
+                since.saturating_add(within) < key_lifetime || !is_enabled(Safeguard::DoubtAge)
             }
         }
     }
 
     /// Returns instructions for the operator if this in-doubt call cannot be resolved automatically.
-    pub fn needs_people(
+    pub fn operator_instructions(
         &self,
         here: &DestinationName,
         earlier: &InDoubtCall,
         within: Duration,
     ) -> Option<String> {
+        if earlier.heard.is_some() {
+            return None;
+        }
         let why = match self.second_copy {
-            _ if earlier.heard.is_some() => return None,
             SecondCopy::Harmless => return None,
             // The routes have changed, perhaps because the original provider failed.
             _ if earlier.destination != *here => {
                 format!("{here} cannot check a call that was sent to {}", earlier.destination)
             }
-            _ if self.settled.is_some() || self.bears_copy(earlier.since, within) => return None,
+            _ if self.settled.is_some() || self.is_duplicate_safe(earlier.since, within) => return None,
             SecondCopy::Recognised(_) => "the provider's idempotency key has expired".into(),
             SecondCopy::Harmful => "a retry could perform it twice".into(),
         };
@@ -94,11 +100,28 @@ impl Terms {
             earlier.at
         ))
     }
+
+    /// The earlier name of [`Self::is_duplicate_safe`].
+    #[doc(hidden)]
+    pub fn bears_copy(&self, since: Duration, within: Duration) -> bool {
+        self.is_duplicate_safe(since, within)
+    }
+
+    /// The earlier name of [`Self::operator_instructions`].
+    #[doc(hidden)]
+    pub fn needs_people(
+        &self,
+        here: &DestinationName,
+        earlier: &InDoubtCall,
+        within: Duration,
+    ) -> Option<String> {
+        self.operator_instructions(here, earlier, within)
+    }
 }
 
 /// A call that is about to be sent.
 #[derive(Clone, Debug)]
-pub struct Departure {
+pub struct OutgoingCall {
     /// The event's id.
     pub id: EventId,
     /// The provider.
@@ -140,13 +163,13 @@ pub struct InDoubtCall {
 /// Stores in-doubt calls in the outbox database, using its clock. Every method commits before it returns.
 pub trait InDoubtLog: Send + Sync {
     /// Records the call as in doubt, unless an earlier one is. Returns the idempotency key and the history.
-    fn depart(&self, call: &Departure) -> impl Future<Output = Result<(String, Past), StoreError>> + Send;
+    fn depart(&self, call: &OutgoingCall) -> impl Future<Output = Result<(String, Past), StoreError>> + Send;
 
     /// Like [`InDoubtLog::depart`], but detects records of a different request with the same id. The store
     /// replaces them and assigns a new key, or reports the conflict. The default detects nothing.
     fn depart_checked(
         &self,
-        call: &Departure,
+        call: &OutgoingCall,
         _request: &Fingerprint,
     ) -> impl Future<Output = Result<Result<(String, Past), IdConflict>, StoreError>> + Send {
         async { self.depart(call).await.map(Ok) }
@@ -155,13 +178,14 @@ pub trait InDoubtLog: Send + Sync {
     /// Records a retry. Returns false if `last` is no longer the latest token, or if an answer has arrived.
     fn depart_again(
         &self,
-        call: &Departure,
+        call: &OutgoingCall,
         last: &str,
     ) -> impl Future<Output = Result<bool, StoreError>> + Send;
 
     /// Records that the call has stopped sending, and removes the in-doubt record if `cleared`. Does nothing
     /// if a later call has started.
-    fn land(&self, call: &Departure, cleared: bool) -> impl Future<Output = Result<(), StoreError>> + Send;
+    fn land(&self, call: &OutgoingCall, cleared: bool)
+    -> impl Future<Output = Result<(), StoreError>> + Send;
 }
 
 /// The classified result of one HTTP call.
@@ -234,7 +258,7 @@ impl Attempt {
     ) -> Result<Outcome, Outcome> {
         // Connect first, so that an unreachable provider leaves no in-doubt record after a crash.
         provider.connect().await?;
-        let call = Departure {
+        let call = OutgoingCall {
             id: self.event.id.clone(),
             destination: self.destination.clone(),
             token: format!("{:032x}", self.token),
@@ -248,7 +272,7 @@ impl Attempt {
             Err(error) => {
                 if matches!(error, StoreError::CommitUnknown(_)) {
                     // The record may exist although nothing will be sent, so remove it.
-                    land(log, &call, true).await;
+                    record_end(log, &call, true).await;
                 }
                 return Err(unrecorded(&error));
             }
@@ -261,8 +285,10 @@ impl Attempt {
         // only if a duplicate is safe.
         let earlier_answer = match past {
             Past::Clear => None,
-            Past::Done(answer, since) => (!self.terms.bears_copy(since, call.within)).then_some(answer),
-            Past::Doubted(earlier) => self.resolve(earlier, (&call, &key), provider, log).await?,
+            Past::Done(answer, since) => {
+                (!self.terms.is_duplicate_safe(since, call.within)).then_some(answer)
+            }
+            Past::Doubted(earlier) => self.resolve(earlier, &call, &key, provider, log).await?,
         };
         let reply = match earlier_answer {
             Some(answer) => Reply::Decided(answer),
@@ -281,12 +307,9 @@ impl Attempt {
         };
         // Remove the in-doubt record only if this call had no effect and no earlier one is in doubt: a
         // rejected retry says nothing about the earlier calls.
-        land(
-            log,
-            &call,
-            had_no_effect && (is_only_call_in_doubt || !is_enabled(Safeguard::DoubtOutlivesRefusal)),
-        )
-        .await;
+        let cleared =
+            had_no_effect && (is_only_call_in_doubt || !is_enabled(Safeguard::DoubtOutlivesRefusal));
+        record_end(log, &call, cleared).await;
         Ok(outcome)
     }
 
@@ -294,11 +317,12 @@ impl Attempt {
     async fn resolve(
         &self,
         earlier: InDoubtCall,
-        (call, key): (&Departure, &str),
+        call: &OutgoingCall,
+        key: &str,
         provider: &mut impl Conversation,
         log: &impl InDoubtLog,
     ) -> Result<Option<Answer>, Outcome> {
-        if let Some(reason) = self.terms.needs_people(&self.destination, &earlier, call.within) {
+        if let Some(reason) = self.terms.operator_instructions(&self.destination, &earlier, call.within) {
             return Err(Outcome::Doubtful { reason, again: None });
         }
         if earlier.heard.is_some() {
@@ -312,8 +336,8 @@ impl Attempt {
             // A cached answer describes the provider as it was when the answer was made.
             let age = provider.lookup_age();
             let quiet = earlier.quiet.saturating_sub(age);
-            let rest = settled.saturating_sub(quiet);
-            if (!rest.is_zero() || quiet.is_zero()) && is_enabled(Safeguard::SettledLookup) {
+            let remaining = settled.saturating_sub(quiet);
+            if (!remaining.is_zero() || quiet.is_zero()) && is_enabled(Safeguard::SettledLookup) {
                 let reason = match age.as_secs() {
                     0 => "the lookup found nothing, but the provider may still be processing the last call"
                         .into(),
@@ -322,7 +346,7 @@ impl Attempt {
                          old to rule out the last call: turn off caching for the lookup URL"
                     ),
                 };
-                return Err(Outcome::Doubtful { reason, again: Some(rest) });
+                return Err(Outcome::Doubtful { reason, again: Some(remaining) });
             }
         }
         if log.depart_again(call, &earlier.token).await.map_err(|error| unrecorded(&error))? {
@@ -353,7 +377,7 @@ impl Attempt {
 
 /// Records that the call has stopped sending, and removes its in-doubt record if `cleared`. Errors are
 /// ignored: the call then stays in doubt, which is safe.
-async fn land(log: &impl InDoubtLog, call: &Departure, cleared: bool) {
+async fn record_end(log: &impl InDoubtLog, call: &OutgoingCall, cleared: bool) {
     let _ = log.land(call, cleared).await;
 }
 

@@ -201,6 +201,11 @@ impl Claim {
         &self.event
     }
 
+    /// Returns the claimed event as the pointer that its [`Publish`] will have.
+    pub const fn shared_event(&self) -> &Arc<Event> {
+        &self.event
+    }
+
     /// Returns the row's age when it was claimed, by the database's clock.
     pub const fn age(&self) -> Duration {
         self.age.saturating_add(self.delay)

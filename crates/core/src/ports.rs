@@ -9,7 +9,7 @@ use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 
 use crate::delivery::{Message, Receipt};
-use crate::event::NewEvent;
+use crate::event::{Event, NewEvent};
 use crate::guard::Progress;
 use crate::lease::{Claim, ClaimRequest, Publish};
 use crate::operation::{Operation, StoredMarker};
@@ -127,6 +127,9 @@ pub enum Readiness {
 /// Receives the outcomes of [`Destination::publish_batch`], each with the index of its event.
 pub type ReportOutcome<'a> = dyn FnMut(usize, Outcome) + Send + 'a;
 
+/// The events of one claim that are routed to one destination.
+pub type ClaimedEvents<'a> = dyn Iterator<Item = &'a Arc<Event>> + 'a;
+
 /// A broker or HTTP provider that events are published to.
 pub trait Destination: Send + Sync {
     /// Publishes an event and returns by its deadline. A timeout is [`Outcome::Unknown`], and a message that
@@ -151,6 +154,12 @@ pub trait Destination: Send + Sync {
                 report(index, outcome);
             }
         }
+    }
+
+    /// Called after each claim, so that one query can serve all of its publishes. The relay may release any of the
+    /// events without publishing it. Must not block.
+    fn prefetch(&self, events: &mut ClaimedEvents<'_>) {
+        let _ = events;
     }
 
     /// Resolves when the destination's readiness differs from `known`.

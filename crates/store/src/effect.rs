@@ -1,7 +1,7 @@
 //! Records of HTTP calls to providers, stored in the outbox's database.
 //!
 //! A call is recorded as in doubt before its first byte is sent. The settle replaces that record with the
-//! call's result.
+//! call's result. Only a first push to a handler that deduplicates is sent without a record (`first_push`).
 //!
 //! In names, an *effect* is such a call, and a *doubt* is a call whose outcome is unknown. A provider's
 //! *reference* is its own id for what it did, such as a payment id.
@@ -18,11 +18,18 @@ use crate::outbox::settling::count;
 use crate::table::diagnostic::cut;
 
 mod before_call;
+mod first_push;
 pub(crate) mod follow_up;
 mod in_doubt;
 mod operators;
 pub(crate) mod results;
 pub(crate) mod tables;
+
+/// Plumbing between consign's own crates. It is not part of the API, and may change in any release.
+#[doc(hidden)]
+pub mod internal {
+    pub use super::first_push::{FirstPush, FirstPushes};
+}
 
 pub use in_doubt::InDoubtTable;
 pub use operators::OpenEffects;

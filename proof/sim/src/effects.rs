@@ -8,7 +8,7 @@ use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
 use consign_core::effect::{
-    Answer, Attempt, Conversation, Departure, InDoubtCall, InDoubtLog, LearntBy, Past, Reply, SecondCopy,
+    Answer, Attempt, Conversation, InDoubtCall, InDoubtLog, LearntBy, OutgoingCall, Past, Reply, SecondCopy,
     Terms, Verdict,
 };
 use consign_core::event::{Aggregate, Event, EventId};
@@ -136,7 +136,7 @@ impl State {
 }
 
 impl InDoubtLog for World {
-    async fn depart(&self, copy: &Departure) -> Result<(String, Past), StoreError> {
+    async fn depart(&self, copy: &OutgoingCall) -> Result<(String, Past), StoreError> {
         let mut state = self.step("records an in-doubt call").await;
         let now = state.now;
         let settled = state.settled;
@@ -161,7 +161,7 @@ impl InDoubtLog for World {
         state.committed((String::new(), past))
     }
 
-    async fn depart_again(&self, copy: &Departure, last: &str) -> Result<bool, StoreError> {
+    async fn depart_again(&self, copy: &OutgoingCall, last: &str) -> Result<bool, StoreError> {
         let mut state = self.step("records a resend").await;
         let quiet_since = state.now + copy.within.as_secs();
         let Some(row) = state.in_doubt.as_mut().filter(|row| row.token == last) else { return Ok(false) };
@@ -169,7 +169,7 @@ impl InDoubtLog for World {
         state.committed(true)
     }
 
-    async fn land(&self, copy: &Departure, cleared: bool) -> Result<(), StoreError> {
+    async fn land(&self, copy: &OutgoingCall, cleared: bool) -> Result<(), StoreError> {
         let mut state =
             self.step(if cleared { "clears the in-doubt call" } else { "keeps the in-doubt call" }).await;
         if let Some(row) = state.in_doubt.take_if(|row| row.token == copy.token) {

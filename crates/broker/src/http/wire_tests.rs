@@ -3,7 +3,7 @@
 use std::io::Write;
 use std::net::SocketAddr;
 
-use consign_core::effect::{Attempt, Departure, InDoubtCall, InDoubtLog, Past, Verdict};
+use consign_core::effect::{Attempt, InDoubtCall, InDoubtLog, OutgoingCall, Past, Verdict};
 use consign_core::outcome::Proof;
 use consign_core::ports::StoreError;
 use flate2::Compression;
@@ -24,7 +24,7 @@ const HEADERS_BESIDE_LENGTH: usize = 999;
 pub(super) struct Earlier(pub Option<Duration>);
 
 impl InDoubtLog for Earlier {
-    async fn depart(&self, copy: &Departure) -> Result<(String, Past), StoreError> {
+    async fn depart(&self, copy: &OutgoingCall) -> Result<(String, Past), StoreError> {
         let destination = copy.destination.clone();
         let token = String::new();
         let at = String::new();
@@ -33,11 +33,11 @@ impl InDoubtLog for Earlier {
         Ok(("k".into(), self.0.map_or(Past::Clear, in_doubt)))
     }
 
-    async fn depart_again(&self, _: &Departure, _: &str) -> Result<bool, StoreError> {
+    async fn depart_again(&self, _: &OutgoingCall, _: &str) -> Result<bool, StoreError> {
         Ok(true)
     }
 
-    async fn land(&self, _: &Departure, _: bool) -> Result<(), StoreError> {
+    async fn land(&self, _: &OutgoingCall, _: bool) -> Result<(), StoreError> {
         Ok(())
     }
 }

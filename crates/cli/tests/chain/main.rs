@@ -33,6 +33,7 @@ mod crash;
 mod deployment;
 mod evidence;
 mod exclusive;
+mod first_pushes;
 mod frozen_leader;
 mod grants;
 mod harness;

@@ -9,7 +9,7 @@ use consign_core::internal::NO_SUBSCRIBER;
 use consign_core::lease::{Claim, ClaimRequest, Publish};
 use consign_core::outcome::Outcome;
 use consign_core::ports::{
-    Claimed, Destination, OutboxStore, PublishMode, Readiness, ReportOutcome, StoreError,
+    Claimed, ClaimedEvents, Destination, OutboxStore, PublishMode, Readiness, ReportOutcome, StoreError,
 };
 use consign_core::route::{DestinationName, RouteTable};
 use consign_core::settle::{SettleBatch, Settled, SweepRequest, Swept, Transition};
@@ -233,6 +233,10 @@ impl<D: Destination> Destination for MeasuredDestination<D> {
 
     fn deduplicates(&self) -> bool {
         self.destination.deduplicates()
+    }
+
+    fn prefetch(&self, events: &mut ClaimedEvents<'_>) {
+        self.destination.prefetch(events);
     }
 }
 

@@ -6,12 +6,12 @@
 //! from the id, so the provider would take such a call for a duplicate. It therefore gets a new key, or is
 //! refused with an [`IdConflict`].
 
-use consign_core::effect::{Departure, Fingerprint, IdConflict, Past};
+use consign_core::effect::{Fingerprint, IdConflict, OutgoingCall, Past};
 use consign_core::ports::StoreError;
 use consign_failpoint as failpoint;
 
 use super::EffectRecords;
-use super::tables::{Known, Origin, Table, Tables};
+use super::tables::{Origin, StoredCalls, Table, Tables};
 use crate::driver::session::{Session, query};
 use crate::driver::unit::UnitError;
 use crate::outbox::prepared::Prepared;
@@ -24,48 +24,52 @@ use crate::table::mapping::{Identifier, OutboxMapping};
 #[derive(Clone, Debug)]
 pub(super) struct Call {
     /// The attempt: its event id, destination, token and time limit.
-    pub departure: Departure,
+    pub outgoing: OutgoingCall,
     pub request: Option<Fingerprint>,
 }
 
 /// The call's idempotency key and history, or the id conflict that forbids the call.
-pub(super) type Departed = Result<(String, Past), IdConflict>;
+pub(super) type CallHistory = Result<(String, Past), IdConflict>;
 
 /// Records the calls, which are sorted by id, as in doubt and returns one result per call, in order.
-pub(super) async fn depart(
+pub(super) async fn record_calls(
     session: &mut Session<'_>,
     prepared: &Prepared,
     calls: &[Call],
-) -> Result<Vec<Departed>, UnitError> {
+) -> Result<Vec<CallHistory>, UnitError> {
     let tables = Tables::of(session, prepared).await?;
     insert(session, tables, calls).await?;
     // If two outboxes use the same id concurrently, the locks ensure that at least one sees the other's record.
     let known = tables.read(session, &calls.iter().map(Call::id).collect::<Vec<_>>(), true).await?;
     failpoint::pass("effect.before_doubt");
-    let mut departed = Vec::with_capacity(calls.len());
+    let mut histories = Vec::with_capacity(calls.len());
     for call in calls {
         let is_shared = known.others.contains_key(call.id());
-        departed.push(
+        histories.push(
             if is_shared || call.conflict(&known, tables).is_some() || call.was_corrected(&known) {
                 record_call_with_reused_id(session, tables, call).await?
             } else {
-                Ok(read_call_history(&known.records, &call.departure)?)
+                Ok(read_call_history(&known.records, &call.outgoing)?)
             },
         );
     }
-    Ok(departed)
+    Ok(histories)
 }
 
 /// Inserts an in-doubt record for each call that has none.
-async fn insert(session: &mut Session<'_>, tables: Tables<'_>, calls: &[Call]) -> Result<(), sqlx::Error> {
+pub(super) async fn insert(
+    session: &mut Session<'_>,
+    tables: Tables<'_>,
+    calls: &[Call],
+) -> Result<(), sqlx::Error> {
     // An upsert cannot change a row twice, and only the first call with an id would be recorded anyway.
     let distinct_calls = || calls.chunk_by(|one, other| one.id() == other.id()).map(|same| &same[0]);
     let insert = tables
         .query(session, IN_DOUBT_INSERT)
         .list("id", distinct_calls().map(Call::id))
-        .list("destination", distinct_calls().map(|call| call.departure.destination.as_str()))
-        .list("token", distinct_calls().map(|call| &call.departure.token))
-        .list("within", distinct_calls().map(|call| micros(call.departure.within)))
+        .list("destination", distinct_calls().map(|call| call.outgoing.destination.as_str()))
+        .list("token", distinct_calls().map(|call| &call.outgoing.token))
+        .list("within", distinct_calls().map(|call| micros(call.outgoing.within)))
         .list("digest", distinct_calls().map(|call| call.request.as_ref().map(|request| &request.digest)));
     insert.execute(session).await.map(drop)
 }
@@ -75,7 +79,7 @@ async fn insert_and_read(
     session: &mut Session<'_>,
     tables: Tables<'_>,
     call: &Call,
-) -> Result<Known, sqlx::Error> {
+) -> Result<StoredCalls, sqlx::Error> {
     insert(session, tables, std::slice::from_ref(call)).await?;
     tables.read(session, &[call.id()], false).await
 }
@@ -86,7 +90,7 @@ async fn record_call_with_reused_id(
     session: &mut Session<'_>,
     tables: Tables<'_>,
     call: &Call,
-) -> Result<Departed, UnitError> {
+) -> Result<CallHistory, UnitError> {
     let id = call.id();
     let mut known = insert_and_read(session, tables, call).await?;
     // The "other outbox" may be this one under an earlier name.
@@ -120,7 +124,7 @@ async fn record_call_with_reused_id(
         tables.renew(session, id).await?;
     }
     // The steps above may have removed or prevented this call's record, so insert it again.
-    Ok(Ok(read_call_history(&insert_and_read(session, tables, call).await?.records, &call.departure)?))
+    Ok(Ok(read_call_history(&insert_and_read(session, tables, call).await?.records, &call.outgoing)?))
 }
 
 /// Takes over the records that this outbox wrote under a former name, so that they keep protecting their
@@ -129,7 +133,7 @@ async fn adopt(
     session: &mut Session<'_>,
     tables: Tables<'_>,
     call: &Call,
-    known: &Known,
+    known: &StoredCalls,
 ) -> Result<bool, UnitError> {
     for other in known.others.get(call.id()).into_iter().flatten() {
         if is_former_name(session, tables, call, other).await? {
@@ -165,31 +169,31 @@ async fn is_former_name(
         }
     }
     // A table that this account cannot see also appears to be missing, so the record must match the call too.
-    let matches_call = record.destination == call.departure.destination.as_str()
+    let matches_call = record.destination == call.outgoing.destination.as_str()
         && !call.request.as_ref().is_some_and(|request| record.differs_from(request));
     Ok(matches_call && !catalog::exists(session, &recorded_table).await?)
 }
 
 impl Call {
     fn id(&self) -> &str {
-        self.departure.id.as_str()
+        self.outgoing.id.as_str()
     }
 
     /// Returns whether the in-doubt record was inserted for this attempt, and not for an earlier one.
-    fn inserted_in_doubt_record(&self, known: &Known) -> bool {
+    fn inserted_in_doubt_record(&self, known: &StoredCalls) -> bool {
         let doubt = known.records.doubts.get(self.id()).and_then(|record| record.doubt.as_ref());
-        doubt.is_some_and(|doubt| doubt.token == self.departure.token)
+        doubt.is_some_and(|doubt| doubt.token == self.outgoing.token)
     }
 
     /// Returns whether the event id has no result, earlier in-doubt call or assigned key in this outbox.
-    fn is_first(&self, known: &Known) -> bool {
+    fn is_first(&self, known: &StoredCalls) -> bool {
         let doubt = known.records.doubts.get(self.id());
         !known.records.results.contains_key(self.id())
             && doubt.is_none_or(|doubt| doubt.key.is_none() && self.inserted_in_doubt_record(known))
     }
 
     /// Returns the conflict if a result or an in-doubt record with this id belongs to a different request.
-    fn conflict(&self, known: &Known, tables: Tables<'_>) -> Option<IdConflict> {
+    fn conflict(&self, known: &StoredCalls, tables: Tables<'_>) -> Option<IdConflict> {
         let request = self.request.as_ref()?;
         let of_result = known.result_conflict(self.id(), request, tables.prepared);
         let keeps_key = request.is_push && request.harmless;
@@ -197,23 +201,23 @@ impl Call {
     }
 
     /// Returns whether the provider rejected a different request with this id, and no call is in doubt.
-    fn was_corrected(&self, known: &Known) -> bool {
+    fn was_corrected(&self, known: &StoredCalls) -> bool {
         self.inserted_in_doubt_record(known)
             && self.request.as_ref().is_some_and(|request| known.rejected_another(self.id(), request))
     }
 }
 
 /// Returns the idempotency key, and whether an earlier attempt succeeded or is still in doubt.
-fn read_call_history(records: &EffectRecords, departure: &Departure) -> Result<(String, Past), StoreError> {
-    let id = departure.id.as_str();
-    let destination = departure.destination.as_str();
+fn read_call_history(records: &EffectRecords, outgoing: &OutgoingCall) -> Result<(String, Past), StoreError> {
+    let id = outgoing.id.as_str();
+    let destination = outgoing.destination.as_str();
     let past = match (records.done(id), records.doubt(id)) {
         (Some(result), _) if result.destination == destination => {
             Past::Done(result.answer.clone(), result.since)
         }
         // Another destination confirmed the call, so this provider has never seen its idempotency key.
         (Some(result), _) => Past::Done(result.answer.clone(), std::time::Duration::MAX),
-        (None, Some(doubt)) if doubt.token == departure.token => Past::Clear,
+        (None, Some(doubt)) if doubt.token == outgoing.token => Past::Clear,
         (None, Some(doubt)) => Past::Doubted(doubt.clone()),
         (None, None) => {
             return Err(StoreError::Mismatch(format!(
@@ -221,5 +225,5 @@ fn read_call_history(records: &EffectRecords, departure: &Departure) -> Result<(
             )));
         }
     };
-    Ok((records.key(&departure.id), past))
+    Ok((records.key(&outgoing.id), past))
 }

@@ -9,7 +9,7 @@ use consign_core::ports::StoreError;
 use futures_util::FutureExt;
 
 use super::follow_up::Detail;
-use super::tables::{Known, Table, Tables};
+use super::tables::{StoredCalls, Table, Tables};
 use super::{EffectRecords, InDoubtRecord, ResultRecord, results};
 use crate::driver::database::{Backend, Purpose};
 use crate::driver::failure::with_migration_advice;
@@ -44,12 +44,12 @@ pub struct OpenEffects {
 impl<D: Backend> Outbox<D> {
     /// Returns the in-doubt calls and results recorded for these events.
     pub async fn effects(&self, ids: &[EventId]) -> Result<EffectRecords, StoreError> {
-        Ok(self.known(ids.to_vec()).await?.records)
+        Ok(self.stored_calls(ids.to_vec()).await?.records)
     }
 
     /// Returns the records of this event's HTTP call, ignoring a result of another request with its id.
     pub async fn effects_of(&self, event: &Event) -> Result<EffectRecords, StoreError> {
-        let mut known = self.known(vec![event.id.clone()]).await?;
+        let mut known = self.stored_calls(vec![event.id.clone()]).await?;
         let prepared = self.prepared().await?;
         if known.result_conflict(event.id.as_str(), &Fingerprint::new(event, false), &prepared).is_some() {
             known.records.results.clear();
@@ -65,7 +65,7 @@ impl<D: Backend> Outbox<D> {
     }
 
     /// Reads all records with these ids, including those of other outboxes.
-    async fn known(&self, ids: Vec<EventId>) -> Result<Known, StoreError> {
+    async fn stored_calls(&self, ids: Vec<EventId>) -> Result<StoredCalls, StoreError> {
         let prepared = self.prepared().await?;
         let reading = self.store().read(move |session| {
             async move {

@@ -10,7 +10,7 @@
 
 use std::sync::Arc;
 
-use consign_core::effect::{Ending, Fingerprint, Verdict};
+use consign_core::effect::{Ending, Fingerprint, LearntBy, Verdict};
 use consign_core::event::NewEvent;
 use consign_core::ports::StoreError;
 use consign_core::settle::{Settled, Transition};
@@ -143,7 +143,7 @@ pub(super) async fn record(
     let mut follow_ups = Vec::new();
     for (&ending, &id) in endings.iter().zip(&ids) {
         // An inconclusive response leaves an earlier call in doubt.
-        if ending.conclusive || known.doubt(id).is_none() {
+        if known.doubts.contains_key(id) && (ending.conclusive || known.doubt(id).is_none()) {
             resolved_doubts.push(id);
         }
         // An earlier success remains the result.
@@ -181,7 +181,11 @@ async fn insert_results(
     endings: &[&Ending],
     known: &EffectRecords,
 ) -> Result<(), sqlx::Error> {
-    let since = |ending: &&Ending| known.doubt(ending.event.id.as_str()).map(|doubt| micros(doubt.since));
+    let since = |ending: &&Ending| match known.doubt(ending.event.id.as_str()) {
+        Some(doubt) => Some(micros(doubt.since)),
+        // A first push has no record of its start. The time of its settle still reveals a later row with the same id.
+        None => (ending.harmless && ending.answer.learnt_by == LearntBy::Answer).then_some(0),
+    };
     let insert = tables
         .query(session, RESULT_INSERT)
         .list("id", endings.iter().map(|ending| &ending.event.id))

@@ -19,7 +19,7 @@ use crate::outbox::prepared::Prepared;
 use crate::sql::{
     CREATE_CONSIGN_EFFECT_DOUBT, CREATE_CONSIGN_EFFECT_RESULT, EXTEND_CONSIGN_EFFECT, File, IN_DOUBT_DELETE,
     IN_DOUBT_NEW_KEY, IN_DOUBT_SELECT, IN_DOUBT_SHARE_IDS, RESTORE_CONSIGN_EFFECT, RESULT_DELETE,
-    RESULT_SELECT,
+    RESULT_OUTBOXES, RESULT_SELECT,
 };
 use crate::statement::flag::Flag;
 use crate::table::introspection::catalog::own_columns;
@@ -125,7 +125,7 @@ impl Origin {
 
 /// All records with a given set of event ids.
 #[derive(Default)]
-pub(super) struct Known {
+pub(super) struct StoredCalls {
     /// The records of this outbox.
     pub records: EffectRecords,
     /// The request behind each in-doubt record of this outbox, by event id.
@@ -136,7 +136,12 @@ pub(super) struct Known {
     pub others: HashMap<String, Vec<Origin>>,
 }
 
-impl Known {
+impl StoredCalls {
+    /// Returns whether any outbox has a record with this id.
+    pub(super) fn contains(&self, id: &str) -> bool {
+        self.doubts.contains_key(id) || self.results.contains_key(id) || self.others.contains_key(id)
+    }
+
     /// Returns the conflict, if the confirmed result with this id belongs to a request other than `request`.
     pub(super) fn result_conflict(
         &self,
@@ -192,8 +197,8 @@ impl<'p> Tables<'p> {
         session: &mut Session<'_>,
         ids: &[&str],
         locked: bool,
-    ) -> Result<Known, sqlx::Error> {
-        let mut known = Known::default();
+    ) -> Result<StoredCalls, sqlx::Error> {
+        let mut known = StoredCalls::default();
         for (table, file) in Table::BOTH.into_iter().zip([IN_DOUBT_SELECT, RESULT_SELECT]) {
             let select =
                 query(&session.own_with_flags(file, [(Flag::LOCKED, locked), (Flag::DIGEST, self.migrated)]));
@@ -204,8 +209,15 @@ impl<'p> Tables<'p> {
         Ok(known)
     }
 
+    /// Returns whether another outbox has any result, whatever its event id.
+    pub(super) async fn has_other_outboxes(self, session: &mut Session<'_>) -> Result<bool, sqlx::Error> {
+        let row = self.query(session, RESULT_OUTBOXES).fetch_one(session).await?;
+        let names: [Option<String>; 2] = [row.get("first_outbox")?, row.get("last_outbox")?];
+        Ok(names.into_iter().flatten().any(|name| name != self.outbox))
+    }
+
     /// Files a row under this outbox's records or under the other outboxes'.
-    fn add(self, known: &mut Known, table: Table, row: &Row) -> Result<(), sqlx::Error> {
+    fn add(self, known: &mut StoredCalls, table: Table, row: &Row) -> Result<(), sqlx::Error> {
         let id: String = row.get("event_id")?;
         let origin = Origin {
             outbox: row.get("outbox")?,

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use consign_core::effect::{Answer, Departure, Ending, InDoubtLog, LearntBy, Past, Verdict};
+use consign_core::effect::{Answer, Ending, InDoubtLog, LearntBy, OutgoingCall, Past, Verdict};
 use consign_core::event::EventId;
 use consign_core::lease::{ClaimRequest, PublishLimits};
 use consign_core::outcome::Proof;
@@ -17,6 +17,7 @@ use futures_util::future::join_all;
 use crate::site::{Place, Site};
 
 mod calls;
+mod first_pushes;
 mod rejected_rows;
 mod reused_ids;
 
@@ -35,8 +36,8 @@ async fn site(place: Place) -> (Site, Outbox) {
     (site, outbox)
 }
 
-fn copy(number: usize) -> Departure {
-    Departure {
+fn copy(number: usize) -> OutgoingCall {
+    OutgoingCall {
         id: EventId::stored("e"),
         destination: DestinationName::new("pay"),
         token: number.to_string(),
@@ -72,7 +73,8 @@ async fn a_locked_in_doubt_record_does_not_block_calls_for_other_ids(place: Plac
     let held = site.hold(insert).await;
 
     for ids in [&["a"][..], &["a", "c", "e"]] {
-        let copies: Vec<_> = ids.iter().map(|id| Departure { id: EventId::stored(*id), ..copy(1) }).collect();
+        let copies: Vec<_> =
+            ids.iter().map(|id| OutgoingCall { id: EventId::stored(*id), ..copy(1) }).collect();
         let departed = join_all(copies.iter().map(|copy| doubts.depart(copy))).await;
         assert!(departed.iter().all(Result::is_ok), "{departed:?}");
     }

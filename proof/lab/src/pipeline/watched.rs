@@ -9,7 +9,9 @@ use consign_core::delivery::{AckPermit, Delivery, Receipt, ReceiptLost};
 use consign_core::inbox::{ProcessError, Processed};
 use consign_core::lease::{ClaimRequest, Publish};
 use consign_core::outcome::{Outcome, Proof};
-use consign_core::ports::{Claimed, Destination, OutboxStore, PublishMode, Readiness, Source, StoreError};
+use consign_core::ports::{
+    Claimed, ClaimedEvents, Destination, OutboxStore, PublishMode, Readiness, Source, StoreError,
+};
 use consign_core::settle::{SettleBatch, Settled, SweepRequest, Swept, Transition};
 use consign_core::systemic::{SystemicFailure, SystemicFailureNote};
 
@@ -145,6 +147,10 @@ impl<D: Destination> Destination for Watched<D> {
             self.crashes.pass(self.crashes.after_confirms, &self.process, self.actor);
         }
         outcome
+    }
+
+    fn prefetch(&self, events: &mut ClaimedEvents<'_>) {
+        self.inner.prefetch(events);
     }
 
     async fn readiness_after(&self, known: &Readiness) -> Readiness {

@@ -6,7 +6,7 @@ use consign_core::effect::{
     Answer, Attempt, Conversation, LearntBy, Reply, SecondCopy, Terms, Verdict, key_of,
 };
 use consign_core::event::EventId;
-use consign_core::lease::{ClaimRequest, PublishLimits};
+use consign_core::lease::{ClaimRequest, Pending, PublishLimits};
 use consign_core::outcome::{Outcome, UnknownReason};
 use consign_core::ports::OutboxStore;
 use consign_core::route::{DestinationName, Route};
@@ -95,6 +95,15 @@ impl Called {
 
 /// Claims the due event, runs one attempt, and settles a confirmation.
 pub async fn call(outbox: &Outbox, second_copy: SecondCopy, reply: Reply) -> Called {
+    let (attempt, pending) = claim(outbox, second_copy).await;
+    let mut provider = Scripted { reply, key: None };
+    let outcome = attempt.run(&mut provider, &outbox.doubts()).await;
+    settle(outbox, pending, &outcome).await;
+    Called { key: provider.key, outcome }
+}
+
+/// Claims the due event.
+pub async fn claim(outbox: &Outbox, second_copy: SecondCopy) -> (Attempt, Pending) {
     let now = Monotonic::new(HOUR);
     let destination = DestinationName::new("pay");
     let bits = random_bytes();
@@ -108,18 +117,20 @@ pub async fn call(outbox: &Outbox, second_copy: SecondCopy, reply: Reply) -> Cal
         claim.start(now, PublishLimits { deadline: HOUR, margin: Duration::ZERO }, route).unwrap();
     let terms = Terms { second_copy, settled: None };
     let attempt = Attempt { event: publish.event, destination, terms, token: u128::from_be_bytes(bits) };
-    let mut provider = Scripted { reply, key: None };
-    let outcome = attempt.run(&mut provider, &outbox.doubts()).await;
-    if let Outcome::Confirmed(proof) = &outcome {
+    (attempt, pending)
+}
+
+/// Settles the event if the outcome is a confirmation.
+pub async fn settle(outbox: &Outbox, pending: Pending, outcome: &Outcome) {
+    if let Outcome::Confirmed(proof) = outcome {
         let batch = SettleBatch { settlements: vec![pending.confirmed(proof.clone())], repeat: false };
         assert_eq!(outbox.settle(&batch).await, Ok(vec![Settled::Applied]));
     }
-    Called { key: provider.key, outcome }
 }
 
-struct Scripted {
-    reply: Reply,
-    key: Option<String>,
+pub struct Scripted {
+    pub reply: Reply,
+    pub key: Option<String>,
 }
 
 impl Conversation for Scripted {

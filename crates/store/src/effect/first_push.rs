@@ -1,0 +1,197 @@
+//! Sends the first push of an event without committing an in-doubt record (`docs/internals/decisions/0018`).
+//!
+//! If an event id has no record, its idempotency key derives from the id. After a crash, the next relay derives the same
+//! key, and the handler drops the duplicate. One read for each claim finds those ids.
+
+use std::collections::{HashMap, HashSet};
+use std::pin::pin;
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
+
+use consign_core::effect::{
+    Attempt, Conversation, Fingerprint, IdConflict, InDoubtLog, OutgoingCall, Past, key_of,
+};
+use consign_core::event::{Event, EventId};
+use consign_core::outcome::Outcome;
+use consign_core::ports::StoreError;
+use futures_util::FutureExt;
+use futures_util::future::join;
+use tokio::sync::{OnceCell, Semaphore};
+use tokio::time::timeout;
+
+use super::InDoubtTable;
+use super::before_call::Call;
+use super::tables::Tables;
+use crate::driver::session::Session;
+use crate::driver::unit::UnitError;
+use crate::outbox::Outbox;
+use crate::outbox::prepared::Prepared;
+
+/// Maximum number of reads that run ahead of their pushes. Any further read starts when a push needs it.
+const READS_AHEAD_MAX: usize = 2;
+
+/// Finds the claimed pushes whose event id has no record. Use it only for a handler whose duplicates are harmless.
+#[derive(Debug)]
+pub struct FirstPushes {
+    table: InDoubtTable,
+    /// Each claim removes the events that the relay has dropped, so the relay's limits bound this map.
+    held: Mutex<HashMap<EventId, Held>>,
+    reads_ahead: Arc<Semaphore>,
+}
+
+/// The claims of one event id that the relay holds.
+#[derive(Debug, Default)]
+struct Held {
+    events: Vec<Weak<Event>>,
+    /// `None` once a push has used the read, or if the id was claimed twice: one push makes the read stale for the other.
+    read: Option<Arc<ClaimRead>>,
+}
+
+/// The read for the pushes of one claim.
+#[derive(Debug)]
+struct ClaimRead {
+    ids: Arc<[EventId]>,
+    /// Whether another outbox can have other events with these ids. Only consign chooses the id of a stored push.
+    may_share_ids: bool,
+    unrecorded: OnceCell<HashSet<EventId>>,
+}
+
+impl FirstPushes {
+    pub fn new(table: InDoubtTable) -> Self {
+        Self { table, held: Mutex::default(), reads_ahead: Arc::new(Semaphore::new(READS_AHEAD_MAX)) }
+    }
+
+    /// Starts the read for the pushes of a claim. It writes nothing.
+    pub fn prefetch(&self, events: &[&Arc<Event>]) {
+        let mut held = self.held();
+        held.retain(|_, entry| {
+            entry.events.retain(|event| event.strong_count() > 0);
+            !entry.events.is_empty()
+        });
+        if events.is_empty() {
+            return;
+        }
+        let read = Arc::new(ClaimRead {
+            ids: events.iter().map(|event| event.id.clone()).collect(),
+            may_share_ids: events.iter().any(|event| event.pushed_by().is_none()),
+            unrecorded: OnceCell::new(),
+        });
+        for &event in events {
+            let entry = held.entry(event.id.clone()).or_default();
+            entry.read = entry.events.is_empty().then(|| Arc::clone(&read));
+            entry.events.push(Arc::downgrade(event));
+        }
+        if let Ok(permit) = Arc::clone(&self.reads_ahead).try_acquire_owned() {
+            let outbox = self.table.outbox.clone();
+            tokio::spawn(async move {
+                read.unrecorded(&outbox).await;
+                drop(permit);
+            });
+        }
+    }
+
+    /// Returns the right to push this claimed event without a record, at most once for each claim.
+    pub async fn take(&self, event: &Arc<Event>) -> Option<FirstPush> {
+        let read = self.take_read(event)?;
+        let is_first = read.unrecorded(&self.table.outbox).await.contains(&event.id);
+        is_first.then(|| FirstPush {
+            table: self.table.clone(),
+            call: OnceLock::new(),
+            recorded: OnceCell::new(),
+        })
+    }
+
+    fn take_read(&self, event: &Arc<Event>) -> Option<Arc<ClaimRead>> {
+        let mut held = self.held();
+        let entry = held.get_mut(&event.id)?;
+        let is_same_claim = entry.events.first()?.ptr_eq(&Arc::downgrade(event));
+        entry.read.take().filter(|_| is_same_claim)
+    }
+
+    fn held(&self) -> MutexGuard<'_, HashMap<EventId, Held>> {
+        self.held.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl ClaimRead {
+    /// Returns no ids if the read fails. Each push then commits its record first, and reports any error.
+    async fn unrecorded(&self, outbox: &Outbox) -> &HashSet<EventId> {
+        self.unrecorded.get_or_init(|| self.run(outbox).map(Result::unwrap_or_default).boxed()).await
+    }
+
+    async fn run(&self, outbox: &Outbox) -> Result<HashSet<EventId>, StoreError> {
+        let prepared = outbox.prepared().await?;
+        let ids = Arc::clone(&self.ids);
+        let may_share_ids = self.may_share_ids;
+        let reading = outbox.store().read(move |session| {
+            async move { find_unrecorded(session, &prepared, &ids, may_share_ids).await }.boxed()
+        });
+        reading.await
+    }
+}
+
+async fn find_unrecorded(
+    session: &mut Session<'_>,
+    prepared: &Prepared,
+    ids: &[EventId],
+    may_share_ids: bool,
+) -> Result<HashSet<EventId>, UnitError> {
+    let tables = Tables::of(session, prepared).await?;
+    // If another outbox recorded the id after an unrecorded push, the retry of that push would get a new key.
+    if !tables.migrated || (may_share_ids && tables.has_other_outboxes(session).await?) {
+        return Ok(HashSet::new());
+    }
+    let texts: Vec<&str> = ids.iter().map(EventId::as_str).collect();
+    let known = tables.read(session, &texts, false).await?;
+    Ok(ids.iter().filter(|id| !known.contains(id.as_str())).cloned().collect())
+}
+
+/// One push that is recorded as in doubt only if it fails or is slow.
+#[derive(Debug)]
+pub struct FirstPush {
+    table: InDoubtTable,
+    call: OnceLock<Call>,
+    recorded: OnceCell<Result<(), StoreError>>,
+}
+
+impl FirstPush {
+    /// Runs the attempt. After half of its time, the push is recorded, so that a late response has a record to go to.
+    pub async fn run(self, attempt: &Attempt, handler: &mut impl Conversation) -> Outcome {
+        let slow_after = handler.left() / 2;
+        let mut running = pin!(attempt.run(handler, &self));
+        if let Ok(outcome) = timeout(slow_after, &mut running).await {
+            return outcome;
+        }
+        // Without the record, the push is only sent again.
+        let (outcome, _recorded) = join(running, self.record()).await;
+        outcome
+    }
+
+    async fn record(&self) -> Result<(), StoreError> {
+        let Some(call) = self.call.get() else { return Ok(()) };
+        self.recorded.get_or_init(|| self.table.record_sent(call.clone()).boxed()).await.clone()
+    }
+}
+
+impl InDoubtLog for FirstPush {
+    async fn depart(&self, call: &OutgoingCall) -> Result<(String, Past), StoreError> {
+        self.table.depart(call).await
+    }
+
+    async fn depart_checked(
+        &self,
+        call: &OutgoingCall,
+        request: &Fingerprint,
+    ) -> Result<Result<(String, Past), IdConflict>, StoreError> {
+        self.call.get_or_init(|| Call { outgoing: call.clone(), request: Some(request.clone()) });
+        Ok(Ok((key_of(&call.id), Past::Clear)))
+    }
+
+    async fn depart_again(&self, call: &OutgoingCall, last: &str) -> Result<bool, StoreError> {
+        self.table.depart_again(call, last).await
+    }
+
+    async fn land(&self, call: &OutgoingCall, cleared: bool) -> Result<(), StoreError> {
+        self.record().await?;
+        self.table.land(call, cleared).await
+    }
+}
