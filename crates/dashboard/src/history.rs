@@ -151,8 +151,8 @@ impl Samples {
     }
 }
 
-/// Adds up the process's counters and histograms, by column of the table. A push is not a published event, and
-/// its message is applied when the handler accepts it.
+/// Adds up the process's counters and histograms, by column of the table. A stored push is not a published event,
+/// and its message is applied when the handler accepts it.
 fn sum_by_column(config: &Config, snapshot: &Snapshot) -> Numbers {
     let mut totals = Numbers::new();
     let mut add = |column, number| *totals.entry(column).or_insert(0_u64) += number;
@@ -164,7 +164,15 @@ fn sum_by_column(config: &Config, snapshot: &Snapshot) -> Numbers {
         let is_push_consumer =
             consumer.and_then(ConsumerConfig::push_to).is_some_and(|to| only_pushes_to(to.as_str()));
         // The last label of these counters is the outcome or result.
-        match (value, labels.last().map_or("", |(_, last)| last.as_str())) {
+        let outcome = labels.last().map_or("", |(_, last)| last.as_str());
+        // Without a queue, one request both publishes an event and applies it.
+        if let Value::Counter(count) = value
+            && *metric == PUBLISHES
+            && label("destination").is_some_and(|name| config.direct_consumer(name).is_some())
+        {
+            add(if outcome == "confirmed" { "applied" } else { "apply_failed" }, *count);
+        }
+        match (value, outcome) {
             (Value::Counter(count), "confirmed") if *metric == PUBLISHES && is_push => add("applied", *count),
             (Value::Counter(count), _) if *metric == PUBLISHES && is_push => add("apply_failed", *count),
             // Such a consumer has only stored the message. Its push is counted above.
@@ -214,5 +222,17 @@ mod tests {
         let totals = sum_by_column(&config, &registry.snapshot());
 
         assert_eq!(totals, Numbers::from([("published", 5), ("applied", 3), ("apply_failed", 2)]));
+    }
+
+    #[test]
+    fn a_push_without_a_queue_counts_as_published_and_as_applied() {
+        let text = "store.url = 'sqlite:a.db'\nconsumer = [{ name = 'app', push_to = 'http://localhost/' }]";
+        let config = Config::read("test", text, "".as_ref(), &Environment::default()).unwrap();
+        let registry = Registry::default();
+        registry.counter(PUBLISHES, &[("destination", "app"), ("outcome", "confirmed")]).add(3);
+
+        let totals = sum_by_column(&config, &registry.snapshot());
+
+        assert_eq!(totals, Numbers::from([("published", 3), ("applied", 3)]));
     }
 }

@@ -23,6 +23,7 @@ pub use crate::reconcile::outcome::Unverified;
 pub use crate::reconcile::repair::review::{Hold, Risk, review_repairs};
 pub use crate::status::{OutboxesStatus, ServiceStatus, Status};
 use crate::trace::report::{Gap, Reason};
+pub use crate::waiting_pushes::{PushSelector, WaitingPushes, push_outboxes, select_pushes};
 
 /// Passes on the result of a query on one half of consign's tables, the outbox or the inbox. If the config does not use
 /// that half, a missing table gives the default value. A table that the account may not read is always an error.

@@ -5,7 +5,7 @@
 //!   groups waiting events by error.
 //! - Repair: [`dead`] handles dead letters, [`effects`] in-doubt HTTP calls, and [`horizon`] limits replays
 //!   by age. [`pause`] stops destinations and consumers, and [`retry`] ends a backoff. `push_replay` lets
-//!   a replay reach push handlers.
+//!   a replay reach push handlers, and `waiting_pushes` selects and skips the pushes of a consumer.
 //! - Consumers: [`push`] counts pushed messages, and [`external`] reads their queues and dead-letter queues.
 //!   `changes` notices a renamed consumer, a changed key, and a route that takes events from a queue.
 //! - Support: [`places`] opens databases, `reach` resolves routes, [`age`] parses ages, and [`output`]
@@ -33,3 +33,4 @@ pub mod retry;
 mod status;
 pub mod stuck;
 pub mod trace;
+mod waiting_pushes;

@@ -48,7 +48,13 @@ pub(crate) fn retries_safely(config: &Config, destination: &str) -> bool {
     let is_safe = config
         .providers()
         .any(|(name, it)| name.as_str() == destination && it.second_copy != SecondCopy::Harmful);
-    is_safe && (config.direct_consumer(destination).is_some() || !config.sole_pushers(destination).is_empty())
+    is_safe && !consumers_at(config, destination).is_empty()
+}
+
+/// Returns the consumers that push to a destination, or none if it also gets other events.
+pub(crate) fn consumers_at<'c>(config: &'c Config, destination: &str) -> Vec<&'c str> {
+    let of_queues = config.sole_pushers(destination).into_iter().map(|it| it.consumer.name());
+    of_queues.chain(config.direct_consumer(destination)).collect()
 }
 
 /// Like [`Outbox::open_effects`], without the failed pushes that need no operator.

@@ -1,6 +1,6 @@
 //! Groups stuck events and messages by their last error, for `status`, `doctor`, metrics and the dashboard.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use consign_config::Config;
@@ -13,7 +13,7 @@ use consign_store::pause::Pausable;
 use consign_store::status::{Due, ParkedMessage, WaitingEvent, WaitingEvents};
 use consign_store::{Inbox, Outbox};
 
-use crate::reach;
+use crate::{push, reach};
 
 mod pattern;
 
@@ -79,6 +79,8 @@ pub struct Group {
     pub age: Duration,
     /// An id for `consign trace`: that of the oldest member that has one.
     pub example: Option<String>,
+    /// The types of the events; empty for messages.
+    pub(crate) event_types: BTreeSet<String>,
 }
 
 /// The groups among a bounded sample of rows.
@@ -113,6 +115,7 @@ impl Groups {
             if let Some(group) = groups.get_mut(&(member.cause, member.target.clone(), pattern.clone())) {
                 group.count += 1;
                 group.example = group.example.take().or(member.example);
+                group.event_types.extend(member.event_types);
             } else {
                 groups.insert((member.cause, member.target.clone(), pattern), member);
             }
@@ -157,7 +160,15 @@ pub async fn messages(inbox: &Inbox, limit: u32) -> Result<Groups, StoreError> {
     let truncated = truncated || old.len() >= limit as usize;
     let member = |message: ParkedMessage, cause| {
         let ParkedMessage { consumer, trace_id, detail, age, .. } = message;
-        Group { target: Some(consumer), cause, error: detail, count: 1, age, example: trace_id }
+        Group {
+            target: Some(consumer),
+            cause,
+            error: detail,
+            count: 1,
+            age,
+            example: trace_id,
+            event_types: BTreeSet::new(),
+        }
     };
     let parked = messages.into_iter().filter_map(|message| match message.reason {
         ParkReason::Retry => Some(member(message, Cause::Failed)),
@@ -196,6 +207,10 @@ fn stuck_event(config: &Config, event: WaitingEvent, keeps_errors: bool) -> Opti
         (_, Some(error)) if FailureReason::parse(&error).is_postponement() => {
             (age >= GRACE).then_some((Cause::Queued, error))?
         }
+        // Most pushes of a failing handler wait untried, and quote the error of those that were tried.
+        (Ok(name), Some(error)) if !push::consumers_at(config, name.as_str()).is_empty() => {
+            (Cause::Failed, FailureReason::parse(&error).root_cause().to_string())
+        }
         (_, Some(error)) => (Cause::Failed, error),
         (_, None) if event.tried && !keeps_errors => (
             Cause::Failed,
@@ -219,5 +234,6 @@ fn stuck_event(config: &Config, event: WaitingEvent, keeps_errors: bool) -> Opti
         }
     };
     let target = route.ok().filter(|_| cause != Cause::NoRoute).map(|name| name.to_string());
-    Some(Group { target, cause, error, count: 1, age, example: Some(event.event_id) })
+    let event_types = BTreeSet::from([event.event_type]);
+    Some(Group { target, cause, error, count: 1, age, example: Some(event.event_id), event_types })
 }

@@ -24,10 +24,12 @@ pub use crate::operators::source::sequence::{exact_sequence, sequence_finding};
 pub use crate::operators::source::spellings::{
     PENDING_VALUES, SENT_VALUES, TRUTHS, is_boolean, is_version, truth,
 };
+pub use crate::outbox::decide::{skip_events, without_kept_rows};
 pub use crate::outbox::exclusive::{is_leader, reads_in_sequence, yield_leadership};
 pub use crate::outbox::idle::{WatchedTable, quiet_since, record_activity, watch_idle_tables};
 pub use crate::outbox::order_index::{exclusive_order_finding, has_order_index};
 pub use crate::outbox::ordered::scheduled::{ScheduledBlocker, find_scheduled_blockers};
+pub use crate::outbox::push::select_stored_pushes;
 pub use crate::outbox::resend::{read_as_published, read_sequences};
 pub use crate::outbox::sent_index::{SentIndex, SentRow};
 pub use crate::outbox::source::copy_facts::set_makes_calls;

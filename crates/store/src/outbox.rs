@@ -35,7 +35,7 @@ pub(crate) mod attempts;
 mod bookmark;
 pub(crate) mod claim;
 mod dead;
-mod decide;
+pub(crate) mod decide;
 pub(crate) mod duplicate_ids;
 pub(crate) mod exclusive;
 mod find;

@@ -2,9 +2,10 @@
 
 use anyhow::ensure;
 use consign_config::ConfigArguments;
-use consign_config::internal::open_store_for_outboxes;
+use consign_config::internal::{open_store_for_outboxes, use_stored_names};
 use consign_core::route::DestinationName;
 use consign_operations::dead::{LetterId, letter};
+use consign_operations::internal::{push_outboxes, select_pushes};
 use consign_operations::output::{Decisions, Exit, Form};
 use consign_operations::retry;
 use consign_store::criteria::Criteria;
@@ -18,14 +19,15 @@ use crate::actor::ActorArguments;
 #[command(
     group = clap::ArgGroup::new("selection").required(true).multiple(true),
     after_help = "Examples:\n  consign retry e-17\n  consign retry --destination points --error unroutable\n  consign \
-         retry --all --dry-run\n\nThe attempt counts as usual, and an open circuit breaker still applies. Events \
+         retry --consumer app --type MailRequested\n  consign retry --all --dry-run\n\nThe attempt counts as usual, \
+         and the open circuit breaker of a broker still applies. Events \
          that their producer has scheduled are never sent early. For DEAD events, use `consign dead requeue`."
 )]
 pub struct Arguments {
     #[command(flatten)]
     config: ConfigArguments,
     /// Event ids. Write a number as `outbox:17`, and name one of several outboxes as `outbox/NAME:ID`.
-    #[arg(value_name = "ID", group = "selection", conflicts_with_all = ["event_type", "destination", "error", "all", "outbox"])]
+    #[arg(value_name = "ID", group = "selection", conflicts_with_all = ["event_type", "destination", "consumer", "error", "all", "outbox"])]
     ids: Vec<String>,
     /// Only events of this type.
     #[arg(long = "type", value_name = "TYPE", group = "selection")]
@@ -33,6 +35,9 @@ pub struct Arguments {
     /// Only events for this destination.
     #[arg(long, value_name = "NAME", group = "selection")]
     destination: Option<String>,
+    /// Only the pushes of this consumer, which must have `push_to`.
+    #[arg(long, value_name = "NAME", group = "selection", conflicts_with = "destination")]
+    consumer: Option<String>,
     /// Only events whose last error contains this text.
     #[arg(long, value_name = "TEXT", group = "selection", value_parser = clap::builder::NonEmptyStringValueParser::new())]
     error: Option<String>,
@@ -57,7 +62,18 @@ pub struct Arguments {
 
 pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
     let Arguments {
-        config, ids, event_type, destination, error, outbox, limit, dry_run, actor, json, ..
+        config,
+        ids,
+        event_type,
+        destination,
+        consumer,
+        error,
+        outbox,
+        limit,
+        dry_run,
+        actor,
+        json,
+        ..
     } = arguments;
     let config = config.load()?;
     let store = open_store_for_outboxes(&config).await?;
@@ -85,7 +101,20 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
         criteria.event_type = event_type;
         criteria.error = error;
         criteria.destination = destination.map(|name| DestinationFilter::new(name, &config.routes));
-        for outbox in config.outboxes.iter().filter(|outbox| only.is_none_or(|only| only == *outbox)) {
+        let outboxes = if let Some(mut name) = consumer {
+            use_stored_names(&config, [&mut name]);
+            let outboxes = push_outboxes(&config, &name);
+            ensure!(
+                !outboxes.is_empty(),
+                "this config has no consumer {name:?} with push_to: check the name; other consumers retry their \
+                 parked messages by themselves"
+            );
+            select_pushes(&config, &name, &mut criteria);
+            outboxes
+        } else {
+            config.outboxes.iter().collect()
+        };
+        for outbox in outboxes.into_iter().filter(|outbox| only.is_none_or(|only| only == *outbox)) {
             match retry::matching(&store.outbox(outbox)?, &criteria, limit).await {
                 Ok((ids, has_more)) => {
                     more |= has_more;

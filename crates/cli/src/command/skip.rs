@@ -1,18 +1,27 @@
 //! `consign skip`: stores a message that holds up its consumer as a dead letter. `record` does so on Kafka, where it
-//! also moves the group's offset. `by_error` skips many messages at once.
+//! also moves the group's offset. `by_error` skips many messages at once, and `pushes` the messages that wait in an
+//! outbox for a push handler.
 
 mod by_error;
+mod pushes;
 #[cfg(feature = "kafka")]
 mod record;
 
-use anyhow::Context;
-use consign_config::internal::use_stored_names;
+use std::time::Duration;
+
+use consign_config::internal::{open_store_for_outboxes, use_stored_names};
+use consign_config::parts::Store;
 use consign_config::{Config, ConfigArguments, parts};
 use consign_operations::output::{self, Decisions, Exit, Form};
+use consign_store::Inbox;
 use consign_store::internal::skip_parked;
 use consign_store::record::Audit;
 
 use crate::actor::ActorArguments;
+
+/// Most attempts are short, so messages with one in progress are tried in this many passes.
+const PASSES_MAX: u32 = 6;
+const PASS_INTERVAL: Duration = Duration::from_millis(500);
 
 #[derive(Debug, clap::Args)]
 #[command(
@@ -34,7 +43,7 @@ pub struct Arguments {
     /// The id of a message that keeps failing, as `consign status` shows it.
     #[arg(long, value_name = "ID", conflicts_with_all = ["partition", "offset", "lost"])]
     message: Option<String>,
-    /// Select the messages that are parked now and whose last error contains this text, with the same case.
+    /// Select the parked messages and waiting pushes whose last error contains this text, with the same case.
     #[arg(long, value_name = "TEXT", value_parser = parse_text, conflicts_with_all = ["message", "partition", "offset", "lost"])]
     error: Option<String>,
     /// Confirm --error. Without this flag, --error only prints the count and some of the errors.
@@ -82,10 +91,11 @@ pub async fn run(mut arguments: Arguments) -> anyhow::Result<Exit> {
     if let Some(partition) = arguments.partition {
         return record::run(&config, partition, &arguments).await;
     }
-    let consumers: Vec<&str> = config.own_consumers().map(|it| it.consumer.name()).collect();
+    let direct = config.direct_consumers().map(|(name, _)| name);
+    let consumers: Vec<&str> = config.own_consumers().map(|it| it.consumer.name()).chain(direct).collect();
     if !consumers.contains(&arguments.consumer.as_str()) {
         output::print_error(format_args!(
-            "--consumer must be one of the consumers that read a queue: {consumers:?}"
+            "--consumer must be one of the consumers that consign runs or pushes to: {consumers:?}"
         ));
         return Ok(Exit::Usage);
     }
@@ -104,6 +114,16 @@ pub async fn run(mut arguments: Arguments) -> anyhow::Result<Exit> {
     Ok(decisions.end("skipped", serde_json::Map::new())?)
 }
 
+/// Opens the store, and the inbox if the consumer reads a queue. Other consumers park no messages.
+async fn open(config: &Config, consumer: &str) -> anyhow::Result<(Store, Option<Inbox>)> {
+    if config.direct_destination(consumer).is_some() {
+        return Ok((open_store_for_outboxes(config).await?, None));
+    }
+    let store = parts::open_store(config).await?;
+    let inbox = store.inbox(config)?;
+    Ok((store, Some(inbox)))
+}
+
 /// Returns a word for the result, and its description.
 async fn skip_message(
     config: &Config,
@@ -112,15 +132,19 @@ async fn skip_message(
 ) -> anyhow::Result<(&'static str, String)> {
     let consumer = &arguments.consumer;
     let audit = arguments.audit();
-    let inbox = parts::open_store(config).await?.inbox(config)?;
-    let error = skip_parked(&inbox, consumer, name, (!arguments.dry_run).then_some(&audit)).await?.context(
-        "the consumer has no waiting message with this id: check it with `consign trace`, and see `consign status` \
-         for the messages that wait",
-    )?;
+    let (store, inbox) = open(config, consumer).await?;
+    let parked = match &inbox {
+        Some(inbox) => skip_parked(inbox, consumer, name, (!arguments.dry_run).then_some(&audit)).await?,
+        None => None,
+    };
+    let (error, result) = match parked {
+        Some(error) => (error, "the consumer moves on after its next attempt"),
+        None => (pushes::skip_named(config, &store, name, arguments).await?, "the push is no longer retried"),
+    };
     Ok(if arguments.dry_run {
         ("planned", format!("without --dry-run, it becomes a dead letter; its last error: {error}"))
     } else {
         let see = format!("`consign dead list --consumer {consumer}` shows the dead letter");
-        ("skipped", format!("the consumer moves on after its next attempt, and {see}"))
+        ("skipped", format!("{result}, and {see}{}", pushes::order_advice(config, consumer)))
     })
 }

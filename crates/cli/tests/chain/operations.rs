@@ -34,6 +34,7 @@ mod trace;
 mod undone_writes;
 mod until_idle;
 mod verification;
+mod waiting_pushes;
 
 /// Runs each test on MySQL with RabbitMQ, and on SQLite with the embedded queue.
 ///

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use consign_config::OutboxConfig;
 use consign_core::route::DestinationName;
 use consign_operations::age::{Moment, parse_moment};
+use consign_operations::internal::{push_outboxes, select_pushes};
 use consign_store::criteria::{Count, Criteria, EXAMINED_MAX, Position};
 use consign_store::destination::DestinationFilter;
 use hyper::StatusCode;
@@ -35,6 +36,14 @@ pub async fn read_criteria(
     criteria.error = read_parameter(visit, "error")?.map(str::to_owned);
     criteria.destination =
         read_parameter(visit, "destination")?.map(|name| DestinationFilter::new(name, &visit.config.routes));
+    // In an outbox, the name of a consumer selects its pushes.
+    if let Some(name) = read_parameter(visit, "destination")?
+        && outbox.is_some()
+        && !visit.config.destinations.contains_key(&DestinationName::new(name))
+        && !push_outboxes(visit.config, name).is_empty()
+    {
+        select_pushes(visit.config, name, &mut criteria);
+    }
     for (name, time) in [("from", &mut criteria.from), ("to", &mut criteria.to)] {
         let Some(text) = read_parameter(visit, name)? else { continue };
         let moment = parse_moment(text.trim()).map_err(|form| {
@@ -79,6 +88,8 @@ pub fn render_form<'t>(
 ) -> Markup {
     let mut destinations: BTreeSet<&str> =
         visit.config.destinations.keys().map(DestinationName::as_str).collect();
+    destinations.extend(visit.config.push_consumers().map(|it| it.consumer.name()));
+    destinations.extend(visit.config.direct_consumers().map(|(name, _)| name));
     let mut labels = visit.say(
         ["Type", "Destination", "Key or aggregate", "Error contains", "From", "To"],
         ["类型", "目的地", "业务键或聚合", "错误包含", "开始时间", "结束时间"],

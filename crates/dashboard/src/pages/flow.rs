@@ -1,12 +1,14 @@
 //! The state of processes, destinations, queues, partitions and blocked aggregates.
 
 use consign::metrics::catalog::{
-    ACCEPTING, DESTINATION_PAUSED, FAILING_EVENTS, INBOX_OPEN, OTHER_QUEUE_MESSAGES, QUEUE_CONSUMERS,
+    ACCEPTING, DESTINATION_PAUSED, EVENTS, FAILING_EVENTS, INBOX_OPEN, OTHER_QUEUE_MESSAGES, QUEUE_CONSUMERS,
     QUEUE_MESSAGES,
 };
 use consign_config::OutboxConfig;
 use consign_config::internal::MANY_OUTBOXES;
+use consign_core::declared::Handling;
 use consign_core::relay::Order;
+use consign_core::route::DestinationName;
 use maud::{Markup, html};
 
 use super::frame;
@@ -72,9 +74,19 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
             text(consumer.consumer.handling().to_string().as_str()),
             metric_cell(QUEUE_MESSAGES, &[name]),
             metric_cell(QUEUE_CONSUMERS, &[name]),
-            metric_cell(INBOX_OPEN, &[name, "parked"]),
+            render_retries(visit, &figures, name, config.own_destination(name)),
         ]
     });
+    let queues = queues.chain(config.direct_consumers().map(|(name, destination)| {
+        [
+            text(name),
+            text("–"),
+            text(Handling::Push(destination.clone()).to_string().as_str()),
+            text(format_direct_backlog(visit, &figures).as_deref().unwrap_or(unknown)),
+            text("–"),
+            render_retries(visit, &figures, name, Some(destination)),
+        ]
+    }));
     let pauses = super::act::render_pauses(visit).await;
     let content = html! {
         (table(visit.say(["Process", "Command", "Version", "State"], ["进程", "命令", "版本", "状态"]), processes))
@@ -90,6 +102,33 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
         (equivalent_command(visit, &["status"]))
     };
     Ok(frame::page(visit, visit.say("Flow", "链路"), &content))
+}
+
+/// Renders the number of a consumer's parked messages and failing pushes. `pushes_to` is its own destination, if any.
+fn render_retries(
+    visit: &Visit<'_>,
+    figures: &Figures,
+    consumer: &str,
+    pushes_to: Option<&DestinationName>,
+) -> Markup {
+    let parked = figures.sum(INBOX_OPEN, &[consumer, "parked"]);
+    let pushes = pushes_to.and_then(|name| figures.sum(FAILING_EVENTS, &[name.as_str()]));
+    let total = parked.into_iter().chain(pushes).reduce(|sum, number| sum + number);
+    let number = text(total.map(format_number).as_deref().unwrap_or(visit.say("unknown", "未知")));
+    if pushes > Some(0.0) {
+        html! { a href=(visit.link("events", &[("status", "NEW"), ("destination", consumer)])) { (number) } }
+    } else {
+        number
+    }
+}
+
+/// Formats the backlog of a consumer without a queue. Waiting events are not counted by destination, so this is a dash
+/// if the config has several.
+pub fn format_direct_backlog(visit: &Visit<'_>, figures: &Figures) -> Option<String> {
+    if visit.config.destinations.len() > 1 {
+        return Some("–".into());
+    }
+    figures.sum(EVENTS, &["*", "new"]).map(format_number)
 }
 
 /// Renders the depth of dead-letter queues and of queues that other services read.

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use consign::metrics::catalog::{
-    DELIVERIES, DELIVERY_DELAY, EVENTS, INBOX_OPEN, OLDEST_PENDING, PUBLISH_DURATION, PUBLISHES,
+    DELIVERIES, DELIVERY_DELAY, EVENT_DELAY, EVENTS, INBOX_OPEN, OLDEST_PENDING, PUBLISH_DURATION, PUBLISHES,
     QUEUE_MESSAGES,
 };
 use consign_config::internal::MANY_OUTBOXES;
@@ -119,11 +119,18 @@ fn render_consumers(visit: &Visit<'_>, figures: &Figures) -> Markup {
         let latency = applied.map(|_| format_mean(figures.sum(DELIVERY_DELAY, &[name])));
         (name, [applied.map(format_rate), figures.sum(QUEUE_MESSAGES, &[name]).map(format_number), latency])
     });
+    let direct = visit.config.direct_consumers().map(|(name, destination)| {
+        let applied = figures.sum(PUBLISHES, &["*", destination.as_str(), "confirmed"]);
+        let labels = ["*", destination.as_str()];
+        let slowest_outbox = figures.list_series(EVENT_DELAY, &labels).map(|(_, mean)| mean).reduce(f64::max);
+        let latency = applied.map(|_| format_mean(slowest_outbox));
+        (name, [applied.map(format_rate), flow::format_direct_backlog(visit, figures), latency])
+    });
     let words = visit.say(
         ["Consumers", "Messages applied by your consumers.", "applied/s", "queued", "latency"],
         ["消费者", "消费者已处理的消息。", "处理/秒", "排队中", "延迟"],
     );
-    render_card(visit, 2, words, consumers)
+    render_card(visit, 2, words, consumers.chain(direct))
 }
 
 /// Formats a rate, with one decimal below 10. A positive rate is never rounded to zero.

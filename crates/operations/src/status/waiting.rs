@@ -18,7 +18,11 @@ use tokio::sync::{Mutex, OnceCell};
 
 use super::notes::Notes;
 use super::outboxes;
+use crate::push;
 use crate::stuck::{self, Cause, Group, Groups, SAMPLED_MAX};
+
+/// A note names at most this many event types.
+const TYPES_SHOWN: usize = 5;
 
 /// Events of one outbox and destination that wait for the same reason. The field names are the keys of `--json`.
 #[derive(Debug, Serialize)]
@@ -89,12 +93,40 @@ pub(super) async fn events(
         let explanation = explanations.get(config, destination).await;
         group.error = format!("{}; {explanation}", group.error);
     }
+    for note in sample.shown().iter().filter_map(|group| failing_pushes_note(config, group)) {
+        notes.warn(note);
+    }
     let rows = sample.shown().iter().map(|group| WaitingEvents {
         outbox: outbox.name.clone(),
         destination: group.target.clone(),
         group: GroupRow::new(group, sample.truncated),
     });
     Ok(rows.collect())
+}
+
+/// Names the event types of a group of failing pushes, since each type can have its own handler, and says what to do.
+fn failing_pushes_note(config: &Config, group: &Group) -> Option<String> {
+    let destination = group.target.as_deref().filter(|_| group.cause == Cause::Failed)?;
+    let (subject, consumer) = match push::consumers_at(config, destination).as_slice() {
+        [] => return None,
+        [consumer] => (format!("consumer {consumer:?}"), *consumer),
+        several => (format!("consumers {several:?}"), "NAME"),
+    };
+    let mut types: Vec<String> =
+        group.event_types.iter().take(TYPES_SHOWN).map(|it| format!("{it:?}")).collect();
+    if group.event_types.len() > TYPES_SHOWN {
+        types.push(format!("and {} more", group.event_types.len() - TYPES_SHOWN));
+    }
+    let (verb, selector) =
+        if group.count == 1 { ("waits", "--message ID") } else { ("wait", "--error TEXT") };
+    Some(format!(
+        "{subject}: {} of type {} {verb} ({}); fix the handler, and the relay retries by itself, or at once after \
+         `consign retry --consumer {consumer}`; if the data is at fault, make dead letters with \
+         `consign skip --consumer {consumer} {selector} --reason TEXT`",
+        counted(group.count, "push"),
+        types.join(", "),
+        group.error,
+    ))
 }
 
 /// The result of [`explain_unclaimed`] for each destination, so that a silent one costs one timeout for all outboxes.

@@ -29,6 +29,8 @@ pub struct Criteria {
     pub from: Option<String>,
     /// The latest due time, in the same form.
     pub to: Option<String>,
+    /// The route key of one consumer's stored pushes.
+    pub(crate) push_key: Option<String>,
 }
 
 /// The number of matching rows.
@@ -91,12 +93,25 @@ impl<T, P> Page<T, P> {
 impl Criteria {
     /// Selects all events with this standard status.
     pub const fn new(status: &'static str) -> Self {
-        Self { status, event_type: None, destination: None, key: None, error: None, from: None, to: None }
+        Self {
+            status,
+            event_type: None,
+            destination: None,
+            key: None,
+            error: None,
+            from: None,
+            to: None,
+            push_key: None,
+        }
     }
 
     /// Returns whether rows must be read to tell if they match.
     pub const fn reads_rows(&self) -> bool {
-        self.event_type.is_some() || self.destination.is_some() || self.key.is_some() || self.error.is_some()
+        self.event_type.is_some()
+            || self.destination.is_some()
+            || self.key.is_some()
+            || self.error.is_some()
+            || self.push_key.is_some()
     }
 
     /// Returns the template flags of the conditions `@in_range` and `@matches`.
@@ -106,6 +121,7 @@ impl Criteria {
             (Flag::BY_DESTINATION, self.destination.is_some()),
             (Flag::BY_KEY, self.key.is_some()),
             (Flag::BY_ERROR, self.error.is_some()),
+            (Flag::BY_PUSH, self.push_key.is_some()),
             (Flag::BY_FROM, self.from.is_some()),
             (Flag::BY_TO, self.to.is_some()),
         ];
@@ -119,6 +135,7 @@ impl Criteria {
             .set("event_type", &self.event_type)
             .set("key", &self.key)
             .set("error", &self.error)
+            .set("push_key", &self.push_key)
             .set("from", &self.from)
             .set("to", &self.to)
     }

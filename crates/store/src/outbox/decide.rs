@@ -13,29 +13,61 @@ use crate::operators::record::Audit;
 use crate::operators::record::draft::AuditDraft;
 use crate::outbox::Outbox;
 use crate::sql::{
-    DEAD_EVENT_REQUEUE, EVENT_DISCARD, EVENT_REPLAY, EVENT_RESOLVE, EVENT_RETRY, EVENTS_LOCK, File,
+    DEAD_EVENT_REQUEUE, EVENT_DISCARD, EVENT_REPLAY, EVENT_RESOLVE, EVENT_RETRY, EVENT_SKIP, EVENTS_LOCK,
+    File,
 };
 use crate::statement::flag::Flag;
 use crate::statement::rendered::Sql;
 
 /// An operator action.
 #[derive(Clone, Copy)]
-struct Decision {
+struct Decision<'a> {
     /// The flag of `events_lock.sql` that selects the statuses to which the action applies; `None` for DEAD.
     eligible: Option<Flag>,
     /// The UPDATE.
     file: File,
     /// The action's name in the audit log.
     action: &'static str,
+    /// The new `last_error`, if the UPDATE sets one.
+    error: Option<&'a str>,
 }
 
-const REQUEUE: Decision = Decision { eligible: None, file: DEAD_EVENT_REQUEUE, action: "event_requeue" };
-const DISCARD: Decision =
-    Decision { eligible: Some(Flag::WAITING_OR_DEAD), file: EVENT_DISCARD, action: "event_discard" };
+const REQUEUE: Decision =
+    Decision { eligible: None, file: DEAD_EVENT_REQUEUE, action: "event_requeue", error: None };
+const DISCARD: Decision = Decision {
+    eligible: Some(Flag::WAITING_OR_DEAD),
+    file: EVENT_DISCARD,
+    action: "event_discard",
+    error: None,
+};
 const RENEW: Decision = Decision { action: "event_new_effect", ..REQUEUE };
-const RESOLVE: Decision = Decision { eligible: None, file: EVENT_RESOLVE, action: "event_resolve" };
-const REPLAY: Decision = Decision { eligible: Some(Flag::SENT), file: EVENT_REPLAY, action: "event_replay" };
-const RETRY: Decision = Decision { eligible: Some(Flag::WAITING), file: EVENT_RETRY, action: "event_retry" };
+const RESOLVE: Decision =
+    Decision { eligible: None, file: EVENT_RESOLVE, action: "event_resolve", error: None };
+const REPLAY: Decision =
+    Decision { eligible: Some(Flag::SENT), file: EVENT_REPLAY, action: "event_replay", error: None };
+const RETRY: Decision =
+    Decision { eligible: Some(Flag::WAITING), file: EVENT_RETRY, action: "event_retry", error: None };
+
+/// Marks NEW events as DEAD, with `reason` as their last error. Returns the ids that no relay had claimed.
+pub async fn skip_events(
+    outbox: &Outbox,
+    ids: &[EventId],
+    reason: &str,
+    audit: &Audit,
+) -> Result<Vec<EventId>, StoreError> {
+    let skip = Decision {
+        eligible: Some(Flag::WAITING),
+        file: EVENT_SKIP,
+        action: "event_skip",
+        error: Some(reason),
+    };
+    outbox.decide(ids, skip, None, audit).await
+}
+
+/// Returns the outbox without the rows of its source table, so that a search finds only rows that an action can change.
+pub fn without_kept_rows<D: Backend>(outbox: &Outbox<D>) -> Outbox {
+    outbox.without_backend_type()
+}
 
 impl<D: Backend> Outbox<D> {
     /// Makes NEW events due now, and returns their ids. Check them with [`Self::can_retry`] first.
@@ -78,7 +110,7 @@ impl<D: Backend> Outbox<D> {
     async fn decide(
         &self,
         ids: &[EventId],
-        decision: Decision,
+        decision: Decision<'_>,
         call_update: Option<CallUpdate>,
         audit: &Audit,
     ) -> Result<Vec<EventId>, StoreError> {
@@ -90,6 +122,8 @@ impl<D: Backend> Outbox<D> {
         let lock_eligible = Sql::with_flags(dialect, EVENTS_LOCK, names, shape, eligible);
         let flags = prepared.table_flags().chain([prepared.log.moved_flag()]);
         let update = Sql::with_flags(dialect, decision.file, names, shape, flags);
+        let action = decision.action;
+        let error = decision.error.and_then(|text| prepared.last_error(text));
         let audit = audit.clone();
         let mut ids = ids.to_vec();
         // Change rows in key order to avoid deadlocks.
@@ -107,16 +141,16 @@ impl<D: Backend> Outbox<D> {
                 if found.is_empty() {
                     return Ok(found);
                 }
-                if decision.action == REPLAY.action {
+                if action == REPLAY.action {
                     prepared.log.log_before_replay(session, &found).await?;
                 }
-                let changed = listed(&update, &found).execute(session).await?;
+                let changed = listed(&update, &found).set("error", error).execute(session).await?;
                 let wanted = found.len();
                 if changed != wanted as u64 {
                     let text = format!("the operator action changed {changed} rows instead of {wanted}");
                     return Err(StoreError::Mismatch(text).into());
                 }
-                let drafts = found.iter().map(|id| AuditDraft::new(&audit, decision.action, id.as_str()));
+                let drafts = found.iter().map(|id| AuditDraft::new(&audit, action, id.as_str()));
                 audit::insert_all(session, &drafts.collect::<Vec<_>>()).await?;
                 if let Some(call_update) = &call_update {
                     call_update.follow(session, &prepared, &found).await?;

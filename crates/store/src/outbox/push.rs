@@ -8,6 +8,7 @@ use consign_core::ports::StoreError;
 
 use crate::driver::Backend;
 use crate::driver::session::Session;
+use crate::operators::criteria::Criteria;
 use crate::outbox::Outbox;
 use crate::outbox::prepared::Prepared;
 use crate::outbox::settling::count;
@@ -24,6 +25,11 @@ pub struct PushCounts {
     pub events: u64,
     /// Number of pushed messages, by consumer.
     pub pushes: BTreeMap<String, u64>,
+}
+
+/// Narrows `criteria` to the pushes that a consumer of a queue has stored.
+pub fn select_stored_pushes(criteria: &mut Criteria, consumer: &str) {
+    criteria.push_key = Some(format!("{PUSH_ROUTE_PREFIX}{consumer}"));
 }
 
 impl<D: Backend> Outbox<D> {

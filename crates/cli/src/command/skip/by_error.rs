@@ -1,9 +1,8 @@
-//! `consign skip --error`: stores the parked messages with a certain error as dead letters.
-
-use std::time::Duration;
+//! `consign skip --error`: stores the parked messages and waiting pushes with a certain error as dead letters.
 
 use anyhow::Context;
-use consign_config::{Config, parts};
+use consign_config::Config;
+use consign_operations::internal::PushSelector;
 use consign_operations::output::{self, Exit};
 use consign_store::Inbox;
 use consign_store::diagnostic::counted;
@@ -11,55 +10,73 @@ use consign_store::internal::{ErrorFilter, Matches, Skipped};
 use consign_store::record::Audit;
 use serde_json::json;
 
-use super::Arguments;
+use super::pushes::{Selection, order_advice};
+use super::{Arguments, PASS_INTERVAL, PASSES_MAX, open};
 
 /// Messages per transaction.
 const BATCH_ROWS: usize = 25;
-/// A consumer's retry is short, so leased messages are tried in this many passes.
-const PASSES_MAX: u32 = 6;
-const PASS_INTERVAL: Duration = Duration::from_millis(500);
 
 pub async fn run(config: &Config, text: &str, arguments: &Arguments) -> anyhow::Result<Exit> {
     let consumer = &arguments.consumer;
-    let inbox = parts::open_store(config).await?.inbox(config)?;
+    let (store, inbox) = open(config, consumer).await?;
     let filter = ErrorFilter { consumer: consumer.clone(), text: text.to_owned() };
-    let Matches { rows, errors } = filter.find(&inbox).await?;
-    let selected = rows.len();
-    let Skipped { count, leased } = if arguments.yes {
-        skip_all(&inbox, &filter, rows, &arguments.audit()).await?
+    let Matches { rows, mut errors } = match &inbox {
+        Some(inbox) => filter.find(inbox).await?,
+        None => Matches::default(),
+    };
+    let mut pushes = Selection::find(config, &store, consumer, PushSelector::Error(text)).await;
+    errors.extend(pushes.errors());
+    let selected = rows.len() + pushes.remaining();
+    let noun = if pushes.remaining() == 0 { "parked message" } else { "waiting message" };
+    let (count, in_progress) = if arguments.yes {
+        let audit = arguments.audit();
+        let parked = match &inbox {
+            Some(inbox) => skip_all(inbox, &filter, rows, &audit).await?,
+            None => Skipped::default(),
+        };
+        let count = parked.count + pushes.skip(&audit).await;
+        (count, parked.leased.len() + pushes.remaining())
     } else {
-        Skipped::default()
+        (0, 0)
     };
     if arguments.json {
         output::print_json(&json!({
             "dry_run": !arguments.yes,
             "selected": selected,
             "dead_lettered": count,
-            "in_progress": leased.len(),
+            "in_progress": in_progress,
             "errors": errors,
         }))?;
     } else if selected == 0 {
-        output::print(
-            "no parked message of this consumer has such an error; `consign status` shows the errors\n",
-        )?;
+        if pushes.failures.is_empty() {
+            output::print(
+                "no waiting message of this consumer has such an error; `consign status` shows the errors\n",
+            )?;
+        }
     } else if arguments.yes {
         let messages = counted(count, "message");
-        output::print(format!("skipped {messages}; see `consign dead list --consumer {consumer}`\n"))?;
+        let advice = order_advice(config, consumer);
+        output::print(format!(
+            "skipped {messages}; see `consign dead list --consumer {consumer}`{advice}\n"
+        ))?;
     } else {
-        output::print(format!("selected {}, with errors such as:\n", counted(selected, "parked message")))?;
+        output::print(format!("selected {}, with errors such as:\n", counted(selected, noun)))?;
         for error in &errors {
             output::print(format!("  {}\n", output::printable(error)))?;
         }
         output::print("nothing was changed; --yes moves the selection to the dead letters\n")?;
     }
-    if leased.is_empty() {
-        return Ok(Exit::Fine);
+    let mut failures = pushes.failures;
+    if in_progress > 0 {
+        failures.push(format!(
+            "cannot skip {} that a consumer is retrying: run the command again in a minute",
+            counted(in_progress, "message")
+        ));
     }
-    output::print_error(format_args!(
-        "cannot skip {} that a consumer is retrying: run the command again in a minute",
-        counted(leased.len(), "message")
-    ));
-    Ok(Exit::Failed)
+    for failure in &failures {
+        output::print_error(failure);
+    }
+    Ok(if failures.is_empty() { Exit::Fine } else { Exit::Failed })
 }
 
 async fn skip_all(

@@ -65,6 +65,8 @@ TRUE
 -- ? by_key business_key: OR @exact(@text("business_key")) = :key
 -- ? by_key: )
 -- ? by_destination: AND @has_destination
+-- ? by_push route_key: AND @exact(@text("route_key")) = :push_key
+-- ? by_push !route_key: AND FALSE
 -- ? by_error last_error: AND @contains((@exact(@textual("last_error"))), :error)
 -- ? by_error !last_error: AND FALSE
 

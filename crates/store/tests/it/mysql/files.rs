@@ -28,7 +28,7 @@ const INDEXED: [(&str, &str); 9] = [
         "attempt_inline attempt_page attempt_purge audit_select claim_mark claim_read conflict_find cutoff_select \
          cutoff_future push_release_select \
          dead_delivery_find dead_event_find dead_event_requeue discrepancy_forget discrepancy_select event_discard \
-         event_payload event_prefix event_replay \
+         event_payload event_prefix event_replay event_skip \
          event_resolve event_retry event_revisit event_trace event_walk events_lock events_standing follower_wake \
          in_doubt_adopt in_doubt_among in_doubt_attempt_ended in_doubt_delete in_doubt_double in_doubt_late_response in_doubt_retry \
          in_doubt_select leader_delete leader_lock leader_sent marker_delete marker_find marker_latest marker_page \
