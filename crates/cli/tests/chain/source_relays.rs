@@ -173,15 +173,21 @@ async fn a_backlog_for_a_full_queue_does_not_hold_up_another_queue() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs PostgreSQL and RabbitMQ (--full)"]
-async fn a_relay_that_cannot_reach_its_broker_is_reported_until_it_can() {
+async fn a_relay_that_cannot_reach_its_broker_is_reported_while_rows_wait() {
     let deployment = deploy(Database::Postgres).await.with_broker(Broker::RabbitMq);
     let (proxy, url) = deployment.start_broker_proxy().await;
     let config = write_rabbitmq_config(&deployment, &url);
     proxy.refuse();
+    let insert = "INSERT INTO outbox (id, service, type, payload) VALUES (1, 'a', 'T', '{}')";
+    deployment.run(insert).await;
 
     let relay = Child::start("relay", &config, &[]);
 
     assert_contains(&until_problem(&config, "source-rows-waiting").await, &["cannot reach destination main"]);
+    deployment.run("DELETE FROM outbox").await;
+    until_no_problem(&config).await;
+    deployment.run(insert).await;
+    until_problem(&config, "source-rows-waiting").await;
     proxy.heal();
     until_no_problem(&config).await;
     drain(relay).await;

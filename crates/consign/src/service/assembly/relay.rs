@@ -6,7 +6,7 @@ use std::sync::Arc;
 use consign_core::ports::Destination;
 use consign_core::problem::{Problem, ProblemKind};
 use consign_core::route::{DestinationName, RouteTable};
-use consign_store::internal::set_makes_calls;
+use consign_store::internal::{set_makes_calls, without_kept_rows};
 use consign_store::{Backend, Database};
 use futures_util::FutureExt;
 use futures_util::future::join_all;
@@ -20,7 +20,7 @@ use crate::group::{Member, RelayGroup, shard_subject};
 use crate::metrics::measured::measured_with_routes;
 use crate::partitions::{self, RelayOutbox};
 use crate::pause::Pauses;
-use crate::problems::outage::Outage;
+use crate::problems::outage::OutageWatch;
 use crate::problems::pending::SourceRelay;
 use crate::problems::stalls::{Stalls, WatchedOutbox};
 use crate::relay::RelayRuntime;
@@ -171,6 +171,13 @@ impl<B: Backend> RelaySpec<B> {
         let is_shard = self.is_shard;
         let source =
             if let RelayMode::Source(table) = &self.options.mode { Some(table.clone()) } else { None };
+        let outage_watch = OutageWatch {
+            outbox: without_kept_rows(outbox.table()),
+            source: source.clone(),
+            destinations: destinations.clone(),
+            routes: self.routes.clone(),
+            reload: self.reload.clone(),
+        };
         let reporting = async move {
             let table = outbox.table().mapping().table().as_str();
             let pending_conflict = watch::Sender::new(None);
@@ -180,11 +187,18 @@ impl<B: Backend> RelaySpec<B> {
                 let relay = SourceRelay { outbox: &name, table: source, database: &database, home: &home };
                 relay.compare_pending(&pending_conflict, shutdown.clone()).await;
             };
-            let outage = Outage::default();
-            let current = || {
+            let outage = watch::Sender::new(None::<String>);
+            let watching = async {
                 // Such rows wait without a write, so no table shows their error.
-                let keeps_rows_in_place = source.is_some() || outbox.reads_in_sequence();
-                let outage = if keeps_rows_in_place { outage.check(&destinations) } else { None };
+                let keeps_rows_in_place = || source.is_some() || outbox.reads_in_sequence();
+                let mut stop = shutdown.clone();
+                tokio::select! {
+                    () = outage_watch.run(keeps_rows_in_place, &outage).boxed() => {}
+                    () = stop.requested() => {}
+                }
+            };
+            let current = || {
+                let outage = outage.borrow().clone();
                 let outage = outage.map(|detail| Problem::new(ProblemKind::WaitingRows, table, detail));
                 let stall =
                     stalls.current().map(|detail| Problem::new(ProblemKind::StalledRelay, table, detail));
@@ -206,7 +220,8 @@ impl<B: Backend> RelaySpec<B> {
                 outbox.report_faults(&name, shutdown.clone()),
                 outbox.report_problems_with(write, shutdown.clone()),
                 crate::problems::report(current, write, shutdown.clone()),
-                comparing
+                comparing,
+                watching
             );
         };
         service.spawn_support(TaskKind::RelaySupport, reporting.boxed());
