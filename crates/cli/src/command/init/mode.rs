@@ -7,6 +7,8 @@ const HOLD_BACK_QUESTION: &str = "The events of one aggregate, such as an order,
      Must a failed or delayed event also hold back the later ones? That is slower (yes or no)";
 const ORDER_QUESTION: &str = "Must the events of one aggregate, such as an order, arrive in the order of their INSERTs? \
      A failed or delayed event then holds back the later ones (yes or no)";
+const PUSH_ORDER_QUESTION: &str = "Pushes can overtake each other unless the consumer has ordered = true, with which a \
+     failed or delayed event holds back the later events of its aggregate, such as an order. Set it? (yes or no)";
 
 const EXCLUSIVE_SECTION: &str = "\n# One relay publishes the events of each aggregate_id in order, and further relays stand by. Later events\n\
      # overtake one that fails or is delayed; mode = \"ordered\" holds them back (docs/guides/ordering.md).\n\
@@ -59,6 +61,7 @@ fn choose(draft: &Draft, arguments: &Arguments, leader_keeps_order: bool) -> any
     let (is_ordered, otherwise) = match &arguments.ordered {
         Some(answer) => (answer == "yes", Mode::Default),
         None if leader_keeps_order => (confirm(draft, HOLD_BACK_QUESTION, "no")?, Mode::Exclusive),
+        None if arguments.push_to.is_some() => (confirm(draft, PUSH_ORDER_QUESTION, "yes")?, Mode::Default),
         None => (confirm(draft, ORDER_QUESTION, "yes")?, Mode::Default),
     };
     Ok(if is_ordered { Mode::Ordered } else { otherwise })
