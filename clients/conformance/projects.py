@@ -132,9 +132,13 @@ def lint_python(*paths: str) -> list[Command]:
     return [*run_ruff(*paths), [*mypy, "--strict", f"--cache-dir={WORK / 'mypy'}", *sources]]
 
 
+def run_gofmt(*paths: str) -> Command:
+    return ["sh", "-c", 'gofmt -d "$@" && test -z "$(gofmt -l "$@")"', "sh", *paths]
+
+
 def lint_go(*others: str) -> list[Command]:
     return [
-        ["sh", "-c", 'gofmt -d "$@" && test -z "$(gofmt -l "$@")"', "sh", ".", *others],
+        run_gofmt(".", *others),
         *(["go", "vet", UNOPTIMIZED, target] for target in ("./...", *others)),
     ]
 

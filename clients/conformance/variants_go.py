@@ -2,12 +2,17 @@
 
 from sqlalchemy import URL
 
-from projects import GO_BUILD, ROOT, UNOPTIMIZED, Command, Project, Variant, lint_go, plain_url
+from projects import GO_BUILD, ROOT, UNOPTIMIZED, Command, Project, Variant, lint_go, plain_url, run_gofmt
 
 GO_TEST = ["go", "test", "-count=1", "-vet=off", UNOPTIMIZED, "-ldflags=-s -w"]
 
+# Vetting the River client means compiling River, so `cargo xtask compare --only push` does that.
+COMPARE = ROOT / "xtask/compare/push"
 # The artifact of a Go module is its source.
-PACKAGE = Project("clients/go", lint=lint_go())
+PACKAGE = Project(
+    "clients/go",
+    lint=[*lint_go(str(COMPARE / "handler/main.go")), run_gofmt(str(COMPARE / "river"))],
+)
 # Only this module has the driver that order.go needs.
 PROGRAM = Project(
     "clients/conformance/go",

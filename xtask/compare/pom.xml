@@ -64,6 +64,10 @@
         <directory>poller</directory>
         <targetPath>poller</targetPath>
       </resource>
+      <resource>
+        <directory>push</directory>
+        <targetPath>push</targetPath>
+      </resource>
     </resources>
     <plugins>
       <plugin>

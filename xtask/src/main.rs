@@ -5,7 +5,7 @@
 //! - [`api`] lists the public surface.
 //! - [`model`], [`simulate`], [`fuzz`] and [`torture`] start the model checker, the simulator, the fuzz
 //!   targets and the crash test.
-//! - [`cost`] counts the relay's work per event, and [`compare`] measures consign against Debezium and a poller.
+//! - [`cost`] counts the relay's work per event, and [`compare`] measures consign against Debezium, a poller and River.
 //! - [`dump`] writes the data of a release for the upgrade tests.
 //! - [`dist`] builds and checks the packages.
 //! - [`workspace`] locates the repository and cargo.
@@ -104,6 +104,11 @@ usage: cargo xtask <command>
         --baseline adds an older consign to each round; --no-postponed skips the wait for an empty table
         defaults: 5 rounds (1-100), backlogs that last 5 s (1-60) unless --events sets a size (10000-1000000),
         3 s of steady load (1-600), and Debezium's poll.interval.ms at 10 under steady load (1-1000)
+  compare --only push[/NAME...] [--binary FILE] [--baseline FILE] [--rounds N] [--events N] [--limit-seconds N]
+          [--skip CONTENDER[,CONTENDER...]] [--json]
+        push from PostgreSQL to an HTTP handler with River and consign, with 8 and 100 requests at once
+        NAME: backlog growth, new_table new_ordered; growth runs only the first selected mode, with 100 requests
+        defaults: a backlog of 30000 events for at most 3 s; growth drains 10000 events and ten times as many
   compare --wire [--binary FILE] [--only mysql|postgres] [--json]
         check that Debezium and consign's preset write the same Kafka records for the same rows
 

@@ -10,9 +10,11 @@ interface Broker extends Closeable {
         RABBITMQ("rabbitmq4"),
         KAFKA("kafka"),
         /** Only for source tables. */
-        ROCKETMQ("rocketmq");
+        ROCKETMQ("rocketmq"),
+        /** No broker, but a {@link PushHandler}. */
+        PUSH(null);
 
-        /** The name of the server in {@code cargo xtask services}. */
+        /** The name of the server in {@code cargo xtask services}, or null if none is needed. */
         final String service;
 
         Kind(String service) {

@@ -14,9 +14,16 @@ final class ConsignRelay implements Relay {
     /** Variables with this prefix reach consign, so that its limits can be varied without a change here. */
     static final String TUNING = "CONSIGN__RELAY__";
 
+    /** Replaces the fixed port in the config of {@code consign init}, which may be in use. */
+    private static final String DASHBOARD = "CONSIGN__DASHBOARD__LISTEN";
+    private static final String ANY_PORT = "127.0.0.1:0";
+    /** The number of concurrent pushes of a consumer that does not set {@code concurrency}. */
+    private static final int DEFAULT_REQUESTS = 8;
+
     private final Path binary;
     private final Path folder;
     private final Map<String, String> variables;
+    private String subcommand = "relay";
     private Process process;
 
     private ConsignRelay(Path binary, Path folder, Map<String, String> variables) {
@@ -65,11 +72,30 @@ final class ConsignRelay implements Relay {
         return relay;
     }
 
+    /** The same for pushes. */
+    static ConsignRelay forPush(Path binary, Servers servers, String storeUrl, String handlerUrl, Contender contender)
+            throws Exception {
+        ConsignRelay relay = new ConsignRelay(binary, servers.newFolder(), Map.of(DASHBOARD, ANY_PORT));
+        List<String> init = new ArrayList<>(List.of("init", "--database", storeUrl, "--push-to", handlerUrl, "--yes"));
+        if (contender.mode == Options.Mode.NEW_ORDERED) {
+            init.add("--ordered=yes");
+        }
+        relay.run(init.toArray(String[]::new));
+        if (contender.requests != DEFAULT_REQUESTS) {
+            // The consumer is the config's last section.
+            Path config = relay.folder.resolve("consign.toml");
+            Files.writeString(config, "concurrency = " + contender.requests + "\n", StandardOpenOption.APPEND);
+        }
+        relay.run("migrate");
+        // The command that `init` recommends for this config.
+        relay.subcommand = "run";
+        return relay;
+    }
+
     /** Returns a relay with the same config of {@link #forNewTable}, which connects to these addresses. */
     ConsignRelay withUrls(String storeUrl, String brokerUrl) {
-        // The config has a fixed port for the dashboard, which may be in use.
         return new ConsignRelay(binary, folder,
-                Map.of("STORE_URL", storeUrl, "BROKER_URL", brokerUrl, "CONSIGN__DASHBOARD__LISTEN", "127.0.0.1:0"));
+                Map.of("STORE_URL", storeUrl, "BROKER_URL", brokerUrl, DASHBOARD, ANY_PORT));
     }
 
     /** Returns the sections for an append-only table, whose failed events go to a table of their own. */
@@ -111,7 +137,7 @@ final class ConsignRelay implements Relay {
 
     @Override
     public void start() throws IOException {
-        process = Servers.spawn(command("relay").redirectError(Redirect.INHERIT));
+        process = Servers.spawn(command(subcommand).redirectError(Redirect.INHERIT));
     }
 
     @Override

@@ -28,7 +28,16 @@ enum Contender {
     SOURCE_TABLE_100_KEYS(Mode.SOURCE_TABLE, false, 100),
     SOURCE_ORDERED_100_KEYS(Mode.SOURCE_ORDERED, false, 100),
     BASELINE_SOURCE_TABLE_100_KEYS(Mode.SOURCE_TABLE, true, 100),
-    BASELINE_SOURCE_ORDERED_100_KEYS(Mode.SOURCE_ORDERED, true, 100);
+    BASELINE_SOURCE_ORDERED_100_KEYS(Mode.SOURCE_ORDERED, true, 100),
+    /** From here on, the number in a name is that of the concurrent requests to the {@link PushHandler}. */
+    RIVER_8(null, false, 10_000, 8),
+    PUSH_8(Mode.NEW_TABLE, false, 10_000, 8),
+    PUSH_ORDERED_8(Mode.NEW_ORDERED, false, 10_000, 8),
+    BASELINE_PUSH_8(Mode.NEW_TABLE, true, 10_000, 8),
+    BASELINE_PUSH_ORDERED_8(Mode.NEW_ORDERED, true, 10_000, 8),
+    RIVER_100(null, false, 10_000, 100),
+    PUSH_100(Mode.NEW_TABLE, false, 10_000, 100),
+    PUSH_ORDERED_100(Mode.NEW_ORDERED, false, 10_000, 100);
 
     /** consign's mode, or null for the other contenders. */
     final Mode mode;
@@ -36,15 +45,30 @@ enum Contender {
     final boolean isBaseline;
     /** The number of distinct keys in a {@link KeyedBacklog}, or 0 if each event has its own key. */
     final int keys;
+    /** The number of concurrent pushes, or 0 if the contender publishes to a broker. */
+    final int requests;
 
     Contender(Mode mode, boolean isBaseline) {
         this(mode, isBaseline, 0);
     }
 
     Contender(Mode mode, boolean isBaseline, int keys) {
+        this(mode, isBaseline, keys, 0);
+    }
+
+    Contender(Mode mode, boolean isBaseline, int keys, int requests) {
         this.mode = mode;
         this.isBaseline = isBaseline;
         this.keys = keys;
+        this.requests = requests;
+    }
+
+    boolean isPush() {
+        return requests > 0;
+    }
+
+    boolean isRiver() {
+        return isPush() && mode == null;
     }
 
     boolean isKeyed() {
@@ -52,11 +76,11 @@ enum Contender {
     }
 
     boolean hasNewTable() {
-        return mode == Mode.NEW_TABLE || this == POLLER_ON_NEW_TABLE;
+        return mode == Mode.NEW_TABLE || mode == Mode.NEW_ORDERED || this == POLLER_ON_NEW_TABLE;
     }
 
     boolean hasSourceTable() {
-        return isKeyed() && !hasNewTable();
+        return isKeyed() && !hasNewTable() && !isRiver();
     }
 
     boolean isPoller() {
@@ -77,6 +101,9 @@ enum Contender {
     }
 
     String table() {
+        if (isRiver()) {
+            return RiverRelay.TABLE;
+        }
         if (hasSourceTable()) {
             return SourceTable.NAME;
         }

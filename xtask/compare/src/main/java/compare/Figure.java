@@ -11,6 +11,7 @@ enum Figure {
     RATIO_TO_DEBEZIUM_BULK("/ bulk", 2),
     RATIO_TO_POLLER_ON_NEW_TABLE("/ poller, same table", 2),
     RATIO_TO_POLLER("/ poller", 2),
+    RATIO_TO_RIVER("/ River", 2),
     RATIO_TO_BASELINE("/ baseline", 2),
     REFERENCE_PER_SECOND("reference", 0),
     RATIO_TO_REFERENCE("/ reference", 2),

@@ -39,6 +39,9 @@ final class KeyedBacklog extends Backlog {
         figures.put(Figure.MEMORY_MIB, Usage.peakMebibytes(stage.relay().process()));
 
         stage.relay().stop();
+        if (stage.contender().isPush()) {
+            checkRecordedPushes();
+        }
         if (after != After.NOTHING) {
             figures.put(Figure.OUT_OF_ORDER, (double) countOutOfOrder());
         }
@@ -52,6 +55,9 @@ final class KeyedBacklog extends Backlog {
         Contender contender = stage.contender();
         Database database = stage.database();
         Events.writeInBulk(stage, 0, events, number -> {
+            if (contender.isRiver()) {
+                return RiverRelay.insert(number);
+            }
             String key = "CONCAT('order-', MOD(%s, %d))".formatted(number, contender.keys);
             return contender.hasNewTable() ? NewTable.insert(database, number, key) : SourceTable.insert(number, key);
         });
@@ -68,6 +74,18 @@ final class KeyedBacklog extends Backlog {
             arrived = stage.broker().unread();
         }
         return arrived;
+    }
+
+    /** Fails unless the stopped sender has recorded as many successes as the handler has received requests. */
+    private void checkRecordedPushes() throws Exception {
+        Contender contender = stage.contender();
+        String isSent = contender.isRiver() ? "state = 'completed'" : "status = 'SENT'";
+        long sent = stage.database().number("SELECT COUNT(*) FROM " + contender.table() + " WHERE " + isSent);
+        long arrived = stage.broker().unread();
+        if (sent != arrived) {
+            throw new IllegalStateException("%s recorded %d events as sent, but the handler received %d"
+                    .formatted(Options.name(contender), sent, arrived));
+        }
     }
 
     /** Reads all that the stopped relay has published. Fails if an event arrived twice. */

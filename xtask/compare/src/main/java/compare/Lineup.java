@@ -30,6 +30,7 @@ final class Lineup implements Closeable {
             case RABBITMQ -> new QuorumQueue(brokerPort());
             case KAFKA -> new KafkaTopics(brokerPort(), List.of(Broker.DESTINATION));
             case ROCKETMQ -> new RocketMqTopic(brokerPort());
+            case PUSH -> new PushHandler();
         };
         broker.reset();
     }
@@ -59,14 +60,15 @@ final class Lineup implements Closeable {
             Database database = new Database(databaseKind, servers, Options.name(contender));
             Events.createTables(database, contender);
             Broker destination = contender.isKeyed() ? keyedTopic() : broker;
-            long brokerPid = servers.get(brokerKind.service).pid();
+            long brokerPid =
+                    broker instanceof PushHandler handler ? handler.pid() : servers.get(brokerKind.service).pid();
             stages.put(contender, new Stage(database, destination, brokerPid, contender, relay(contender, database)));
         }
         return stages.get(contender);
     }
 
     private Broker keyedTopic() throws Exception {
-        if (brokerKind == Broker.Kind.ROCKETMQ) {
+        if (brokerKind != Broker.Kind.KAFKA) {
             return broker;
         }
         if (keyedTopic == null) {
@@ -78,6 +80,12 @@ final class Lineup implements Closeable {
 
     /** Returns null for the contender without an outbox. */
     private Relay relay(Contender contender, Database database) throws Exception {
+        if (broker instanceof PushHandler handler) {
+            String url = database.consignUrl(databasePort());
+            return contender.isRiver()
+                    ? new RiverRelay(url, handler.url(), contender.requests)
+                    : ConsignRelay.forPush(binary(contender), servers, url, handler.url(), contender);
+        }
         if (contender.hasNewTable()) {
             // This also creates the table for the poller.
             ConsignRelay consign = newTableRelay(contender, database);

@@ -5,7 +5,8 @@ import java.util.EnumMap;
 import java.util.List;
 
 /**
- * Runs Debezium, a batch poller and consign in turn on the same servers. {@code cargo xtask compare} starts it.
+ * Runs Debezium, a batch poller, River and consign in turn on the same servers.
+ * {@code cargo xtask compare} starts it.
  *
  * <ul>
  *   <li>{@link Options} is the command line, and {@link Servers} starts and removes the servers.
@@ -19,6 +20,8 @@ import java.util.List;
  *       {@link Usage} reads the CPU time and memory of the processes.
  *   <li>{@link KeyedBacklog} measures consign and a poller on a {@link SourceTable} or a {@link NewTable}. The poller
  *       is the {@link PollerRelay} for Kafka, or {@link RocketMqPollerMain}. {@link KeyOrder} checks the order.
+ *   <li>For pushes, consign and the {@link RiverRelay} send a keyed backlog to the {@link PushHandler}.
+ *       {@link GoPrograms} builds the latter two.
  *   <li>{@link Wire} compares the Kafka records of both relays for the {@link WireRows}.
  * </ul>
  */
@@ -54,6 +57,9 @@ public final class Main {
     }
 
     private static boolean run(Options options) throws Exception {
+        if (options.isPush()) {
+            GoPrograms.build();
+        }
         Servers servers = Servers.start(options);
         if (options.wire()) {
             return new Wire(options, servers).run();

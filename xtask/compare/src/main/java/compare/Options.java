@@ -49,6 +49,8 @@ record Options(
         LEAN,
         /** The config that {@code consign init --yes} writes for a {@link NewTable}. */
         NEW_TABLE,
+        /** The same with {@code --ordered yes}. Only for pushes. */
+        NEW_ORDERED,
         /** The default mode on a table with a sent marker. */
         SOURCE_TABLE,
         /** Ordered mode on that table. */
@@ -70,7 +72,7 @@ record Options(
         int rounds = 5;
         OptionalInt events = OptionalInt.empty();
         int backlogSeconds = 5;
-        int limitSeconds = 10;
+        OptionalInt limit = OptionalInt.empty();
         OptionalInt keys = OptionalInt.empty();
         int steadySeconds = 3;
         int pollMillis = 10;
@@ -89,7 +91,7 @@ record Options(
                 case "--rounds" -> rounds = number(option, words, 1, 100);
                 case "--events" -> events = OptionalInt.of(number(option, words, 10_000, 1_000_000));
                 case "--backlog-seconds" -> backlogSeconds = number(option, words, 1, 60);
-                case "--limit-seconds" -> limitSeconds = number(option, words, 1, 300);
+                case "--limit-seconds" -> limit = OptionalInt.of(number(option, words, 1, 300));
                 case "--keys" -> keys = OptionalInt.of(keys(option, words));
                 case "--steady-seconds" -> steadySeconds = number(option, words, 1, 600);
                 case "--debezium-poll-ms" -> pollMillis = number(option, words, 1, 1000);
@@ -98,10 +100,21 @@ record Options(
                 default -> throw new IllegalArgumentException("unknown option `" + option + "`");
             }
         }
+        boolean isPush = !wire && only.contains(name(Broker.Kind.PUSH));
+        if (isPush) {
+            completePushNames(only);
+            if (keys.isPresent()) {
+                throw new IllegalArgumentException("--keys does not apply to push, which always has 10000 keys");
+            }
+        } else if (only.contains(name(Mode.NEW_ORDERED))) {
+            throw new IllegalArgumentException("the mode `new_ordered` needs `--only push`");
+        }
+        int limitSeconds = limit.orElse(isPush ? 3 : 10);
         List<Database.Kind> databases = take(only, Database.Kind.values(), List.of(Database.Kind.values()));
         Broker.Kind[] knownBrokers = wire ? new Broker.Kind[] {Broker.Kind.KAFKA} : Broker.Kind.values();
-        List<Broker.Kind> brokers =
-                take(only, knownBrokers, Arrays.stream(knownBrokers).filter(it -> it != Broker.Kind.ROCKETMQ).toList());
+        List<Broker.Kind> usualBrokers =
+                wire ? List.of(Broker.Kind.KAFKA) : List.of(Broker.Kind.RABBITMQ, Broker.Kind.KAFKA);
+        List<Broker.Kind> brokers = take(only, knownBrokers, usualBrokers);
         List<Workload> workloads = List.of();
         List<Mode> modes = List.of();
         boolean bulk = false;
@@ -152,6 +165,23 @@ record Options(
         return options;
     }
 
+    /** Adds the defaults for pushes to the names of {@code --only}, and rejects names that do not apply to pushes. */
+    private static void completePushNames(List<String> only) {
+        List<List<String>> groups = List.of(List.of("push"), List.of("postgres"), List.of("backlog", "growth"),
+                List.of("new_table", "new_ordered"));
+        List<String> known = groups.stream().flatMap(List::stream).toList();
+        for (String word : only) {
+            if (!known.contains(word)) {
+                throw new IllegalArgumentException("with push, --only takes " + known + ", not `" + word + "`");
+            }
+        }
+        groups.stream().filter(group -> group.stream().noneMatch(only::contains)).forEach(only::addAll);
+    }
+
+    boolean isPush() {
+        return brokers.contains(Broker.Kind.PUSH);
+    }
+
     /** Returns the selected workloads in which one of the selected modes takes part with this broker. */
     List<Workload> workloads(Broker.Kind broker) {
         return workloads.stream()
@@ -170,6 +200,13 @@ record Options(
             return false;
         }
         boolean isBacklog = workload == Workload.BACKLOG;
+        if (contender.isPush() != isPush()) {
+            return false;
+        }
+        if (isPush()) {
+            // A large backlog takes long, so only the first selected mode drains it, at its highest rate.
+            return isBacklog || contender.mode == modes.get(0) && contender.requests == Contender.PUSH_100.requests;
+        }
         return switch (contender) {
             case NO_OUTBOX -> workload == Workload.STEADY;
             // These two workloads compare consign with itself.
@@ -190,7 +227,7 @@ record Options(
     /** Returns whether the mode drains a {@link KeyedBacklog} in this workload. */
     private boolean hasKeyedBacklog(Mode mode, Workload workload, Broker.Kind broker) {
         boolean hasWorkload = switch (mode) {
-            case APPEND_ONLY, LEAN -> false;
+            case APPEND_ONLY, LEAN, NEW_ORDERED -> false;
             case NEW_TABLE, SOURCE_TABLE -> workload == Workload.BACKLOG && poller || workload == Workload.GROWTH;
             case SOURCE_ORDERED -> workload == Workload.BACKLOG && poller;
         };

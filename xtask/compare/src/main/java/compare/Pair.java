@@ -28,6 +28,8 @@ final class Pair {
     }
 
     static final int GROWTH_EVENTS = 50_000;
+    static final int PUSH_GROWTH_EVENTS = 10_000;
+    static final int PUSH_EVENTS = 30_000;
     static final int GROWTH_FACTOR = 10;
     static final int DELAY_MILLIS = 2;
     /** Debezium waits this long for a full batch, so a longer interval would delay the end of a backlog. */
@@ -106,7 +108,7 @@ final class Pair {
 
     private void growth() throws Exception {
         warmUpConsign(Workload.GROWTH);
-        int small = options.events().orElse(GROWTH_EVENTS);
+        int small = options.events().orElse(options.isPush() ? PUSH_GROWTH_EVENTS : GROWTH_EVENTS);
         rounds(Workload.GROWTH, (contender, round) -> withReference(round, isReference -> {
             Backlog backlog = unlimitedBacklog(contender);
             backlog.resize(isReference ? small : small * GROWTH_FACTOR);
@@ -190,6 +192,10 @@ final class Pair {
     }
 
     private void warmUp(Workload workload, Backlog backlog) throws Exception {
+        if (options.isPush()) {
+            // No JVM takes part, and the size is fixed.
+            return;
+        }
         boolean needsOnlySize = !warmRates.isEmpty() && backlog.stage.relay() instanceof ConsignRelay;
         if (needsOnlySize && options.events().isPresent()) {
             return;
@@ -201,6 +207,9 @@ final class Pair {
     }
 
     private int size(Contender contender) {
+        if (contender.isPush()) {
+            return options.events().orElse(PUSH_EVENTS);
+        }
         return options.events().orElseGet(() -> Backlog.sizeFor(warmRates.get(contender), options.backlogSeconds()));
     }
 
@@ -245,7 +254,7 @@ final class Pair {
         for (Contender contender : relays) {
             Map<Figure, Double> own = all.get(contender);
             for (Contender other : relays) {
-                if (other.isKeyed() != contender.isKeyed()) {
+                if (other.isKeyed() != contender.isKeyed() || other.requests != contender.requests) {
                     continue;
                 }
                 double ratio = own.get(compared) / all.get(other).get(compared);
@@ -257,6 +266,8 @@ final class Pair {
                     own.put(Figure.RATIO_TO_POLLER_ON_NEW_TABLE, ratio);
                 } else if (other == Contender.POLLER) {
                     own.put(Figure.RATIO_TO_POLLER, ratio);
+                } else if (other.isRiver()) {
+                    own.put(Figure.RATIO_TO_RIVER, ratio);
                 } else if (other.isBaseline && other.mode == contender.mode && other.keys == contender.keys) {
                     own.put(isSteady ? Figure.CPU_RATIO_TO_BASELINE : Figure.RATIO_TO_BASELINE, ratio);
                 }

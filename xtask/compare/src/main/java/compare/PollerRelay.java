@@ -38,13 +38,7 @@ final class PollerRelay implements Relay {
     }
 
     private static void run(String... words) throws Exception {
-        Process step = Servers.spawn(
-                new ProcessBuilder(words).redirectOutput(Redirect.DISCARD).redirectError(Redirect.INHERIT));
-        String line = "`" + String.join(" ", words) + "`";
-        Wait.until(line, () -> !step.isAlive());
-        if (step.exitValue() != 0) {
-            throw new IllegalStateException(line + " failed; the poller needs Python 3.11 with pip");
-        }
+        Servers.run(new ProcessBuilder(words), "the poller needs Python 3.11 with pip");
     }
 
     /** Returns one of the poller's files, which Maven copies next to the classes. */

@@ -15,6 +15,11 @@ import java.util.stream.Stream;
 
 /** Prints the medians over the rounds, as tables or as JSON. */
 final class Report {
+    private static final String ORDER_NOTE =
+            "Out of order: events that first arrived after a later one of their key, in the worst round.";
+    private static final String OTHERS_NOTE =
+            "Others: the share of the machine that the kernel and other processes took.";
+
     private Report() {}
 
     static void print(Options options, Servers servers, List<Pair.Result> results) {
@@ -50,13 +55,14 @@ final class Report {
         ObjectNode document = new ObjectMapper().createObjectNode();
         ArrayNode pairs = document.putArray("pairs");
         for (Pair.Result result : results) {
+            Servers.Server broker = servers.get(result.broker().service);
             ObjectNode pair = pairs.addObject()
                     .put("database", Options.name(result.database()))
                     .put("broker", Options.name(result.broker()))
                     .put("ratio_to_debezium", highest(result, Workload.BACKLOG, Figure.RATIO_TO_DEBEZIUM))
                     .put("steady_cpu_ratio", highest(result, Workload.STEADY, Figure.CPU_RATIO))
                     .put("database_version", servers.get(Options.name(result.database())).version())
-                    .put("broker_version", servers.get(result.broker().service).version());
+                    .put("broker_version", broker == null ? null : broker.version());
             result.rounds().forEach((workload, rounds) -> {
                 ObjectNode node = pair.putObject(Options.name(workload));
                 put(node, medians(rounds));
@@ -133,7 +139,18 @@ final class Report {
         return new Round(medians);
     }
 
-    private static List<String> notes(Options options) {
+    private static List<String> pushNotes(Options options) {
+        return List.of(
+                "Medians of %d rounds. Ratios are taken within a round.".formatted(options.rounds()),
+                "Push: the config of `consign init --push-to URL --yes`. A name ends in the concurrent requests.",
+                "CPU time is in µs per event. The column `broker` is the handler, and `relay` is the sender.",
+                "A backlog has 10,000 keys. Except in growth, it ends after at most %d s."
+                        .formatted(options.limitSeconds()),
+                ORDER_NOTE,
+                OTHERS_NOTE);
+    }
+
+    private static List<String> brokerNotes(Options options) {
         List<String> notes = new ArrayList<>(List.of(
                 "Medians of %d rounds against Debezium %s. Ratios are taken within a round."
                         .formatted(options.rounds(), Module.version()),
@@ -144,17 +161,22 @@ final class Report {
                 "Under steady load, Debezium has poll.interval.ms = %d. Its default of 500 trades latency for CPU time."
                         .formatted(options.debeziumPollMillis()),
                 "consign needs neither MySQL's binary log nor wal_level = logical, but pays for both here.",
-                "Others: the share of the machine that the kernel and other processes took."));
+                OTHERS_NOTE));
         if (options.brokers().stream()
                 .flatMap(broker -> options.contenders(Workload.BACKLOG, broker).stream())
                 .anyMatch(Contender::isKeyed)) {
             notes.add("Backlogs with keys have one size, and end after at most %d s. The pollers have 10,000 keys."
                     .formatted(options.limitSeconds()));
-            notes.add("Out of order: events that first arrived after a later one of their key, in the worst round.");
+            notes.add(ORDER_NOTE);
         }
         if (options.modes().contains(Options.Mode.NEW_TABLE)) {
             notes.add("New table: the config of `consign init --yes`, with the table of `consign migrate`.");
         }
+        return notes;
+    }
+
+    private static List<String> notes(Options options) {
+        List<String> notes = new ArrayList<>(options.isPush() ? pushNotes(options) : brokerNotes(options));
         if (options.workloads().contains(Workload.GROWTH)) {
             notes.add("Growth: the reference is a backlog that is " + Pair.GROWTH_FACTOR + " times smaller.");
         }

@@ -11,6 +11,7 @@ import java.util.Comparator;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.stream.Stream;
 
 /**
@@ -31,7 +32,7 @@ final class Servers {
     static Servers start(Options options) throws Exception {
         List<String> names = new ArrayList<>();
         options.databases().forEach(database -> names.add(Options.name(database)));
-        options.brokers().forEach(broker -> names.add(broker.service));
+        options.brokers().stream().map(broker -> broker.service).filter(Objects::nonNull).forEach(names::add);
         Runtime.getRuntime().addShutdownHook(new Thread(Servers::stop));
         // A comparison that was killed with SIGKILL has left its servers running.
         remove();
@@ -66,6 +67,16 @@ final class Servers {
             throw new IllegalStateException("interrupted");
         }
         return builder.start();
+    }
+
+    /** Runs a command to its end. If the command fails, the error ends with {@code advice}. */
+    static void run(ProcessBuilder builder, String advice) throws Exception {
+        Process step = spawn(builder.redirectOutput(Redirect.DISCARD).redirectError(Redirect.INHERIT));
+        String line = "`" + String.join(" ", builder.command()) + "`";
+        Wait.until(line, () -> !step.isAlive());
+        if (step.exitValue() != 0) {
+            throw new IllegalStateException(line + " failed; " + advice);
+        }
     }
 
     private static void stop() {

@@ -26,7 +26,7 @@ interface Sink {
         return switch (broker) {
             case RABBITMQ -> new RabbitMq(port);
             case KAFKA -> new Kafka(port);
-            case ROCKETMQ -> throw new IllegalArgumentException("Debezium is not compared on RocketMQ");
+            case ROCKETMQ, PUSH -> throw new IllegalArgumentException("Debezium is not compared on " + broker);
         };
     }
 
