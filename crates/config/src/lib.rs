@@ -389,8 +389,9 @@ impl Config {
         };
         let routes = push::direct::add_routes(checker, &raw.consumer, &context, routes);
         let routes = broker::http::check_follow_ups(checker, &destinations, &routes);
-        let routes =
+        let mut routes =
             push_retries.iter().fold(routes, |routes, (name, retry)| routes.with_push_retry(name, *retry));
+        push::mark_explicit_limits(checker, &raw.consumer, &mut routes);
         // The consumers, and from all retry policies the horizon: how late a duplicate can arrive.
         let consumers = consumer::consumers(checker, raw.consumer, &context);
         let retries = broker_retries(&routes, &policies, &destinations);

@@ -6,9 +6,10 @@ pub mod direct;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use consign_core::internal::limit_push_attempts;
 use consign_core::relay::RelaySettings;
 use consign_core::retry::RetryPolicy;
-use consign_core::route::DestinationName;
+use consign_core::route::{DestinationName, RouteTable};
 use consign_store::introspection::{ColumnKind, TableShape};
 
 use crate::broker::{Destinations, http};
@@ -106,6 +107,26 @@ pub fn retry_policies(
         Some((consumer.name.clone()?, policy))
     };
     consumers.iter().enumerate().filter_map(policy).collect()
+}
+
+/// Marks the consumers whose pushes have a limit on attempts or age that the user has written.
+pub fn mark_explicit_limits(checker: &Checker<'_>, consumers: &[RawConsumer], routes: &mut RouteTable) {
+    for (index, consumer) in consumers.iter().enumerate() {
+        let Some((name, destination)) = consumer.name.as_deref().zip(destination_of(consumer)) else {
+            continue;
+        };
+        let mut sections = vec![format!("consumer[{index}]")];
+        // `[retry]` does not apply to a URL.
+        if checker.has(&format!("destination.{destination}.type")) {
+            sections.extend([format!("destination.{destination}.retry"), "retry".into()]);
+        }
+        let has_limit = |section| {
+            ["attempts_max", "max_age_seconds"].iter().any(|key| checker.has(&format!("{section}.{key}")))
+        };
+        if sections.iter().any(has_limit) {
+            limit_push_attempts(routes, name, destination);
+        }
+    }
 }
 
 /// Returns the name of the destination that a consumer pushes to.

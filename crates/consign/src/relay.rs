@@ -107,7 +107,7 @@ where
         let (sender, changes) = mpsc::channel(1);
         let postponed_after_resume = Notify::new();
         let names = self.destinations.keys().cloned().collect();
-        let recalls = Recalls::new(&table);
+        let recalls = Recalls::new(&table, self.settings.order);
         let following =
             pausing::follow(pauses, table, names, self.settings.order, sender, &postponed_after_resume);
         // The relay's loop is polled for every message, and this set polls `following` only when it was woken.
@@ -163,7 +163,7 @@ where
                     Command::Stopped => return relay.totals(),
                 }
             }
-            recalls.start(&mut relay);
+            recalls.start(&mut relay, self.clock.now());
             if relay.standing_by_for().is_some() != standing_by {
                 standing_by = !standing_by;
                 self.stand_by(relay.standing_by_for());
@@ -201,8 +201,7 @@ where
                     relay.handle(self.clock.now(), input);
                 }
                 Some((recall, rows)) = recalls.finished() => {
-                    finish_recall(&mut relay, &recall, rows);
-                    relay.handle(self.clock.now(), Input::Wakeup);
+                    finish_recall(&mut relay, self.clock.now(), &recall, rows);
                 }
                 Some(changed) = pauses.recv() => {
                     paused = changed;
@@ -407,6 +406,8 @@ fn pause_explanation(why: &str) -> &'static str {
     if matches!(FailureReason::parse(why), FailureReason::RouteRefused(_)) {
         "the broker refuses its events; they are sent as fast as the queues of this route key accept them, so check \
          those queues and their consumers"
+    } else if matches!(FailureReason::parse(why), FailureReason::HandlerFailed(_)) {
+        "the handler fails for this event type; one event at a time is retried, and the others follow once it succeeds"
     } else {
         "events of many aggregates are failing; one event at a time is retried, and publishing resumes automatically \
          once you fix the destination or the route"

@@ -9,8 +9,11 @@ pub use crate::forwarded::forwarded_json;
 use crate::lease::{Claim, ClaimRequest};
 use crate::operation::Comparison;
 pub use crate::relay::reach::yield_to_wider_reach;
+pub use crate::relay::recall::{
+    EventTypes, POSTPONEMENT_MAX, Recall, RecallKind, allow_waking, finish_recall, poll_recall,
+};
 pub use crate::relay::rewind::withdraw_if_behind;
-pub use crate::relay::throughput::{Recall, SURPLUS_DELAY_MAX, finish_recall, poll_recall};
+use crate::route::{DestinationName, RouteTable};
 
 /// The code of an unroutable outcome if the exchange or topic exists, and no queue subscribes to the message. It is
 /// AMQP's `NO_ROUTE`.
@@ -92,4 +95,15 @@ pub const DENIED: u16 = 403;
 /// Returns whether a stored reason says that the broker denied access.
 pub fn is_denial(reason: &str) -> bool {
     crate::failure::FailureReason::parse(reason).is_denial()
+}
+
+/// Splits a stored reason before the mark by which a recall finds its row. The mark is empty if it has none.
+pub fn split_waiting_mark(reason: &str) -> (&str, &str) {
+    crate::failure::FailureReason::split_waiting_mark(reason)
+}
+
+/// Declares that the user has limited the attempts of this consumer's pushes. The success of any event type then counts
+/// against a failing push, so that the limit also applies to a type that never succeeds.
+pub fn limit_push_attempts(routes: &mut RouteTable, consumer: &str, destination: DestinationName) {
+    routes.limited_pushes.push((consumer.into(), destination));
 }

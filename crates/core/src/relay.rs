@@ -22,11 +22,14 @@ mod log_limiter;
 #[cfg(feature = "mutants")]
 mod mutants;
 mod pause;
+mod provider_domain;
 mod provider_judge;
 mod provider_queue;
 mod provider_state;
+mod provider_wait;
 mod publisher;
 pub(crate) mod reach;
+pub(crate) mod recall;
 mod report;
 pub(crate) mod rewind;
 mod route_circuit;
@@ -38,7 +41,7 @@ mod stagger;
 mod stall;
 mod sweeper;
 mod throttle;
-pub(crate) mod throughput;
+mod throughput;
 mod unreadable;
 
 use std::collections::{BTreeMap, VecDeque};
@@ -63,11 +66,11 @@ use destination::DestinationState;
 use handover::Handover;
 use log_limiter::LogLimiter;
 use reach::Reach;
+use recall::{RecallState, Waits};
 use rewind::Rewind;
 use route_circuits::RouteCircuits;
 use sizing::{ClaimLimit, Load, Sizes, Sizing};
 use stagger::Stagger;
-use throughput::RecallState;
 use unreadable::Unreadable;
 
 /// A result or notification that the caller passes to the engine.
@@ -149,6 +152,8 @@ pub struct Relay<D> {
     /// The publish of the `alone` row. Nothing is claimed while it is in flight.
     alone_publish: Option<PublishId>,
     settlements: Vec<Settlement>,
+    /// The number of all settlements since the start.
+    queued_settlements: u64,
     settle_due: Option<Monotonic>,
     /// Until then, results on which no delivery depends wait for a fuller batch.
     linger_until: Monotonic,
@@ -163,6 +168,7 @@ pub struct Relay<D> {
     sizing: Sizing,
     claim_limit: ClaimLimit,
     recall: RecallState,
+    waits: Waits,
     claim_due: Monotonic,
     claim_backoff: Backoff,
     poll: Duration,
@@ -207,6 +213,7 @@ impl<D: RandomSource> Relay<D> {
             alone: None,
             alone_publish: None,
             settlements: Vec::new(),
+            queued_settlements: 0,
             settle_due: None,
             linger_until: now,
             settle_backoff: Backoff::default(),
@@ -218,6 +225,7 @@ impl<D: RandomSource> Relay<D> {
             sizing: Sizing::default(),
             claim_limit: ClaimLimit::default(),
             recall: RecallState::Impossible,
+            waits: Waits::Short,
             claim_due: now,
             claim_backoff: Backoff::default(),
             poll,
@@ -312,13 +320,18 @@ impl<D: RandomSource> Relay<D> {
         let settle = settle.map(|due| due.max(self.lingers_until()));
         let exchange = self.route_circuits.exchange_at().filter(|_| running);
         let rewind = self.rewind_timer().filter(|_| running);
-        [claim.filter(|_| running), rewind, sweep, exchange, settle, drain].into_iter().flatten().min()
+        let hold =
+            self.destinations.values().filter_map(|destination| destination.provider.waking.timer()).min();
+        [claim.filter(|_| running), hold.filter(|_| running), rewind, sweep, exchange, settle, drain]
+            .into_iter()
+            .flatten()
+            .min()
     }
 
     /// Returns true if the destination's circuit breaker is open, because too many publishes failed in a row.
     pub fn circuit_is_open(&self, now: Monotonic, name: &DestinationName) -> bool {
         let open = |destination: &DestinationState| {
-            destination.circuit.is_open(now) || destination.provider.backlog_circuit.is_open(now)
+            destination.circuit.is_open(now) || destination.provider.has_open_circuit(now)
         };
         self.destinations.get(name).is_some_and(open)
     }

@@ -81,6 +81,8 @@ pub struct RouteTable {
     push_retry: BTreeMap<String, RetryPolicy>,
     /// The destinations that are the handlers of consumers without a queue.
     handlers: Vec<DestinationName>,
+    /// The consumers with an explicit limit on the attempts of their pushes, and their destinations.
+    pub(crate) limited_pushes: Vec<(String, DestinationName)>,
     /// The `event_type` of each rule whose events need no subscriber.
     optional_subscribers: Vec<String>,
 }
@@ -153,6 +155,14 @@ impl RouteTable {
 
     pub(crate) fn is_push(&self, event: &Event, destination: &DestinationName) -> bool {
         event.pushed_by().is_some() || self.handlers.contains(destination)
+    }
+
+    /// Returns whether a failed call of this event is compared only with the calls of its own type.
+    pub(crate) fn is_judged_by_type(&self, event: &Event, destination: &DestinationName) -> bool {
+        let is_limited = |(consumer, to): &(String, DestinationName)| {
+            to == destination && event.pushed_by().is_none_or(|pusher| pusher == consumer)
+        };
+        self.is_push(event, destination) && !self.limited_pushes.iter().any(is_limited)
     }
 
     /// Declares that the events of the rule with this `event_type` need no subscriber. If the broker answers that no

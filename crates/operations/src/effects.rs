@@ -98,7 +98,7 @@ fn find_provider<'c>(config: &'c Config, name: &str) -> Option<&'c Options> {
 fn operator_action(config: &Config, record: &InDoubtRecord) -> Option<String> {
     let options = find_provider(config, &record.destination)?;
     let doubt = record.doubt.as_ref()?;
-    options.terms().needs_people(&doubt.destination, doubt, options.limits.deadline)
+    options.terms().operator_instructions(&doubt.destination, doubt, options.limits.deadline)
 }
 
 /// Returns up to `limit` in-doubt calls and `limit` duplicated calls for each provider.
@@ -130,7 +130,7 @@ pub async fn withheld(
         };
         let options = find_provider(config, &result.destination)?;
         // The call has succeeded, so it may be sent again only if a duplicate is still safe.
-        (!options.terms().bears_copy(result.since, options.limits.deadline)).then(|| {
+        (!options.terms().is_duplicate_safe(result.since, options.limits.deadline)).then(|| {
             format!(
                 "was already executed at {}, which would execute it again: write a new event if you want \
                  that",

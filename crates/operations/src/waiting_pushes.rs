@@ -9,6 +9,7 @@ use consign_config::parts::Store;
 use consign_config::{Config, OutboxConfig};
 use consign_core::event::EventId;
 use consign_core::failure::FailureReason;
+use consign_core::internal::split_waiting_mark;
 use consign_store::Outbox;
 use consign_store::criteria::{Criteria, FoundEvent};
 use consign_store::destination::DestinationFilter;
@@ -156,5 +157,5 @@ impl<'a> WaitingPushes<'a> {
 }
 
 fn last_error(event: &DeadEvent) -> &str {
-    event.last_error.as_deref().unwrap_or("no error was recorded")
+    event.last_error.as_deref().map_or("no error was recorded", |error| split_waiting_mark(error).0)
 }

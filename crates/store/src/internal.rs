@@ -30,6 +30,7 @@ pub use crate::outbox::idle::{WatchedTable, quiet_since, record_activity, watch_
 pub use crate::outbox::order_index::{exclusive_order_finding, has_order_index};
 pub use crate::outbox::ordered::scheduled::{ScheduledBlocker, find_scheduled_blockers};
 pub use crate::outbox::push::select_stored_pushes;
+pub use crate::outbox::recall::Recaller;
 pub use crate::outbox::resend::{read_as_published, read_sequences};
 pub use crate::outbox::sent_index::{SentIndex, SentRow};
 pub use crate::outbox::source::copy_facts::set_makes_calls;
@@ -41,6 +42,5 @@ pub use crate::outbox::source::survey::filtered_value_counts;
 pub use crate::outbox::source::trace::has_ignored_row;
 pub use crate::outbox::source::{foreign_marks, take_marking_failure, waiting_rows};
 pub use crate::outbox::status::find_unreadable_rows;
-pub use crate::outbox::surplus::Surplus;
 pub use crate::schema::with_exact_payload;
 pub use crate::table::introspection::catalog::check_not_hidden;

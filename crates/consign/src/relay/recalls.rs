@@ -1,10 +1,11 @@
-//! Runs the engine's recalls, which make postponed events due when a slow HTTP provider has time for them early.
+//! Runs the engine's recalls, which make postponed events due when an HTTP destination can take them early.
 
 use std::time::Duration;
 
-use consign_core::internal::{Recall, poll_recall};
-use consign_core::relay::Relay;
-use consign_store::internal::Surplus;
+use consign_core::internal::{Recall, allow_waking, poll_recall};
+use consign_core::relay::{Order, Relay};
+use consign_core::time::Monotonic;
+use consign_store::internal::Recaller;
 use consign_store::{Backend, Outbox};
 use futures_util::StreamExt;
 use futures_util::future::BoxFuture;
@@ -13,32 +14,39 @@ use tokio::time::sleep;
 
 use crate::draw::SystemDraw;
 
-const RETRY_INTERVAL: Duration = Duration::from_secs(10);
+const RETRY_INTERVAL_MIN: Duration = Duration::from_millis(250);
+const RETRY_INTERVAL_MAX: Duration = Duration::from_secs(10);
 
 /// The default value offers no recalls.
 #[derive(Default)]
 pub(super) struct Recalls {
-    surplus: Option<Surplus>,
+    table: Option<Recaller>,
     running: FuturesUnordered<BoxFuture<'static, (Recall, u32)>>,
 }
 
 impl Recalls {
-    pub(super) fn new<B: Backend>(table: &Outbox<B>) -> Self {
-        Self { surplus: Some(Surplus::of(table)), ..Self::default() }
+    pub(super) fn new<B: Backend>(table: &Outbox<B>, order: Order) -> Self {
+        Self { table: Some(Recaller::new(table, order)), ..Self::default() }
     }
 
     /// Starts the recall that `relay` needs, if any.
-    pub(super) fn start(&self, relay: &mut Relay<SystemDraw>) {
-        let Some(surplus) = self.surplus.as_ref().filter(|surplus| surplus.can_recall()) else { return };
-        let Some(recall) = poll_recall(relay) else { return };
-        let surplus = surplus.clone();
+    pub(super) fn start(&self, relay: &mut Relay<SystemDraw>, now: Monotonic) {
+        let Some(table) = self.table.as_ref().filter(|table| table.can_recall()) else { return };
+        if table.can_wake() {
+            allow_waking(relay);
+        }
+        let Some(recall) = poll_recall(relay, now) else { return };
+        let table = table.clone();
         self.running.push(Box::pin(async move {
+            let reason = recall.reason();
+            let mut interval = RETRY_INTERVAL_MIN;
             loop {
-                match surplus.recall(&recall.reason, recall.rows).await {
+                match table.recall(&reason, &recall.kind).await {
                     Ok(rows) => return (recall, rows),
                     Err(error) => tracing::warn!(%error, "cannot make postponed events due early; retrying"),
                 }
-                sleep(RETRY_INTERVAL).await;
+                sleep(interval).await;
+                interval = RETRY_INTERVAL_MAX.min(2 * interval);
             }
         }));
     }

@@ -13,6 +13,7 @@ const UNROUTABLE: &str = "unroutable: ";
 const UNKNOWN: &str = "unknown: ";
 const ROUTE_OPEN: &str = "the route's circuit breaker is open because events of many aggregates failed: ";
 const DESTINATION_UNAVAILABLE: &str = "the destination is unavailable: ";
+const WAITING: &str = " (waits for a successful call to ";
 const EXHAUSTED: &str = "given up after ";
 
 /// The reasons without a detail: the start that identifies each in a short column, and the rest of its text.
@@ -76,8 +77,9 @@ impl<'a> FailureReason<'a> {
     /// The start of every [`FailureReason::Paused`], for SQL statements.
     pub const PAUSED_PREFIX: &'static str = PAUSED;
 
-    /// Reads a reason, which a short column may have truncated.
+    /// Reads a reason, which a short column may have truncated. The mark of a waiting event is left out.
     pub fn parse(text: &'a str) -> Self {
+        let (text, _) = Self::split_waiting_mark(text);
         if let Some((reason, ..)) = FIXED.iter().find(|(_, start, _)| text.starts_with(start)) {
             return *reason;
         }
@@ -103,6 +105,16 @@ impl<'a> FailureReason<'a> {
     /// Returns the text of [`FailureReason::DestinationSlow`] with the destination's name, by which a recall finds rows.
     pub(crate) fn surplus_of(destination: &str) -> String {
         format!("{}: {destination}", Self::DestinationSlow)
+    }
+
+    /// Returns the end of the reason of a row that waits until an HTTP destination recovers.
+    pub(crate) fn waiting_mark(destination: &str) -> String {
+        format!("{WAITING}{destination})")
+    }
+
+    pub(crate) fn split_waiting_mark(text: &str) -> (&str, &str) {
+        let start = text.rfind(WAITING).filter(|_| text.ends_with(')'));
+        text.split_at(start.unwrap_or(text.len()))
     }
 
     /// Returns the failure behind a reason that only quotes one.

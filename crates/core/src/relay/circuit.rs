@@ -100,9 +100,16 @@ impl Circuit {
         self.state = State::Probing;
     }
 
-    /// Makes the next pause the shortest one again.
-    pub(super) fn restart_backoff(&mut self) {
-        self.openings = 0;
+    /// Records a failed probe after which the pause is the shortest one. Later pauses go on from their earlier length.
+    pub(super) fn record_failure_without_backoff(
+        &mut self,
+        now: Monotonic,
+        retry_after: Option<Duration>,
+        draw: &mut impl RandomSource,
+    ) {
+        let openings = std::mem::take(&mut self.openings);
+        self.record_failure(now, retry_after, draw);
+        self.openings = openings;
     }
 
     /// Allows another probe at once, after a probe that revealed nothing about the destination.

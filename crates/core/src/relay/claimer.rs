@@ -14,9 +14,9 @@ use crate::time::{Monotonic, RandomSource};
 
 use super::circuit::Admission;
 use super::destination::DestinationState;
+use super::recall::RecallState;
 use super::rewind::behind;
 use super::settings::{DeadHead, Order, RelaySettings};
-use super::throughput::RecallState;
 use super::{Command, Phase, Relay, Report};
 
 /// Maximum delay of an event that has no route.
@@ -105,6 +105,12 @@ impl<D: RandomSource> Relay<D> {
         self.backlog = claimed.more;
         if self.recall == RecallState::Unclaimed {
             self.recall = RecallState::Ready;
+        }
+        for destination in self.destinations.values_mut() {
+            destination
+                .provider
+                .waking
+                .record_claim(self.claim_limit.began, claimed.more && !claimed.claims.is_empty());
         }
         self.claim_limit.record_rows(&claimed, self.settings.batch_bytes);
         self.claim_backoff.record_success();

@@ -13,7 +13,7 @@ use crate::time::Monotonic;
 
 use super::circuit::Circuit;
 use super::late_routes::LateRoutes;
-use super::provider_state::{Call, Group, ProviderState};
+use super::provider_state::{Call, ProviderState};
 use super::stagger::Stagger;
 use super::stall::Stall;
 use super::throttle::{Flow, Throttle};
@@ -59,7 +59,8 @@ pub(super) struct InFlight {
     pub(super) overlapped: bool,
     /// Whether the circuit was closed when the publish started.
     pub(super) healthy_start: bool,
-    pub(super) call: Call,
+    /// Set for an HTTP call.
+    pub(super) call: Option<Call>,
 }
 
 impl DestinationState {
@@ -101,6 +102,7 @@ impl DestinationState {
     pub(super) fn queue(&mut self, claim: Claim, route: Route) {
         self.waiting_weight += claim.weight();
         self.waiting.push_back((claim, route));
+        self.provider.schedule.invalidate();
     }
 
     pub(super) fn dequeue(&mut self) -> Option<(Claim, Route)> {
@@ -110,6 +112,7 @@ impl DestinationState {
     pub(super) fn dequeue_at(&mut self, position: usize) -> Option<(Claim, Route)> {
         let (claim, route) = self.waiting.remove(position)?;
         self.waiting_weight -= claim.weight();
+        self.provider.schedule.remove(position);
         Some((claim, route))
     }
 
@@ -157,23 +160,14 @@ impl DestinationState {
         self.throttle.as_ref().map(|throttle| throttle.reason(route)).unwrap_or_default()
     }
 
-    pub(super) fn circuit_of(&mut self, group: Group) -> &mut Circuit {
-        match group {
-            Group::New => &mut self.circuit,
-            Group::Backlog | Group::Retry => &mut self.provider.backlog_circuit,
-        }
-    }
-
     pub(super) fn note_cause(&mut self, cause: &str) {
         self.unavailable_reason =
             FailureReason::DestinationUnavailable(&FailureReason::without_unknown(cause)).into();
     }
 
-    /// Releases a row unpublished because of the destination. A row that has failed at a provider keeps its own error.
+    /// Releases a row unpublished because of its broker.
     pub(super) fn release_unsent(&mut self, now: Monotonic, claim: Claim, delay: Duration) -> Settlement {
-        let has_own_error = self.provider.evidence.last_failure(&claim.event.id, claim.attempt).is_some();
-        let why = if has_own_error { String::new() } else { self.unavailable_reason.clone() };
-        claim.release(self.return_delay(now, delay), why)
+        claim.release(self.return_delay(now, delay), self.unavailable_reason.clone())
     }
 
     /// Returns the staggered delay, at least `delay`, for a row that is released because of the destination.
@@ -202,7 +196,7 @@ impl DestinationState {
         id: PublishId,
         pending: Pending,
         route: Route,
-        (mode, call): (PublishMode, Call),
+        (mode, call): (PublishMode, Option<Call>),
         now: Monotonic,
     ) {
         let weight = pending.event.weight();
@@ -279,7 +273,7 @@ mod tests {
         let limits = PublishLimits { deadline: Duration::from_secs(15), margin: Duration::from_secs(5) };
         let (claim, route) = destination.dequeue().unwrap();
         let (_, pending) = claim.start(NOW, limits, route.clone()).unwrap();
-        destination.begin_publish(PublishId(id), pending, route, (mode, Call::default()), NOW);
+        destination.begin_publish(PublishId(id), pending, route, (mode, None), NOW);
     }
 
     #[test]

@@ -16,12 +16,12 @@ use crate::time::Monotonic;
 /// Strikes that prove an event to be the cause. An outage adds at most one, so a healthy event would have to
 /// be tried during four outages in a row, and never between them.
 const STRIKES_TO_PROVE: u32 = 3;
-/// Maximum number of failed events tracked per provider. Further events get no strikes until there is space.
+/// Maximum number of failed events tracked per failure domain. Further events get no strikes until there is space.
 const FAILED_MAX: usize = 10_000;
 /// How long a recovery is kept. Failed events of this age are evicted when the table is full.
 const MEMORY: Duration = Duration::from_hours(1);
 
-/// The recent results of this relay's calls to one provider.
+/// The recent results of this relay's calls in one failure domain (`provider_domain.rs`).
 #[derive(Debug)]
 pub(super) struct Evidence {
     failed: History<EventId, Failed>,
@@ -38,11 +38,12 @@ pub(super) struct Evidence {
 }
 
 /// An event whose last attempt failed.
-#[derive(Clone, Copy, Debug)]
+#[derive(Debug)]
 pub(super) struct Failed {
     /// When the attempt ended.
     pub(super) at: Monotonic,
     pub(super) strikes: u32,
+    pub(super) error: String,
     in_doubt: bool,
     attempt: u32,
 }
@@ -51,6 +52,7 @@ pub(super) struct Failed {
 pub(super) struct FailedCall<'a> {
     pub(super) event: &'a EventId,
     pub(super) attempt: u32,
+    pub(super) error: &'a str,
     pub(super) started: Monotonic,
     /// The failure is a strike against the event.
     pub(super) strike: bool,
@@ -75,8 +77,8 @@ impl Default for Evidence {
 
 impl Evidence {
     /// Returns the event's last failure, unless a lower attempt count shows that an operator has requeued it.
-    pub(super) fn last_failure(&self, event: &EventId, attempt: u32) -> Option<Failed> {
-        self.failed.get(event).copied().filter(|failed| failed.attempt <= attempt)
+    pub(super) fn last_failure(&self, event: &EventId, attempt: u32) -> Option<&Failed> {
+        self.failed.get(event).filter(|failed| failed.attempt <= attempt)
     }
 
     /// Returns true if a failure now would be a strike: another event has succeeded since this one failed,
@@ -90,12 +92,18 @@ impl Evidence {
 
     /// Records a failure. The destination's circuits decide whether it is systemic.
     pub(super) fn record_failure(&mut self, now: Monotonic, call: FailedCall<'_>) -> Verdict {
-        let before = self.last_failure(call.event, call.attempt);
+        let before = self.failed.remove(call.event).filter(|failed| failed.attempt <= call.attempt);
         if before.is_none() && call.attempt <= 1 {
             self.first_failure_started = self.first_failure_started.max(Some(call.started));
         }
-        let strikes = before.map_or(0, |failed| failed.strikes).saturating_add(call.strike.into());
-        let failed = Failed { at: now, strikes, in_doubt: call.in_doubt, attempt: call.attempt };
+        let strikes = before.as_ref().map_or(0, |failed| failed.strikes).saturating_add(call.strike.into());
+        let failed = Failed {
+            at: now,
+            strikes,
+            error: call.error.into(),
+            in_doubt: call.in_doubt,
+            attempt: call.attempt,
+        };
         self.failed.record(now, call.event.clone(), failed);
         self.retries_in_doubt_calls |= call.in_doubt && before.is_some_and(|failed| failed.in_doubt);
         let recovered = self.recovered_after(now);

@@ -20,7 +20,7 @@ use crate::source::SourceSafeguard;
 use crate::time::{Monotonic, RandomSource};
 
 use super::circuit::granted;
-use super::destination::InFlight;
+use super::destination::{DestinationState, InFlight};
 use super::provider_judge::{Failure, IN_DOUBT_POLL, is_explicit, is_final};
 use super::route_circuits::route_scope;
 use super::{Phase, Relay, Report};
@@ -55,13 +55,13 @@ impl<D: RandomSource> Relay<D> {
         self.alone_publish.take_if(|alone| *alone == id);
         let name = publish.route.destination.clone();
         let call = publish.call;
-        match self.is_provider(&name).then(|| Failure::of(&outcome)).flatten() {
-            Some(failure) => self.call_failed(now, publish, failure),
+        match call.and_then(|call| Some((call, Failure::of(&outcome)?))) {
+            Some((call, failure)) => self.call_failed(now, publish, call, failure),
             None => self.judge_outcome(now, publish, &name, outcome),
         }
         // A probe that neither closed nor reopened its circuit was inconclusive, so allow another.
-        if call.probe {
-            self.destination(&name).circuit_of(call.group).probe_withdrawn(now);
+        if let Some(call) = call.filter(|call| call.is_probe()) {
+            self.destination(&name).provider[call.domain].circuit_of(call.group).probe_withdrawn(now);
         }
     }
 
@@ -70,9 +70,12 @@ impl<D: RandomSource> Relay<D> {
         match outcome {
             Outcome::Confirmed(proof) => {
                 self.measure_call(now, name, publish.started);
-                self.record_response(now, name);
+                self.record_response(now, &publish);
                 let destination = self.destination(name);
-                destination.provider.evidence.record_success(now, &publish.pending.event.id, publish.started);
+                if let Some(call) = publish.call {
+                    let evidence = &mut destination.provider[call.domain].evidence;
+                    evidence.record_success(now, &publish.pending.event.id, publish.started);
+                }
                 destination.stall.record_success(now, &publish.pending.event.id, publish.started);
                 if destination.late_routes.record_success(now, &publish) {
                     destination.stall.retry_soon(now);
@@ -92,16 +95,20 @@ impl<D: RandomSource> Relay<D> {
             Outcome::Rejected { reason } => {
                 // An HTTP request is rejected locally, before it is sent, so the provider has not responded.
                 if !self.is_provider(name) {
-                    self.record_response(now, name);
+                    self.record_response(now, &publish);
                 }
                 let to = self.attribute_failure(now, &publish, reason, DeadLetterWhen::AtOnce);
                 self.push_settlement(now, publish.pending.settle(to));
             }
             Outcome::Declined { reason, ending, for_good } => {
                 let reason = self.reason_for(&publish, reason);
-                self.record_response(now, name);
+                self.record_response(now, &publish);
                 let to = if for_good || is_final(&ending, publish.pending.attempt) {
-                    self.destination(name).provider.evidence.forget_event(&publish.pending.event.id);
+                    if let Some(call) = publish.call {
+                        self.destination(name).provider[call.domain]
+                            .evidence
+                            .forget_event(&publish.pending.event.id);
+                    }
                     Transition::Dead { reason }
                 } else if is_explicit(&ending) {
                     Transition::Retry { delay: self.backoff(&publish.pending, name), why: reason }
@@ -161,7 +168,7 @@ impl<D: RandomSource> Relay<D> {
         text: &str,
     ) {
         self.totals.unroutable += 1;
-        self.record_response(now, name);
+        self.record_response(now, &publish);
         let why = FailureReason::Unroutable(&format!("{code} {text} (route key {:?})", publish.route.key))
             .to_string();
         let event = &publish.pending.event;
@@ -270,7 +277,7 @@ impl<D: RandomSource> Relay<D> {
     /// Releases a row that its route has refused. The destination has answered, so its other routes go on.
     fn wait_for_route(&mut self, now: Monotonic, publish: InFlight, name: &DestinationName) {
         self.totals.refused += 1;
-        self.record_response(now, name);
+        self.record_response(now, &publish);
         let why = self.destination(name).refusal_reason(&publish.route);
         let event_type = &publish.pending.event.event_type;
         if self.log_limiter.should_log(now, Some(name), event_type) {
@@ -344,10 +351,16 @@ impl<D: RandomSource> Relay<D> {
         *self.routes.retry(event, name).unwrap_or(&self.settings.retry)
     }
 
-    fn record_response(&mut self, now: Monotonic, name: &DestinationName) {
-        let destination = self.destination(name);
-        destination.circuit.record_response(now);
-        destination.provider.record_response(now);
+    fn record_response(&mut self, now: Monotonic, publish: &InFlight) {
+        let settlements = self.queued_settlements;
+        let DestinationState { circuit, provider, .. } = self.destination(&publish.route.destination);
+        circuit.record_response(now);
+        let Some(call) = publish.call else { return };
+        if provider.record_response(now, call, publish.started) {
+            provider.waking.record_recovery(now, settlements);
+        } else {
+            provider.waking.record_response(publish.pending.age);
+        }
     }
 
     fn record_destination_failure(

@@ -3,8 +3,7 @@
 //! The status code does not show whether the event or the provider is at fault, so `evidence.rs` compares
 //! events. A *strike* is a repeated failure of an event while other events succeed. Only a strike counts as
 //! an attempt, and an event is *proven* to be the cause after several. Other failures count towards the
-//! provider's two circuit breakers: one for new events, and one for retries and the *backlog*, the untried
-//! events that were already waiting when the first one opened (`docs/internals/decisions/0014`).
+//! circuit breakers of the event's failure domain (`provider_domain.rs` and `docs/internals/decisions/0014`).
 //!
 //! `is_enabled(Safeguard::..)` is always true in production. Mutation tests switch such checks off.
 
@@ -23,7 +22,9 @@ use crate::time::{Monotonic, RandomSource};
 use super::circuit::granted;
 use super::destination::InFlight;
 use super::evidence::FailedCall;
-use super::provider_state::Group;
+use super::provider_domain::Group;
+use super::provider_state::Call;
+use super::route_circuits::route_scope;
 use super::{Relay, Report};
 
 /// Delay after a strike for an event that has exhausted its retry policy but needs more strikes.
@@ -117,7 +118,7 @@ impl<D: RandomSource> Relay<D> {
     }
 
     /// Records a failed call, updates the circuit breakers, and settles the row.
-    pub(super) fn call_failed(&mut self, now: Monotonic, publish: InFlight, failure: Failure) {
+    pub(super) fn call_failed(&mut self, now: Monotonic, publish: InFlight, call: Call, failure: Failure) {
         let failure = Failure { why: self.reason_for(&publish, failure.why), ..failure };
         let name = &publish.route.destination;
         let pending = &publish.pending;
@@ -126,24 +127,36 @@ impl<D: RandomSource> Relay<D> {
         let policy = self.retry_policy(event, name);
         let sent = !matches!(failure.kind, Kind::Unsent);
         let busy = matches!(failure.kind, Kind::Busy);
-        let destination = self.destination(name);
+        let provider = &mut self.destination(name).provider;
+        provider.schedule.invalidate();
+        let domain = &mut provider[call.domain];
         // Weigh the evidence against the event. `tests_event` means that another event succeeded between this
         // event's last failure and this call.
         let strike = sent
-            && publish.call.tests_event
-            && destination.circuit.is_healthy()
+            && call.tests_event
+            && domain.new_circuit.is_healthy()
             && is_enabled(Safeguard::StrikeCounts);
         let asks_to_wait = failure.retry_after.is_some() && !busy;
         let started = publish.started;
         let in_doubt = matches!(failure.kind, Kind::Unknown);
-        let call = FailedCall { event: &event.id, attempt, started, strike, in_doubt, asks_to_wait };
-        let proven = destination.provider.evidence.record_failure(now, call) == Verdict::Poison && sent;
-        // A failure that does not point to the event counts against the provider. Some failures in the
+        let failed = FailedCall {
+            event: &event.id,
+            attempt,
+            error: &failure.why,
+            started,
+            strike,
+            in_doubt,
+            asks_to_wait,
+        };
+        let proven = domain.evidence.record_failure(now, failed) == Verdict::Poison && sent;
+        if !busy {
+            domain.record_failure(now, started, call.turn);
+        }
+        // A failure that does not point to the event counts against its domain. Some failures in the
         // backlog are tolerated, so that a batch of bad events does not hide the healthy ones.
-        let tolerable = publish.call.group == Group::Backlog && sent && !asks_to_wait;
-        if !(strike || proven || busy || (tolerable && destination.provider.tolerate_failure(now, in_doubt)))
-        {
-            self.count_against_provider(now, &publish, &failure);
+        let tolerable = call.group == Group::Backlog && sent && !asks_to_wait;
+        if !(strike || proven || busy || (tolerable && domain.tolerate_failure(now, in_doubt))) {
+            self.count_against_domain(now, &publish, call, &failure);
         }
         self.note_failure(now, &publish, &failure, strike);
 
@@ -162,7 +175,7 @@ impl<D: RandomSource> Relay<D> {
         // A retry counts the attempt, and a release does not.
         let to = match (strike, skips_retries || policy.exhausted(attempt, pending.age)) {
             (true, true) if proven => {
-                self.destination(name).provider.evidence.forget_event(&event.id);
+                self.destination(name).provider[call.domain].evidence.forget_event(&event.id);
                 let reason = if skips_retries { why } else { exhausted_reason(attempt, &why) };
                 Transition::Dead { reason }
             }
@@ -172,6 +185,9 @@ impl<D: RandomSource> Relay<D> {
             (false, _) if busy => Transition::Release { delay: wait(backoff.min(IN_DOUBT_POLL)), why },
             (false, _) => Transition::Release { delay: asked.unwrap_or(backoff), why },
         };
+        if let Transition::Retry { delay, .. } | Transition::Release { delay, .. } = to {
+            self.destination(name).provider.record_release(now, &event.id, delay);
+        }
         let settlement = publish.pending.settle(to);
         let settlement =
             if let Kind::Rejected(ending) = kind { settlement.declined(ending) } else { settlement };
@@ -180,33 +196,47 @@ impl<D: RandomSource> Relay<D> {
 
     /// Counts a failure towards the backlog's circuit, and towards the circuit for new events if it was the
     /// call of a new event or had a `Retry-After`.
-    fn count_against_provider(&mut self, now: Monotonic, publish: &InFlight, failure: &Failure) {
+    fn count_against_domain(&mut self, now: Monotonic, publish: &InFlight, call: Call, failure: &Failure) {
         let name = &publish.route.destination;
         let destination = self.destinations.get_mut(name).expect("routes only name configured destinations");
-        let state = &mut destination.provider;
-        let was_closed = destination.circuit.is_healthy();
-        // A `Retry-After` pauses all calls, unless this provider is known to send it for single events.
-        let pause = failure.retry_after.filter(|_| !(was_closed && state.evidence.delays_single_events()));
+        destination.note_cause(&failure.why);
+        let domain = &mut destination.provider[call.domain];
+        domain.unavailable_reason.clone_from(&destination.unavailable_reason);
+        let was_closed = domain.new_circuit.is_healthy();
+        // A `Retry-After` pauses all calls, unless this receiver is known to send it for single events or domains.
+        let pause = failure.retry_after.filter(|_| !(was_closed && domain.evidence.delays_single_events()));
+        domain.paused_until = domain.paused_until.max(now.plus(pause.map(granted).unwrap_or_default()));
+        if pause.is_some() && !domain.fails_alone() {
+            destination.circuit.record_failure(now, pause, &mut self.draw);
+        }
         // A rejected first attempt leaves nothing in doubt, so keep searching for a healthy event.
         let refused = matches!(failure.kind, Kind::Refused | Kind::Unroutable | Kind::Rejected(_));
-        let searching = refused && publish.call.probe && publish.call.group == Group::Backlog;
-        if searching {
-            state.backlog_circuit.restart_backoff();
-        }
-        let backlog_opened = state.backlog_circuit.record_failure(now, pause, &mut self.draw) && !searching;
+        let backlog_opened = if refused && call.is_probe() && call.group == Group::Backlog {
+            domain.backlog_circuit.record_failure_without_backoff(now, pause, &mut self.draw);
+            false
+        } else {
+            domain.backlog_circuit.record_failure(now, pause, &mut self.draw)
+        };
         // A call that started before the circuit opened does not count as its probe.
-        let tests_new_events = publish.call.group == Group::New && (was_closed || publish.call.probe);
+        let tests_new_events = call.group == Group::New && (was_closed || call.is_probe());
         let opened = (tests_new_events || pause.is_some())
-            && destination.circuit.record_failure(now, pause, &mut self.draw);
+            && domain.new_circuit.record_failure(now, pause, &mut self.draw);
         if opened && was_closed {
-            state.backlog_until = Some(now);
-            // The first event that arrives from now on is the probe, unless the provider asked for a pause.
-            destination.circuit.mark_available(now);
+            domain.backlog_until = Some(now);
+            // The first event that arrives from now on is the probe, unless the receiver asked for a pause.
+            domain.new_circuit.mark_available(now);
         }
-        let worked = state.evidence.has_success_since(now.minus(LOGGED_WITHOUT_SUCCESS));
-        destination.note_cause(&failure.why);
+        let worked = domain.evidence.has_success_since(now.minus(LOGGED_WITHOUT_SUCCESS));
         if opened || (backlog_opened && !worked) {
-            self.report(Report::CircuitOpened(name.clone(), failure.why.clone()));
+            let event_type = &publish.pending.event.event_type;
+            if !domain.fails_alone() {
+                self.report(Report::CircuitOpened(name.clone(), failure.why.clone()));
+            } else if self.log_limiter.should_log(now, Some(name), event_type) {
+                self.report(Report::Paused(
+                    route_scope(name, event_type, &publish.route.key),
+                    failure.why.clone(),
+                ));
+            }
         }
     }
 

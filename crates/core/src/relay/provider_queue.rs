@@ -1,174 +1,276 @@
-//! Chooses the next event for an HTTP provider, so that failing events do not block others
-//! (`docs/internals/decisions/0014`).
+//! Chooses the next event for an HTTP destination, so that a backlog is sent in order, and failing events do not block
+//! others (`docs/internals/decisions/0014`).
 //!
-//! A provider has two circuit breakers. The destination's own admits *new* events. A second one admits the
-//! *backlog* and the *retries*, so their failures never delay a new event. Any answer that shows a working
-//! provider closes both.
-//!
-//! An event is *new* until it is tried. The *backlog* is the untried events that were already waiting when
-//! the first circuit opened. An open circuit admits only an occasional call, the *probe*.
-//!
-//! `is_enabled(Safeguard::..)` is always true in production. Mutation tests switch such checks off.
+//! Whenever the queue or a circuit changes, a *review* gives each row its [`Turn`], and sorts the queue by it. It
+//! releases the rows behind an open circuit (`provider_wait.rs`), so that claims go on and find the new events.
 
+use std::cmp::Ordering;
+use std::collections::{BTreeMap, HashSet, VecDeque};
+use std::ops::Range;
 use std::time::Duration;
 
+use crate::lease::Claim;
 use crate::ports::PublishMode;
-use crate::route::DestinationName;
-use crate::safeguard::{Safeguard, is_enabled};
+use crate::route::{DestinationName, Route};
 use crate::time::{Monotonic, RandomSource};
 
 use super::Relay;
-use super::circuit::Admission;
+use super::circuit::{Admission, Circuit};
 use super::destination::DestinationState;
-use super::provider_state::{Group, insertion_order};
+use super::provider_domain::{Group, Rank, Turn, creation_order, insertion_order};
+use super::provider_state::{Call, DomainId};
+use super::provider_wait::{SHORT_WAIT, Until};
 
-/// Delay of a row that was not chosen as the probe, or that is queued behind hanging calls.
-const SHORT_WAIT: Duration = Duration::from_secs(1);
-/// A call that has no answer after this long may be hanging.
-const STALLED_AFTER: Duration = Duration::from_secs(1);
-/// For this long after a success, an open circuit is expected to close again soon.
-const RECENT_SUCCESS: Duration = Duration::from_secs(5);
+/// A call that has no answer for this long, plus twice the average call, may be hanging.
+const HANGING_AFTER: Duration = Duration::from_secs(1);
+/// An unchanged queue is reviewed at most this often, because probes become due and leases run out.
+const REVIEW_INTERVAL: Duration = Duration::from_millis(100);
+
+/// The result of the last review.
+#[derive(Debug, Default)]
+pub(super) struct Schedule {
+    /// The turn of each queued row.
+    turns: VecDeque<Turn>,
+    valid_until: Monotonic,
+}
+
+impl Schedule {
+    pub(super) fn invalidate(&mut self) {
+        self.valid_until = Monotonic::default();
+    }
+
+    /// Follows the removal of a row from the queue.
+    pub(super) fn remove(&mut self, position: usize) {
+        self.turns.remove(position);
+    }
+
+    fn positions(&self, turn: Turn) -> Range<usize> {
+        self.turns.partition_point(|other| *other < turn)..self.turns.partition_point(|other| *other <= turn)
+    }
+}
+
+/// A row under review.
+struct Row {
+    claim: Claim,
+    route: Route,
+    group: Group,
+    turn: Turn,
+}
+
+impl Row {
+    fn aggregate(&self) -> Option<(Option<&str>, &str)> {
+        let aggregate = &self.claim.event.aggregate;
+        Some((aggregate.kind.as_deref(), aggregate.id.as_deref()?))
+    }
+}
 
 impl DestinationState {
-    /// Asks the circuit breaker that is responsible for `group` whether a call may start.
-    pub(super) fn admission(&self, now: Monotonic, group: Group) -> Admission {
-        if group == Group::New || self.circuit.forbids_probes(now) {
-            self.circuit.admission(now)
+    /// Returns the circuit that decides whether a call may start. The destination's own holds a `Retry-After` for all.
+    pub(super) fn deciding_circuit(&self, now: Monotonic, domain: DomainId, group: Group) -> &Circuit {
+        if self.circuit.forbids_probes(now) {
+            &self.circuit
         } else {
-            self.provider.backlog_circuit.admission(now)
+            self.provider[domain].deciding_circuit(now, group)
         }
     }
 
-    /// Returns the position in `waiting` of the row to call next, if a call may start. `window` is the limit
-    /// on calls in flight. *Older* calls are those of the backlog and the retries.
-    fn next_call(&self, now: Monotonic, window: usize, lease: Duration) -> Option<usize> {
+    /// Returns the calls of the backlog and the retries that are in flight, with their start times.
+    fn older_calls(&self) -> impl Iterator<Item = (Call, Monotonic)> {
+        let calls = self.in_flight.values().filter_map(|publish| Some((publish.call?, publish.started)));
+        calls.filter(|(call, _)| call.group != Group::New)
+    }
+
+    /// Returns the position in the queue of the row to call next, if fewer than `window` calls are in flight.
+    fn next_call(&self, window: usize) -> Option<usize> {
         if self.in_flight.len() >= window || self.is_quarantining() {
             return None;
         }
-        let state = &self.provider;
-        let rows = || self.waiting.iter().map(|(claim, _)| claim).enumerate();
-        let rows_in = |group| rows().filter(move |(_, claim)| state.group(claim, lease) == group);
-        let youngest = |group| rows_in(group).max_by_key(|(_, claim)| insertion_order(claim, lease));
-        let count_in_flight =
-            |group| self.in_flight.values().filter(|publish| publish.call.group == group).count();
-        let older_in_flight = self.in_flight.len() - count_in_flight(Group::New);
-        let backlog_admission = self.admission(now, Group::Backlog);
-        // New events go first, but leave one slot to the backlog and the retries.
-        let front = rows().next().filter(|(_, claim)| state.group(claim, lease) != Group::New);
-        if front.is_some() && older_in_flight == 0 && window > 1 && backlog_admission == Admission::Full {
-            return Some(0);
+        let first = |turn| self.provider.schedule.positions(turn).next();
+        let new = first(Turn::New);
+        // Older calls may hang until their deadline, so they leave one slot to new events.
+        let older_calls = self.older_calls().count();
+        if older_calls >= window.saturating_sub(1).max(1) {
+            return first(Turn::NewProbe).or(new);
         }
-        let new = match self.admission(now, Group::New) {
-            Admission::Full => rows_in(Group::New).next(),
-            Admission::Probe if is_enabled(Safeguard::UntriedProbe) => youngest(Group::New),
-            Admission::Probe => rows().next(),
-            Admission::Wait(_) => None,
-        };
-        // Without a new event, take an older one. Such calls may hang until their deadline, so they leave one
-        // slot to new events.
-        let chosen = new.or_else(|| match backlog_admission {
-            _ if older_in_flight >= window.saturating_sub(1).max(1) => None,
-            Admission::Full => {
-                // Keep one retry in flight, and give the other slots to the backlog first.
-                let retry = rows_in(Group::Retry).next();
-                retry
-                    .filter(|_| count_in_flight(Group::Retry) == 0)
-                    .or_else(|| youngest(Group::Backlog))
-                    .or(retry)
-            }
-            // Probe with the row that is most likely to succeed, unless a better one is about to be claimed
-            // again.
-            Admission::Probe => rows_in(Group::Retry)
-                .chain(rows_in(Group::Backlog))
-                .max_by_key(|(_, claim)| state.rank(claim, lease))
-                .filter(|(_, claim)| !state.awaits_better(now, claim, lease)),
-            Admission::Wait(_) => None,
-        });
-        chosen.map(|(position, _)| position)
+        // Rows that are likely to fail yield to new events, but keep one slot. The retries have the first right to it.
+        let may_precede_new = new.is_none() || older_calls == 0 && window > 1;
+        let retry = first(Turn::Retry).filter(|_| may_precede_new);
+        first(Turn::NewProbe)
+            .or_else(|| first(Turn::BacklogProbe).filter(|_| window > 1 || new.is_none()))
+            .or_else(|| retry.filter(|_| self.older_calls().all(|(call, _)| call.turn != Turn::Retry)))
+            .or_else(|| first(Turn::OldestFirst))
+            .or_else(|| first(Turn::YoungestFirst).filter(|_| may_precede_new))
+            .or(retry)
+            .or(new)
     }
 }
 
 impl<D: RandomSource> Relay<D> {
-    /// Starts the calls that the window and the circuits allow, and releases the rows that would have to wait long.
-    pub(super) fn pump_calls(&mut self, now: Monotonic, name: &DestinationName, window: usize) {
-        let lease = self.settings.lease;
+    /// Starts the calls that the window and the circuits allow.
+    pub(super) fn start_calls(&mut self, now: Monotonic, name: &DestinationName, window: usize) {
         let window_bytes = self.settings.window_bytes;
+        let awaits_older_rows = self.destination(name).provider.waking.holds_calls(now);
         loop {
+            if now >= self.destinations[name].provider.schedule.valid_until {
+                self.review_queue(now, name);
+            }
             let destination = self.destination(name);
-            let Some(position) = destination.next_call(now, window, lease) else { break };
+            let Some(position) = destination.next_call(window).filter(|_| !awaits_older_rows) else { return };
             let weight = destination.in_flight_weight + destination.waiting[position].0.weight();
             if !destination.in_flight.is_empty() && weight > window_bytes {
-                break;
+                return;
             }
-            let Some((claim, route)) = destination.dequeue_at(position) else { break };
+            let Some((claim, route)) = destination.dequeue_at(position) else { return };
             self.start(now, claim, route, PublishMode::Window);
         }
-        // Rows are not called in the order of their claims, so one may be passed over until its lease is nearly used up.
-        while self.destinations[name]
-            .waiting
-            .front()
-            .is_some_and(|(claim, _)| self.would_be_cut_short(now, claim, name))
-            && let Some((claim, _)) = self.destination(name).dequeue()
-        {
-            self.push_settlement(now, claim.release(Duration::ZERO, ""));
-        }
-        self.release_blocked(now, name);
     }
 
-    /// Releases the rows behind an open circuit or hanging calls, so that claims go on and find the new events.
-    fn release_blocked(&mut self, now: Monotonic, name: &DestinationName) {
+    /// Returns the role that this row's call would have now, and whether it may start.
+    pub(super) fn plan_call(
+        &mut self,
+        now: Monotonic,
+        name: &DestinationName,
+        claim: &Claim,
+    ) -> (Call, Admission) {
+        let destination = self.destinations.get_mut(name).expect("routes only name configured destinations");
+        let id = destination.provider.domain_of(now, &self.routes, name, claim.event());
+        if destination.provider.has_returned_early(now, claim) {
+            destination.provider[id].request_probe(now, claim, self.settings.lease);
+        }
+        let domain = &destination.provider[id];
+        let group = domain.group(claim, self.settings.lease);
+        let admission = destination.deciding_circuit(now, id, group).admission(now);
+        let turn = match (admission, group) {
+            (Admission::Full, _) => domain.turn(claim, group),
+            (Admission::Probe | Admission::Wait(_), Group::New) => Turn::NewProbe,
+            (Admission::Probe | Admission::Wait(_), Group::Backlog | Group::Retry) => Turn::BacklogProbe,
+        };
+        let tests_event = domain.evidence.provider_works_for_others(&claim.event.id, claim.attempt);
+        (Call { domain: id, group, turn, tests_event }, admission)
+    }
+
+    fn review_queue(&mut self, now: Monotonic, name: &DestinationName) {
+        let DestinationState { waiting, provider, .. } = self.destination(name);
+        // Rows with equal creation times would otherwise stay reversed when the backlog is sent oldest first again.
+        waiting.make_contiguous()[provider.schedule.positions(Turn::YoungestFirst)].reverse();
+        let mut kept = Vec::with_capacity(waiting.len());
+        // The rows behind each open circuit.
+        let mut blocked: BTreeMap<(DomainId, Turn), Vec<Row>> = BTreeMap::new();
+        while let Some((claim, route)) = self.destination(name).dequeue() {
+            if self.would_be_cut_short(now, &claim, name) {
+                self.push_settlement(now, claim.release(Duration::ZERO, ""));
+                continue;
+            }
+            let (Call { domain, group, turn, .. }, admission) = self.plan_call(now, name, &claim);
+            let rows = if admission == Admission::Full {
+                &mut kept
+            } else {
+                blocked.entry((domain, turn)).or_default()
+            };
+            rows.push(Row { claim, route, group, turn });
+        }
+        for ((domain, _), rows) in blocked {
+            kept.extend(self.choose_probe(now, name, domain, rows));
+        }
+        sort_by_turn(&mut kept, self.settings.lease);
+        self.release_behind_hanging_calls(now, name, &mut kept);
+        let turns = kept.iter().map(|row| row.turn).collect();
+        let destination = self.destination(name);
+        for Row { claim, route, .. } in kept {
+            destination.queue(claim, route);
+        }
+        destination.provider.schedule = Schedule { turns, valid_until: now.plus(REVIEW_INTERVAL) };
+    }
+
+    /// Releases the rows behind one open circuit, except for the best one if it can be called soon.
+    fn choose_probe(
+        &mut self,
+        now: Monotonic,
+        name: &DestinationName,
+        id: DomainId,
+        rows: Vec<Row>,
+    ) -> Option<Row> {
         let lease = self.settings.lease;
+        let destination = self.destination(name);
+        let is_due =
+            destination.deciding_circuit(now, id, rows.first()?.group).admission(now) == Admission::Probe;
+        let domain = &mut destination.provider[id];
+        let ranked = rows.iter().enumerate().map(|(at, row)| (domain.rank(&row.claim, row.group, lease), at));
+        let (rank, best) = ranked.rev().max_by(|(one, _), (other, _)| one.cmp(other))?;
+        let best_id = rows[best].claim.event.id.clone();
+        let is_candidate = rows[best].group == Group::New || !domain.awaits_better(now, &best_id, &rank);
+        // The youngest row is the best candidate for the next probe or the one after it.
+        let backlog = rows.iter().enumerate().filter(|(_, row)| row.group == Group::Backlog);
+        let youngest = backlog.map(|(at, row)| (Rank::by_youth(&row.claim, lease), at)).max();
+        let youngest = youngest.and_then(|(rank, at)| domain.record_youngest(rank).then_some(at));
+        let has_just_worked = domain.has_just_worked(now);
+
+        let mut kept = None;
+        let mut back_after = None;
+        for (at, row) in rows.into_iter().enumerate() {
+            let is_best = at == best && is_candidate;
+            if is_best && is_due {
+                kept = Some(row);
+            } else if at == best && row.group == Group::Backlog && has_just_worked {
+                // Each success of a new event lets a few calls through. Released rows return in the same order, so
+                // this one could otherwise be claimed just too late every time.
+                kept = Some(Row { turn: Turn::Blocked, ..row });
+            } else {
+                let until = if is_best || Some(at) == youngest { Until::NextProbe } else { Until::Recovery };
+                let delay = self.release_blocked(now, name, (id, row.group), row.claim, until);
+                back_after = back_after.or((is_best && row.group != Group::New).then_some(delay));
+            }
+        }
+        if let Some(delay) = back_after {
+            self.destination(name).provider[id].expect_back(now, best_id, rank, delay);
+        }
+        kept
+    }
+
+    /// While older calls hang, releases the last older rows of a long queue, so that claims go on.
+    fn release_behind_hanging_calls(&mut self, now: Monotonic, name: &DestinationName, rows: &mut Vec<Row>) {
         let batch_rows = self.sizes().batch_rows as usize;
         // Keep half of the row count at which the relay would stop claiming or start releasing new rows.
-        let kept =
+        let rows_max =
             if self.destinations.len() > 1 { batch_rows } else { self.sizes().held_rows - batch_rows } / 2;
-        let destination = self.destination(name);
-        // While older calls hang, the queued rows beyond `kept` are surplus.
-        let mut older_calls =
-            destination.in_flight.values().filter(|publish| publish.call.group != Group::New);
-        let stalled = older_calls.any(|publish| now.since(publish.started) >= STALLED_AFTER);
-        let mut surplus = if stalled { destination.waiting.len().saturating_sub(kept) } else { 0 };
-        if surplus == 0
-            && destination.circuit.is_healthy()
-            && destination.provider.backlog_circuit.is_healthy()
+        let destination = &self.destinations[name];
+        let limit = HANGING_AFTER + 2 * destination.throughput.average().unwrap_or_default();
+        if rows.len() <= rows_max || destination.older_calls().all(|(_, started)| now.since(started) < limit)
         {
             return;
         }
-        // The youngest row of the backlog gets the next free slot, so it is never surplus.
-        let rows = destination.waiting.iter().map(|(claim, _)| claim);
-        let backlog = rows.filter(|claim| destination.provider.group(claim, lease) == Group::Backlog);
-        let next =
-            backlog.max_by_key(|claim| insertion_order(claim, lease)).map(|claim| claim.event.id.clone());
-        let has_worked = destination.provider.evidence.has_success_since(now.minus(RECENT_SUCCESS));
-        let mut released = Vec::new();
-        // Go once through the queue, and either release each row or queue it again.
-        for _ in 0..destination.waiting.len() {
-            let Some((claim, route)) = destination.dequeue() else { break };
-            let group = destination.provider.group(&claim, lease);
-            let is_next = next.as_ref() == Some(&claim.event.id);
-            match (destination.admission(now, group), group) {
-                // Each success of a new event lets a few calls through. Released rows return in the same order, so
-                // this one could otherwise be claimed just too late every time.
-                (_, Group::Backlog) if is_next && has_worked => destination.queue(claim, route),
-                (Admission::Wait(delay), Group::New) => {
-                    released.push(destination.release_unsent(now, claim, delay));
-                }
-                (Admission::Wait(delay), Group::Backlog | Group::Retry) => {
-                    destination.provider.expect_back(now, &claim, lease, delay);
-                    released.push(destination.release_unsent(now, claim, delay));
-                }
-                (Admission::Probe, Group::Backlog | Group::Retry) => {
-                    released.push(destination.release_unsent(now, claim, SHORT_WAIT));
-                }
-                (Admission::Full, Group::Backlog | Group::Retry) if surplus > 0 && !is_next => {
-                    surplus -= 1;
-                    released.push(claim.release(destination.return_delay(now, SHORT_WAIT), ""));
-                }
-                (Admission::Full | Admission::Probe, _) => destination.queue(claim, route),
-            }
-        }
-        for settlement in released {
-            self.push_settlement(now, settlement);
+        let is_older = |row: &Row| matches!(row.turn, Turn::OldestFirst | Turn::YoungestFirst | Turn::Retry);
+        // The first of them gets the next free slot.
+        let older = (0..rows.len()).filter(|at| is_older(&rows[*at])).skip(1).collect::<Vec<_>>();
+        let Some(&from) = older.get(older.len().saturating_sub(rows.len() - rows_max)) else { return };
+        for Row { claim, .. } in rows.extract_if(from.., |row| is_older(row)) {
+            let delay = self.destination(name).return_delay(now, SHORT_WAIT);
+            self.push_settlement(now, claim.release(delay, ""));
         }
     }
+}
+
+/// Sorts the rows by their turn. A new event joins the backlog if that has an event of its aggregate.
+fn sort_by_turn(rows: &mut [Row], lease: Duration) {
+    if rows.iter().all(|row| row.turn == Turn::New) {
+        return;
+    }
+    let waiting: HashSet<_> =
+        rows.iter().filter(|row| row.turn == Turn::OldestFirst).filter_map(Row::aggregate).collect();
+    let follows =
+        |row: &Row| row.turn == Turn::New && row.aggregate().is_some_and(|it| waiting.contains(&it));
+    let followers: Vec<usize> = (0..rows.len()).filter(|at| follows(&rows[*at])).collect();
+    for at in followers {
+        rows[at].turn = Turn::OldestFirst;
+    }
+    // The sort is stable, so rows otherwise stay in the order of their claims.
+    rows.sort_by(|one, other| {
+        one.turn.cmp(&other.turn).then_with(|| match one.turn {
+            Turn::OldestFirst => creation_order(&one.claim, lease).cmp(&creation_order(&other.claim, lease)),
+            Turn::YoungestFirst => {
+                insertion_order(&other.claim, lease).cmp(&insertion_order(&one.claim, lease))
+            }
+            Turn::NewProbe | Turn::BacklogProbe | Turn::New | Turn::Retry | Turn::Blocked => Ordering::Equal,
+        })
+    });
 }

@@ -1,190 +1,167 @@
-//! Classifies and ranks the events of an HTTP provider, so that `provider_queue.rs` can choose the next call.
+//! The state of an HTTP destination, and its division into failure domains (`provider_domain.rs`).
 //!
-//! An open circuit admits only an occasional call, the *probe*. An event that always fails would keep the
-//! circuit open, so the probe should be the event that is most likely to succeed. A *strike* is a failure of
-//! an event while others succeeded. Where a function takes `lease`, the length of a claim's lease, it uses it
-//! to work out when the event was created.
-//!
-//! A provider has two circuits: the destination's own for [`Group::New`], and `backlog_circuit` for the other groups,
-//! so that old events that fail cannot stop new ones. Rows behind an open circuit are released and claimed again
-//! later. The relay remembers the best of them, and a due probe waits a little for it to come back.
-//!
-//! `is_enabled(Safeguard::..)` is always true in production. Mutation tests switch such checks off.
+//! All events of a provider share one domain. The URL of a push serves many handlers, so each event type has its own.
+//! If the whole endpoint is down, all of them fail. The first response then closes the circuits of all, so that their
+//! backlogs are sent together, in order. A domain that fails again after that waits for a success of its own.
 
-use std::cmp::Reverse;
-use std::hash::{DefaultHasher, Hash, Hasher};
+use std::collections::BTreeMap;
+use std::ops::{Index, IndexMut};
 use std::time::Duration;
 
-use crate::event::EventId;
+use crate::event::{Event, EventId};
+use crate::failure::History;
 use crate::lease::Claim;
-use crate::safeguard::{Safeguard, is_enabled};
+use crate::route::{DestinationName, RouteTable};
 use crate::time::Monotonic;
 
-use super::circuit::Circuit;
-use super::evidence::Evidence;
+use super::provider_domain::{FailureDomain, Fault, Group, Turn};
+use super::provider_queue::Schedule;
+use super::provider_wait::Waking;
+use super::recall::{EventTypes, POSTPONEMENT_MAX};
 
-/// A due probe waits for the best row until that row is due plus this margin, and never longer than the maximum.
-const RETURN_MARGIN: Duration = Duration::from_secs(2);
-const RETURN_WAIT_MAX: Duration = Duration::from_secs(10);
-/// Failures in the backlog that do not count towards its circuit after each sign that the provider works.
-const TOLERATED_FAILURES: u32 = 100;
+/// Maximum number of event types with their own domain. Further types use the shared one.
+const TYPES_MAX: usize = 256;
+/// Maximum number of released rows whose due time is remembered.
+const RELEASED_MAX: usize = 10_000;
+/// A column may round a due time down by this much.
+const DUE_TIME_PRECISION: Duration = Duration::from_secs(1);
 
-/// An event's priority class, based on its history.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) enum Group {
-    /// Not tried yet, and not part of the backlog. Every event for a broker is in this group.
-    #[default]
-    New,
-    /// Not tried yet, and already waiting when the circuit for new events was last probed: it may be part of a batch
-    /// of failing events.
-    Backlog,
-    /// The event has failed before.
-    Retry,
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct DomainId(usize);
+
+impl DomainId {
+    const SHARED: Self = Self(0);
 }
 
 /// The role of an HTTP call that is in flight.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Copy, Debug)]
 pub(super) struct Call {
+    pub(super) domain: DomainId,
     pub(super) group: Group,
-    /// Whether the call probes its group's circuit.
-    pub(super) probe: bool,
-    /// Whether a failure of this call would be a strike.
+    pub(super) turn: Turn,
+    /// Whether a failure of this call would be a strike (`evidence.rs`).
     pub(super) tests_event: bool,
 }
 
-/// How likely a row is to succeed as a probe; the greatest goes first.
-#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Rank {
-    /// Fewest strikes, then the oldest failure, so that every retry gets its turn.
-    Retry(Reverse<(u32, Monotonic)>),
-    /// An event that was never tried, which ranks above every retry. The fields are its `insertion_order`, or
-    /// a hash for an arbitrary order.
-    Untried(i128, usize, String),
+impl Call {
+    pub(super) const fn is_probe(self) -> bool {
+        matches!(self.turn, Turn::NewProbe | Turn::BacklogProbe)
+    }
 }
 
-/// The destination state that only HTTP providers use.
 #[derive(Debug)]
 pub(super) struct ProviderState {
-    pub(super) evidence: Evidence,
-    /// The circuit breaker of the backlog and the retries.
-    pub(super) backlog_circuit: Circuit,
-    /// Events created before this moment are the backlog.
-    pub(super) backlog_until: Option<Monotonic>,
-    /// Number of backlog probes since the provider last worked.
-    probes: u32,
-    /// The remainder of [`TOLERATED_FAILURES`].
-    tolerated: u32,
-    /// The released row that would be the best next probe, and until when to wait for it. A claim returns
-    /// only one batch, and the best row may be many batches behind.
-    awaited: Option<(EventId, Rank, Monotonic)>,
+    domains: Vec<FailureDomain>,
+    by_type: BTreeMap<String, DomainId>,
+    pub(super) schedule: Schedule,
+    pub(super) waking: Waking,
+    /// When the rows that this relay has released after failures become due.
+    released: History<EventId, Monotonic>,
+}
+
+impl Index<DomainId> for ProviderState {
+    type Output = FailureDomain;
+
+    fn index(&self, id: DomainId) -> &FailureDomain {
+        &self.domains[id.0]
+    }
+}
+
+impl IndexMut<DomainId> for ProviderState {
+    fn index_mut(&mut self, id: DomainId) -> &mut FailureDomain {
+        &mut self.domains[id.0]
+    }
 }
 
 impl ProviderState {
     pub(super) fn new(now: Monotonic) -> Self {
-        let mut backlog_circuit = Circuit::new(now);
-        backlog_circuit.mark_available(now);
         Self {
-            evidence: Evidence::default(),
-            backlog_circuit,
-            backlog_until: None,
-            probes: 0,
-            tolerated: 0,
-            awaited: None,
+            domains: vec![FailureDomain::new(now)],
+            by_type: BTreeMap::new(),
+            schedule: Schedule::default(),
+            waking: Waking::at_start(),
+            released: History::new(RELEASED_MAX, POSTPONEMENT_MAX),
         }
     }
 
-    /// Records an answer which shows that the provider works.
-    pub(super) fn record_response(&mut self, now: Monotonic) {
-        self.backlog_circuit.record_response(now);
-        self.probes = 0;
-        self.tolerated = TOLERATED_FAILURES;
-        self.awaited = None;
-    }
-
-    /// Returns true if a failed first attempt in the backlog should not count towards its circuit, so that
-    /// healthy events are found quickly. Never if a failed event has recently succeeded: then failures are
-    /// temporary, as under a rate limit, and more calls would do harm. And never for an in-doubt call that would
-    /// dead-letter its event.
-    pub(super) fn tolerate_failure(&mut self, now: Monotonic, in_doubt: bool) -> bool {
-        let harmless = (!in_doubt || self.evidence.retries_in_doubt_calls())
-            && self.evidence.recovered_after(now).is_none();
-        let tolerates = harmless && self.tolerated > 0 && self.backlog_circuit.is_healthy();
-        self.tolerated -= u32::from(tolerates);
-        tolerates
-    }
-
-    pub(super) fn start_probe(&mut self, now: Monotonic, group: Group) {
-        match group {
-            // The probe is the youngest new event. If it succeeds, that says little about the older ones.
-            Group::New => self.backlog_until = Some(now),
-            Group::Backlog | Group::Retry => {
-                self.probes = self.probes.wrapping_add(1);
-                self.awaited = None;
-            }
+    pub(super) fn domain_of(
+        &mut self,
+        now: Monotonic,
+        routes: &RouteTable,
+        name: &DestinationName,
+        event: &Event,
+    ) -> DomainId {
+        if !routes.is_judged_by_type(event, name) {
+            return DomainId::SHARED;
         }
-    }
-
-    pub(super) fn group(&self, claim: &Claim, lease: Duration) -> Group {
-        if !is_enabled(Safeguard::UntriedProbe) {
-            Group::New
-        } else if claim.attempt > 1 || self.evidence.last_failure(&claim.event.id, claim.attempt).is_some() {
-            Group::Retry
-        } else if self.backlog_until.is_some_and(|until| created(claim, lease) < nanos(until.since_origin()))
-        {
-            Group::Backlog
-        } else {
-            Group::New
-        }
-    }
-
-    /// The youngest untried event is the least likely to share the cause of the failures. Every second probe
-    /// takes an arbitrary one instead, in case healthy events lie between two batches of failing ones.
-    pub(super) fn rank(&self, claim: &Claim, lease: Duration) -> Rank {
-        match self.evidence.last_failure(&claim.event.id, claim.attempt) {
-            Some(failed) => Rank::Retry(Reverse((failed.strikes, failed.at))),
-            None if claim.attempt > 1 => Rank::Retry(Reverse((0, Monotonic::default()))),
-            None if self.probes.is_multiple_of(2) => {
-                let (created, length, id) = insertion_order(claim, lease);
-                Rank::Untried(created, length, id.into())
-            }
+        match self.by_type.get(&event.event_type) {
+            Some(id) => *id,
+            None if self.by_type.len() == TYPES_MAX => DomainId::SHARED,
             None => {
-                let mut hasher = DefaultHasher::new();
-                (claim.event.id.as_str(), self.probes).hash(&mut hasher);
-                Rank::Untried(hasher.finish().into(), 0, String::new())
+                let id = DomainId(self.domains.len());
+                self.domains.push(FailureDomain::new(now));
+                self.by_type.insert(event.event_type.clone(), id);
+                id
             }
         }
     }
 
-    /// Returns true if the probe should wait for a released row that ranks above `claim`.
-    pub(super) fn awaits_better(&self, now: Monotonic, claim: &Claim, lease: Duration) -> bool {
-        self.awaited.as_ref().is_some_and(|(id, rank, until)| {
-            now < *until && *id != claim.event.id && *rank > self.rank(claim, lease)
-        })
+    pub(super) fn domain_ids(&self) -> impl Iterator<Item = DomainId> + use<> {
+        (0..self.domains.len()).map(DomainId)
     }
 
-    /// Tracks a row that is released for `delay` if it is the best candidate for the next probe.
-    pub(super) fn expect_back(&mut self, now: Monotonic, claim: &Claim, lease: Duration, delay: Duration) {
-        if !self.awaits_better(now, claim, lease) {
-            let until = now.plus((delay + RETURN_MARGIN).min(RETURN_WAIT_MAX));
-            self.awaited = Some((claim.event.id.clone(), self.rank(claim, lease), until));
+    /// Returns the event types of the domains that `is_chosen` accepts.
+    pub(super) fn event_types(&self, is_chosen: impl Fn(DomainId) -> bool) -> EventTypes {
+        let has_shared = is_chosen(DomainId::SHARED);
+        let listed = self.by_type.iter().filter(|(_, id)| is_chosen(**id) != has_shared);
+        let listed = listed.map(|(event_type, _)| event_type.clone()).collect();
+        if has_shared { EventTypes::Except(listed) } else { EventTypes::Only(listed) }
+    }
+
+    /// Returns whether all circuits are closed, apart from those of domains that fail alone.
+    pub(super) fn is_working(&self) -> bool {
+        self.domains.iter().all(|domain| domain.is_healthy() || domain.fails_alone())
+    }
+
+    /// Returns whether a circuit is open because the whole destination may be down.
+    pub(super) fn has_open_circuit(&self, now: Monotonic) -> bool {
+        let mut domains = self.domains.iter().filter(|domain| !domain.fails_alone());
+        domains.any(|domain| domain.new_circuit.is_open(now) || domain.backlog_circuit.is_open(now))
+    }
+
+    /// Records the answer to a call that began at `started`. Returns whether rows wait in the table for this recovery.
+    pub(super) fn record_response(&mut self, now: Monotonic, call: Call, started: Monotonic) -> bool {
+        // While an endpoint goes down, one type can seem to fail alone.
+        let ends_outage = !self[call.domain].new_circuit.is_healthy();
+        let mut has_changed = self[call.domain].record_response(now, call.turn);
+        let mut has_waiting_rows = false;
+        for domain in &mut self.domains {
+            let may_work = match domain.fault {
+                Fault::Unexplained(since) => started >= since,
+                Fault::Own(_) => ends_outage,
+                Fault::Absent | Fault::Retesting(_) => false,
+            };
+            if may_work {
+                domain.close_circuits(now);
+                domain.fault = Fault::Retesting(now);
+                has_changed = true;
+            }
+            has_waiting_rows |= domain.is_healthy() && domain.recall_probe_at.take().is_some();
+        }
+        if has_changed {
+            self.schedule.invalidate();
+        }
+        has_waiting_rows
+    }
+
+    pub(super) fn record_release(&mut self, now: Monotonic, id: &EventId, delay: Duration) {
+        if delay > DUE_TIME_PRECISION {
+            self.released.record(now, id.clone(), now.plus(delay).minus(DUE_TIME_PRECISION));
         }
     }
-}
 
-/// Returns the creation time in nanoseconds on the relay's clock; negative if it precedes the clock's origin.
-fn created(claim: &Claim, lease: Duration) -> i128 {
-    // The lease began when the row was claimed, and `age` is the row's age at that moment.
-    nanos(claim.lease.ends.since_origin()) - nanos(lease) - nanos(claim.age)
-}
-
-/// Sorts younger events last: by creation time, id length and id. Events of one INSERT share a timestamp, but
-/// their ids often count up, and the length puts 9 before 10.
-pub(super) fn insertion_order(claim: &Claim, lease: Duration) -> (i128, usize, &str) {
-    let id = claim.event.id.as_str();
-    let stored = claim.event.created_at_micros;
-    (stored.map_or_else(|| created(claim, lease), i128::from), id.len(), id)
-}
-
-fn nanos(span: Duration) -> i128 {
-    i128::try_from(span.as_nanos()).unwrap_or(i128::MAX)
+    /// Returns whether the row was claimed before the time that this relay gave it.
+    pub(super) fn has_returned_early(&mut self, now: Monotonic, claim: &Claim) -> bool {
+        self.released.remove(&claim.event.id).is_some_and(|due| now < due)
+    }
 }

@@ -19,7 +19,8 @@ use crate::time::{Monotonic, RandomSource};
 
 use super::circuit::Admission;
 use super::destination::InFlight;
-use super::provider_state::{Call, Group};
+use super::provider_state::Call;
+use super::provider_wait::Until;
 use super::rewind::behind;
 use super::route_circuit::ROW_WAIT;
 use super::throttle::{Flow, row_delay};
@@ -32,7 +33,7 @@ impl<D: RandomSource> Relay<D> {
             self.release_paused(now, name);
             self.publish_suspects(now, name);
             match self.routes.limits(name) {
-                Some(provider) => self.pump_calls(now, name, provider.window),
+                Some(provider) => self.start_calls(now, name, provider.window),
                 None => self.publish_waiting(now, name),
             }
         }
@@ -60,13 +61,7 @@ impl<D: RandomSource> Relay<D> {
             }
             match pending.publish(now, self.publish_limits(name), route.clone()) {
                 Ok((publish, pending)) => {
-                    self.begin_publish(
-                        now,
-                        publish,
-                        pending,
-                        route,
-                        (PublishMode::Quarantine, Call::default()),
-                    );
+                    self.begin_publish(now, publish, pending, route, (PublishMode::Quarantine, None));
                 }
                 Err(settlement) => self.release_expiring(now, name, settlement),
             }
@@ -130,18 +125,21 @@ impl<D: RandomSource> Relay<D> {
         route: Route,
         mode: PublishMode,
     ) -> Option<PublishId> {
-        let is_provider = self.is_provider(&route.destination);
-        let destination = &self.destinations[&route.destination];
-        let group =
-            if is_provider { destination.provider.group(&claim, self.settings.lease) } else { Group::New };
-        let admission = destination.admission(now, group);
-        let tests_event =
-            destination.provider.evidence.provider_works_for_others(&claim.event.id, claim.attempt);
-        let call = Call { group, probe: is_provider && admission == Admission::Probe, tests_event };
+        let name = &route.destination;
+        let (call, admission) = if self.is_provider(name) {
+            let (call, admission) = self.plan_call(now, name, &claim);
+            (Some(call), admission)
+        } else {
+            (None, self.destinations[name].circuit.admission(now))
+        };
         match admission {
             Admission::Wait(delay) => {
-                let settlement = self.destination(&route.destination).release_unsent(now, claim, delay);
-                self.push_settlement(now, settlement);
+                if let Some(call) = call {
+                    self.release_blocked(now, name, (call.domain, call.group), claim, Until::NextProbe);
+                } else {
+                    let settlement = self.destination(name).release_unsent(now, claim, delay);
+                    self.push_settlement(now, settlement);
+                }
                 return None;
             }
             Admission::Probe | Admission::Full if !self.is_free(now, &claim, &route.destination) => {
@@ -162,8 +160,10 @@ impl<D: RandomSource> Relay<D> {
             Ok((publish, pending)) => {
                 if admission == Admission::Probe {
                     let destination = self.destination(&route.destination);
-                    destination.circuit_of(group).start_probe();
-                    destination.provider.start_probe(now, group);
+                    match call {
+                        Some(call) => destination.provider[call.domain].start_probe(now, call.group),
+                        None => destination.circuit.start_probe(),
+                    }
                 }
                 Some(self.begin_publish(now, publish, pending, route, (mode, call)))
             }
@@ -223,7 +223,7 @@ impl<D: RandomSource> Relay<D> {
         publish: Publish,
         pending: Pending,
         route: Route,
-        (mode, call): (PublishMode, Call),
+        (mode, call): (PublishMode, Option<Call>),
     ) -> PublishId {
         self.next_id += 1;
         let id = PublishId(self.next_id);

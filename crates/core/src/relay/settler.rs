@@ -36,9 +36,10 @@ pub(super) struct Refusing {
 impl<D: RandomSource> Relay<D> {
     /// Queues a result for the next batch. In ordered mode, also releases the rows that it blocks.
     pub(super) fn push_settlement(&mut self, now: Monotonic, mut settlement: Settlement) {
-        // Only a plain SENT may linger. Any other settlement makes an event due: its own row, or the
-        // follow-up of an HTTP call.
-        let may_linger = matches!(settlement.to(), Transition::Sent(_)) && settlement.ending().is_none();
+        // Only a plain SENT may linger. Any other settlement makes an event due, which is its own row or the follow-up
+        // of an HTTP call, or it ends the doubt about a call that must not be repeated.
+        let may_linger = matches!(settlement.to(), Transition::Sent(_))
+            && settlement.ending().is_none_or(|ending| ending.harmless && ending.answer.follow_up.is_none());
         let latest =
             if may_linger { settlement.lease_ends().minus(self.settings.publish.margin) } else { now };
         self.linger_until = self.linger_until.min(latest);
@@ -46,6 +47,7 @@ impl<D: RandomSource> Relay<D> {
         for released in std::iter::once(&mut settlement).chain(&mut behind) {
             self.return_if_in_sequence(now, released);
         }
+        self.queued_settlements += 1 + behind.len() as u64;
         self.settlements.push(settlement);
         self.settlements.extend(behind);
         self.settle_due.get_or_insert(now.plus(self.settings.settle_linger.min(GATHER)));
@@ -61,16 +63,31 @@ impl<D: RandomSource> Relay<D> {
         } else {
             self.backlog || !has_room
         };
-        let would_delay_work = would_delay_claim
+        let would_delay_rows = would_delay_claim || self.settings.order != Order::Competing;
+        let would_delay_work = would_delay_rows && !self.has_queued_calls()
             || self.alone.is_some()
-            || self.settle_backoff.is_failing()
-            || self.settings.order != Order::Competing;
+            || self.settle_backoff.is_failing();
         let is_leaving = self.phase != Phase::Running || self.handover.standby().is_some();
         if would_delay_work || is_leaving || !self.unsettled.is_empty() {
             Monotonic::default()
         } else {
             self.linger_until
         }
+    }
+
+    /// Returns whether the results are all of HTTP calls, and more rows than that still wait for the same destination.
+    fn has_queued_calls(&self) -> bool {
+        let mut names = self.settlements.iter().map(|settlement| Some(&settlement.ending()?.destination));
+        names.next().flatten().is_some_and(|name| {
+            self.destinations.get(name).is_some_and(|it| it.waiting.len() > self.settlements.len())
+                && names.all(|other| other == Some(name))
+        })
+    }
+
+    /// Returns how many settlements have been written or given up. They are written in their order.
+    pub(super) fn written_settlements(&self) -> u64 {
+        let unwritten = self.settlements.len() + self.settling + self.unsettled_rows();
+        self.queued_settlements.saturating_sub(unwritten as u64)
     }
 
     /// Emits the command to write the next batch, if one is ready and no write is in progress.

@@ -2,17 +2,17 @@
 //!
 //! The relay queues only as many rows as it can start within their lease. With one destination, it claims no more than
 //! that. With several, it must claim on to find the rows of the others, and it postpones the *surplus* until the provider
-//! will have time for it. If the provider runs out of rows earlier, the relay *recalls* the end of that schedule: its caller
-//! makes those rows due. A provider that fails or hangs has no measurement, and `provider_queue.rs` alone handles its rows.
+//! will have time for it. If the provider runs out of rows earlier, the relay recalls the next rows of that schedule
+//! (`recall.rs`). A provider that fails or hangs has no measurement, and `provider_queue.rs` alone handles its rows.
 
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use crate::failure::FailureReason;
 use crate::route::DestinationName;
 use crate::time::{Monotonic, RandomSource};
 
-use super::{Phase, Relay};
+use super::Relay;
+use super::recall::{POSTPONEMENT_MAX, RecallState};
 
 /// The number of successful calls whose durations are averaged.
 const SAMPLES: usize = 64;
@@ -22,8 +22,6 @@ const SILENCE: Duration = Duration::from_secs(1);
 const FIRST_ANSWER_WAIT: Duration = Duration::from_secs(1);
 /// A recall misses the rows whose postponement is not committed yet, so one that found too few is repeated after this time.
 const RECALL_AGAIN_AFTER: Duration = Duration::from_secs(2);
-/// The longest postponement, and so the range of due times that a recall searches.
-pub const SURPLUS_DELAY_MAX: Duration = Duration::from_mins(5);
 
 /// The recent calls of one provider, and the schedule of its surplus.
 #[derive(Debug, Default)]
@@ -37,8 +35,6 @@ pub(super) struct Throughput {
     next_turn: Monotonic,
     /// The due time of the latest surplus rows. Rows share it, so that one statement can update them all.
     step: Monotonic,
-    /// The interval between two calls that the end of the schedule assumes.
-    assumed_interval: Duration,
     /// Whether a recall has found the last surplus row. At first, the table may have those of an earlier relay.
     is_all_recalled: bool,
     /// When `is_all_recalled` expires.
@@ -47,28 +43,8 @@ pub(super) struct Throughput {
     postponed_until: Monotonic,
 }
 
-/// A request to make the rows due that were postponed the longest for one provider.
-#[derive(Debug)]
-pub struct Recall {
-    destination: DestinationName,
-    /// The `last_error` of these rows.
-    pub reason: String,
-    /// The maximum number of rows.
-    pub rows: u32,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum RecallState {
-    /// The relay's caller has not offered recalls.
-    Impossible,
-    Ready,
-    Running,
-    /// The rows are due, and no claim has ended since.
-    Unclaimed,
-}
-
 impl Throughput {
-    fn average(&self) -> Option<Duration> {
+    pub(super) fn average(&self) -> Option<Duration> {
         self.total.checked_div(u32::try_from(self.durations.len()).ok()?)
     }
 
@@ -91,11 +67,19 @@ impl Throughput {
         }
     }
 
+    pub(super) fn record_recall(&mut self, has_found_all: bool) {
+        self.is_all_recalled = has_found_all;
+        self.recall_again_at = self.last_success.plus(RECALL_AGAIN_AFTER);
+        if has_found_all {
+            self.next_turn = Monotonic::default();
+            self.step = Monotonic::default();
+        }
+    }
+
     /// Returns the delay of the next surplus row. The rows in the relay's queue last for the time `queued`.
     fn schedule(&mut self, now: Monotonic, interval: Duration, queued: Duration) -> Duration {
-        self.assumed_interval = interval;
         self.is_all_recalled = false;
-        let turn = self.next_turn.max(now.plus(queued / 2)).min(now.plus(SURPLUS_DELAY_MAX));
+        let turn = self.next_turn.max(now.plus(queued / 2)).min(now.plus(POSTPONEMENT_MAX));
         if turn.since(self.step) >= queued / 4 {
             self.step = turn;
         }
@@ -122,8 +106,7 @@ impl<D: RandomSource> Relay<D> {
         let destination = &self.destinations[name];
         let average = destination.throughput.average()?;
         let interval = average.checked_div(u32::try_from(self.routes.limits(name)?.window).ok()?)?;
-        let is_working =
-            destination.circuit.is_healthy() && destination.provider.backlog_circuit.is_healthy();
+        let is_working = destination.circuit.is_healthy() && destination.provider.is_working();
         (is_working && !interval.is_zero()).then_some(interval)
     }
 
@@ -163,47 +146,17 @@ impl<D: RandomSource> Relay<D> {
         Some(destination.throughput.schedule(now, interval, queued))
     }
 
-    /// Returns a recall that fills half of a provider's queue, if that queue is nearly empty.
-    fn needed_recall(&self, name: &DestinationName) -> Option<Recall> {
+    /// Returns how many surplus rows to recall: half of a provider's queue, if that queue is nearly empty.
+    pub(super) fn needed_surplus(&self, name: &DestinationName) -> Option<u32> {
         let destination = &self.destinations[name];
-        if destination.throughput.is_all_recalled || !destination.takes_rows() {
+        // Recalled rows would only wait behind those that are already due.
+        let has_due_rows = self.backlog || self.recall == RecallState::Unclaimed;
+        let has_surplus = self.destinations.len() > 1 && !destination.throughput.is_all_recalled;
+        if has_due_rows || !has_surplus || !destination.takes_rows() {
             return None;
         }
         let batch_rows = self.sizes().batch_rows.min(self.claim_limit.rows);
         let capacity = self.queue_capacity(name)?.min(batch_rows as usize);
-        let rows = u32::try_from(capacity.div_ceil(2)).ok()?;
-        (destination.waiting.len() <= capacity / 4).then(|| Recall {
-            destination: name.clone(),
-            reason: FailureReason::surplus_of(name.as_str()),
-            rows,
-        })
+        u32::try_from(capacity.div_ceil(2)).ok().filter(|_| destination.waiting.len() <= capacity / 4)
     }
-}
-
-/// Returns the recall that the caller should run now, and then pass to [`finish_recall`]. A relay postpones rows by a
-/// provider's speed only after the first call of this function.
-pub fn poll_recall<D: RandomSource>(relay: &mut Relay<D>) -> Option<Recall> {
-    match relay.recall {
-        RecallState::Impossible | RecallState::Ready => relay.recall = RecallState::Ready,
-        RecallState::Running | RecallState::Unclaimed => return None,
-    }
-    // Recalled rows would only wait behind those that are already due.
-    if relay.backlog || relay.destinations.len() == 1 || relay.phase != Phase::Running {
-        return None;
-    }
-    let recall = relay.destinations.keys().find_map(|name| relay.needed_recall(name))?;
-    relay.recall = RecallState::Running;
-    Some(recall)
-}
-
-/// Records that a recall has made `rows` rows due. Pass [`Input::Wakeup`](super::Input::Wakeup) next.
-pub fn finish_recall<D: RandomSource>(relay: &mut Relay<D>, recall: &Recall, rows: u32) {
-    relay.recall = RecallState::Unclaimed;
-    let throughput = &mut relay.destination(&recall.destination).throughput;
-    throughput.is_all_recalled = rows < recall.rows;
-    throughput.recall_again_at = throughput.last_success.plus(RECALL_AGAIN_AFTER);
-    let freed =
-        if throughput.is_all_recalled { SURPLUS_DELAY_MAX } else { throughput.assumed_interval * rows };
-    throughput.next_turn = throughput.next_turn.minus(freed);
-    throughput.step = throughput.step.min(throughput.next_turn);
 }

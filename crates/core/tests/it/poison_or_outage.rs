@@ -1,4 +1,4 @@
-//! One table of scenarios for the five rules that decide whether a message or an outage has caused a failure.
+//! One table of scenarios for the rules that decide whether a message or an outage has caused a failure.
 //!
 //! A poison message, a broken route and an outage all fail with the same error, so a rule has only the results of
 //! other messages to go by. Every rule must reach a scenario's expected result, unless an exception gives the reason.
@@ -11,7 +11,7 @@ mod traffic;
 
 use self::Blamed::{AllFailing, Healthy, Nothing, SomeFailing};
 use self::Delivery::{Late, Prompt};
-use self::Rule::{Attribution, Evidence, RouteCircuit, Stall, Unreadable};
+use self::Rule::{Attribution, Evidence, Push, RouteCircuit, Stall, Unreadable};
 use self::traffic::Traffic;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -20,6 +20,8 @@ enum Rule {
     RouteCircuit,
     /// `relay/evidence.rs`: an HTTP provider answers with an error.
     Evidence,
+    /// `relay/evidence.rs` for each event type: the handler of a push answers with an error.
+    Push,
     /// `relay/stall.rs`: a broker refuses a row of a source table. A blamed row only loses its place in the order.
     Stall,
     /// `relay/unreadable.rs`: the store cannot decode the row.
@@ -96,8 +98,6 @@ const SCENARIOS: &[Scenario] = &[
         exceptions: &[
             // The run opens the circuit, and the healthy events among it wait for their turn to probe.
             (RouteCircuit, AllFailing, Late),
-            // Each dead letter needs three failed calls, and those are rationed to protect the provider.
-            (Evidence, SomeFailing, Prompt),
             // This cannot be told from a full queue without sending every row to the queue's neighbours.
             (Stall, Nothing, Late),
         ],
@@ -183,6 +183,11 @@ fn unroutable_events_are_judged_as_the_table_says() {
 #[test]
 fn failed_http_calls_are_judged_as_the_table_says() {
     check::<relay::RelayProcess>(Evidence);
+}
+
+#[test]
+fn failed_pushes_are_judged_as_the_table_says() {
+    check::<relay::RelayProcess>(Push);
 }
 
 #[test]

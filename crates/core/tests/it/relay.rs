@@ -4,6 +4,7 @@ mod circuit;
 mod claiming;
 mod drain;
 mod handover;
+mod http_outages;
 mod ordering;
 mod outcome;
 mod pausing;

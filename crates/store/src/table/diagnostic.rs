@@ -1,5 +1,6 @@
 //! Fits error texts into their columns, so that storing a broker's error can never make a settle fail.
 
+use consign_core::internal::split_waiting_mark;
 use consign_core::ports::StoreError;
 
 use crate::table::introspection::{Column, Unit};
@@ -9,9 +10,18 @@ const CHARACTERS_MAX: u64 = 4096;
 
 const REPLACEMENT: char = '?';
 
-/// Truncates `text` to the length of `column`, and replaces characters that its character set lacks.
+/// Truncates `text` to the length of `column`, and replaces characters that its character set lacks. The mark
+/// of a waiting event stays at the end, because a recall finds the event by it.
 pub fn fitted(text: &str, column: &Column) -> String {
     let limit = column.length.unwrap_or(CHARACTERS_MAX).min(CHARACTERS_MAX);
+    let (reason, mark) = split_waiting_mark(text);
+    match limit.checked_sub(mark.len() as u64) {
+        Some(room) => truncated(reason, column, room) + &truncated(mark, column, limit),
+        None => truncated(text, column, limit),
+    }
+}
+
+fn truncated(text: &str, column: &Column, limit: u64) -> String {
     let is_storable = |character: char| match column.character_set.as_deref() {
         None | Some("utf8mb4" | "binary" | "utf16" | "utf32") => true,
         Some("utf8mb3" | "utf8" | "ucs2") => character as u32 <= 0xFFFF,
@@ -81,6 +91,9 @@ mod tests {
     #[test]
     fn a_mebibyte_of_error_text_is_cut_to_the_column() {
         assert_eq!(fitted(&"x".repeat(1 << 20), &column(255, "utf8mb4")).len(), 255);
+        let mark = " (waits for a successful call to app)";
+        let marked = fitted(&("x".repeat(300) + mark), &column(255, "utf8mb4"));
+        assert!(marked.len() == 255 && marked.ends_with(mark), "{marked}");
     }
 
     /// `Open-Web-Analytics/Open-Web-Analytics#1032`: error texts can contain unsupported characters.

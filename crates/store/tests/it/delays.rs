@@ -4,8 +4,10 @@ use std::time::Duration;
 
 use consign_conformance::store::request::{claim, ids, settle, sweeping};
 use consign_conformance::store::settlement::retry;
+use consign_core::internal::{EventTypes, RecallKind};
 use consign_core::ports::OutboxStore;
-use consign_store::internal::Surplus;
+use consign_core::relay::{BEHIND, DeadHead, Order};
+use consign_store::internal::Recaller;
 
 use crate::ordered::BLOCK;
 use crate::site::{Place, Site};
@@ -13,7 +15,8 @@ use crate::site::{Place, Site};
 on_every_database!(
     the_age_starts_when_the_event_first_became_due,
     waiting_behind_another_event_is_not_a_delay,
-    a_recall_takes_the_last_events_of_one_destination,
+    a_recall_takes_the_next_events_of_one_destination,
+    a_recovery_wakes_only_the_events_that_wait_for_it,
 );
 
 const HOUR: Duration = Duration::from_hours(1);
@@ -72,7 +75,7 @@ async fn waiting_behind_another_event_is_not_a_delay(place: Place) {
     assert_eq!(outbox.oldest_pending().await.unwrap().map(hours), Some(1));
 }
 
-async fn a_recall_takes_the_last_events_of_one_destination(place: Place) {
+async fn a_recall_takes_the_next_events_of_one_destination(place: Place) {
     let site = Site::migrated(place).await;
     for (id, reason, seconds) in
         [("early", "slow: a", 270), ("late", "slow: a", 280), ("other", "slow: b", 290)]
@@ -83,9 +86,49 @@ async fn a_recall_takes_the_last_events_of_one_destination(place: Place) {
     }
     let outbox = site.outbox().await;
 
-    for (limit, id) in [(1, "late"), (9, "early")] {
-        assert_eq!(Surplus::of(&outbox).recall("slow: a", limit).await, Ok(1));
+    for (limit, id) in [(1, "early"), (9, "late")] {
+        assert_eq!(
+            Recaller::new(&outbox, Order::Competing).recall("slow: a", &RecallKind::Surplus(limit)).await,
+            Ok(1)
+        );
         assert_eq!(ids(&claim(&outbox, 9).await), [id]);
     }
-    assert_eq!(Surplus::of(&outbox).recall("slow: a", 9).await, Ok(0));
+    assert_eq!(
+        Recaller::new(&outbox, Order::Competing).recall("slow: a", &RecallKind::Surplus(9)).await,
+        Ok(0)
+    );
+}
+
+async fn a_recovery_wakes_only_the_events_that_wait_for_it(place: Place) {
+    const MARK: &str = " (waits for a successful call to a)";
+    let site = Site::migrated(place).await;
+    let marked = format!("'503{MARK}'");
+    let rows = [
+        ("older", "Paid", marked.as_str(), 290),
+        ("newer", "Paid", &marked, 280),
+        ("follower", "Paid", &format!("'{BEHIND}'"), 285),
+        ("mail1", "Mail", &marked, 270),
+        ("mail2", "Mail", &marked, 290),
+        ("elsewhere", "Paid", "'503 (waits for a successful call to ab)'", 270),
+        ("retry-after", "Paid", "'503'", 270),
+        ("scheduled", "Paid", "NULL", 270),
+    ];
+    for (id, event_type, error, seconds) in rows {
+        site.insert(id).await;
+        let due = site.at(seconds * 1000);
+        let values = format!("event_type = '{event_type}', available_at = {due}, last_error = {error}");
+        site.update(&format!("{values} WHERE event_id = '{id}'")).await;
+    }
+    let outbox = site.outbox().await;
+    let recaller = Recaller::new(&outbox, Order::PerAggregate { dead: DeadHead::Block });
+    let mails = vec!["Mail".to_owned()];
+
+    assert_eq!(recaller.recall(MARK, &RecallKind::Probe(EventTypes::Only(mails.clone()))).await, Ok(1));
+    assert_eq!(ids(&claim(&outbox, 9).await), ["mail1"]);
+    assert_eq!(recaller.recall(MARK, &RecallKind::Recovery(EventTypes::Except(mails))).await, Ok(3));
+    // SQLite's times have no microseconds, so the relay sorts its rows.
+    if place != Place::File {
+        assert_eq!(ids(&claim(&outbox, 9).await), ["older", "newer", "follower"]);
+    }
+    assert_eq!(recaller.recall(MARK, &RecallKind::Recovery(EventTypes::Except(Vec::new()))).await, Ok(1));
 }

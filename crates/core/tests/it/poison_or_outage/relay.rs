@@ -9,6 +9,7 @@ use consign_core::internal::source::{
     Action, Answer, Cursor, Page, Read, Row, RowKey, Sequence, SourceLeader, Step, StoredState, Table,
     Written,
 };
+use consign_core::internal::{allow_waking, finish_recall, poll_recall};
 use consign_core::lease::ClaimRequest;
 use consign_core::outcome::{Outcome, answer_reason};
 use consign_core::ports::{Claimed, Readiness, StoreError};
@@ -46,7 +47,10 @@ impl Process for RelayProcess {
     fn start(rule: Rule, traffic: &Traffic) -> Self {
         let name = DestinationName::new("a");
         let mut routes = RouteTable::new(vec![harness::rule("*", "a", "{event_type}")], vec![name.clone()]);
-        if rule == Rule::Evidence {
+        if rule == Rule::Push {
+            routes = routes.with_push_rule(harness::rule("*", "a", "{event_type}"));
+        }
+        if matches!(rule, Rule::Evidence | Rule::Push) {
             routes = routes.with_limits(name.clone(), Limits { window: 8, deadline: seconds(3) });
         }
         // The attempts run out early, so that only the rule protects a message.
@@ -59,12 +63,17 @@ impl Process for RelayProcess {
         let settings = RelaySettings { retry, ..RelaySettings::default() };
         let leader = SourceLeader::new(settings.order, settings.held_max());
         let mut engine = Relay::new(settings, routes, Seeded::new(7), traffic.now);
+        allow_waking(&mut engine);
         engine.handle(traffic.now, Input::Readiness(name, Readiness::Accepting));
         Self { rule, engine, leader }
     }
 
     fn work(&mut self, traffic: &mut Traffic) {
         self.engine.handle(traffic.now, Input::Timer);
+        if let Some(recall) = poll_recall(&mut self.engine, traffic.now) {
+            let rows = traffic.recall(&recall);
+            finish_recall(&mut self.engine, traffic.now, &recall, rows);
+        }
         while let Some(command) = self.engine.next_command() {
             let has_source_table = self.rule == Rule::Stall;
             let input = match command {
@@ -92,7 +101,9 @@ impl RelayProcess {
         match self.rule {
             _ if !traffic.fails(index(event.id.as_str())) => confirmed(),
             Rule::RouteCircuit => unroutable(),
-            Rule::Evidence => Outcome::Refused { reason: answer_reason(403, "", b""), retry_after: None },
+            Rule::Evidence | Rule::Push => {
+                Outcome::Refused { reason: answer_reason(403, "", b""), retry_after: None }
+            }
             Rule::Stall => queue_full(),
             Rule::Unreadable | Rule::Attribution => confirmed(),
         }
@@ -172,7 +183,10 @@ fn settle(traffic: &mut Traffic, batch: SettleBatch) -> Input {
         message.attempts += u32::from(matches!(settlement.to(), Transition::Retry { .. }));
         message.state = match settlement.to() {
             Transition::Sent(_) => State::Delivered(traffic.now),
-            Transition::Retry { delay, .. } | Transition::Release { delay, .. } => {
+            Transition::Retry { delay, why } | Transition::Release { delay, why } => {
+                if !why.is_empty() {
+                    message.last_error.clone_from(why);
+                }
                 State::Due(traffic.now.plus(*delay))
             }
             Transition::Dead { .. } => State::Blamed,

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use consign_core::internal::Recall;
 use consign_core::time::Monotonic;
 
 use super::{AllFailing, Blamed, Delivery, Healthy, Late, Nothing, Prompt, Scenario, SomeFailing};
@@ -27,6 +28,7 @@ pub struct Entry {
     pub created: Monotonic,
     pub attempts: u32,
     pub state: State,
+    pub last_error: String,
     is_failing: bool,
 }
 
@@ -52,7 +54,14 @@ impl Traffic {
     fn add(&mut self, is_failing: bool) {
         let event_type = if is_failing && self.scenario.has_broken_route { "Report" } else { "Order" };
         let state = State::Due(self.now);
-        self.messages.push(Entry { event_type, created: self.now, attempts: 0, state, is_failing });
+        self.messages.push(Entry {
+            event_type,
+            created: self.now,
+            attempts: 0,
+            state,
+            last_error: String::new(),
+            is_failing,
+        });
     }
 
     /// Advances the clock, and adds a healthy message if one is due. Returns false at the end of the run.
@@ -87,6 +96,21 @@ impl Traffic {
         }
         due.sort_unstable();
         due.into_iter().map(|(_, id)| id).collect()
+    }
+
+    pub fn recall(&mut self, recall: &Recall) -> u32 {
+        let mut rows = 0;
+        for message in &mut self.messages {
+            let is_postponed = matches!(message.state, State::Due(at) if at > self.now);
+            if is_postponed
+                && rows < recall.rows_max()
+                && recall.matches(message.event_type, &message.last_error)
+            {
+                message.state = State::Due(self.now);
+                rows += 1;
+            }
+        }
+        rows
     }
 
     pub fn expire_leases(&mut self) {

@@ -70,7 +70,7 @@ fn settled_ids(harness: &mut Harness) -> Vec<String> {
 }
 
 #[test]
-fn the_youngest_row_of_a_backlog_waits_in_the_relay_while_calls_hang() {
+fn the_oldest_rows_of_a_backlog_wait_in_the_relay_while_calls_hang() {
     let mut harness = recovered();
     harness.claimed([row("hangs", "a").age(seconds(120))]);
     // The last success is then no longer recent.
@@ -78,9 +78,9 @@ fn the_youngest_row_of_a_backlog_waits_in_the_relay_while_calls_hang() {
 
     harness.claimed([youngest()].into_iter().chain(backlog(7)));
 
-    assert_eq!(settled_ids(&mut harness), ["old0", "old1", "old2"], "only the surplus is released");
+    assert_eq!(settled_ids(&mut harness), ["old5", "old6", "youngest"], "only the surplus is released");
     harness.complete("hangs", confirmed());
-    assert_eq!(harness.in_flight_ids(), ["youngest"]);
+    assert_eq!(harness.in_flight_ids(), ["old0"]);
 }
 
 /// Released rows return in the same order, so this row could be claimed just after the circuit has opened every time.
@@ -97,4 +97,39 @@ fn the_youngest_row_of_a_backlog_stays_queued_for_the_next_call() {
     assert_eq!(settled_ids(&mut harness), ["old0", "old1"]);
     harness.others_succeed("a");
     assert_eq!(harness.in_flight_ids(), ["youngest"]);
+}
+
+#[test]
+fn a_new_event_keeps_a_slot_but_does_not_pass_the_backlog_of_its_aggregate() {
+    let mut harness = recovered();
+    harness.pass(seconds(1));
+    let order = |id, age| row(id, "a").of("order").age(seconds(age));
+
+    harness.claimed([
+        order("shipped", 0),
+        order("paid", 60),
+        order("created", 90),
+        row("other", "a").of("b"),
+    ]);
+
+    assert_eq!(harness.in_flight_ids(), ["created", "other"]);
+    harness.complete("other", confirmed());
+    harness.complete("created", confirmed());
+    assert_eq!(harness.in_flight_ids(), ["paid"]);
+    harness.complete("paid", confirmed());
+    assert_eq!(harness.in_flight_ids(), ["shipped"]);
+}
+
+#[test]
+fn a_backlog_is_sent_youngest_first_only_while_its_oldest_rows_fail() {
+    let mut harness = recovered();
+    harness.claimed(backlog(5).chain([youngest()]));
+
+    for id in ["old0", "old1", "old2"] {
+        harness.complete(id, refused());
+    }
+
+    assert_eq!(harness.in_flight_ids(), ["youngest"]);
+    harness.complete("youngest", confirmed());
+    assert_eq!(harness.in_flight_ids(), ["old3"]);
 }

@@ -57,16 +57,14 @@ impl Backlog {
     fn answer_as_store(&mut self) {
         let Self { harness, table, sent, updates, hides_surplus } = self;
         let now = harness.now;
-        if let Some(recall) = poll_recall(&mut harness.relay) {
-            let limit = if *hides_surplus { 0 } else { recall.rows as usize };
-            let rows = table.iter().rev().take(limit).take_while(|(due, _)| *due > now).count();
-            for _ in 0..rows {
-                let (_, id) = table.pop_last().unwrap();
-                table.insert((now, id));
-            }
+        if let Some(recall) = poll_recall(&mut harness.relay, now) {
+            let limit = if *hides_surplus { 0 } else { recall.rows_max() as usize };
+            let recalled: Vec<_> = table.extract_if(.., |(due, _)| *due > now).take(limit).collect();
+            let rows = recalled.len();
+            table.extend(recalled.into_iter().map(|(_, id)| (now, id)));
             *updates += rows;
-            finish_recall(&mut harness.relay, &recall, rows.try_into().unwrap());
-            harness.feed(Input::Wakeup);
+            finish_recall(&mut harness.relay, now, &recall, rows.try_into().unwrap());
+            harness.feed(Input::Timer);
         }
         if let Some(limit) = harness.claims.front().map(|request| request.limit as usize) {
             let due = table.iter().take(limit).take_while(|(due, _)| *due <= now).count();

@@ -52,6 +52,14 @@ END
 @is_postponed
 -- ? last_error: AND NOT (@contains(COALESCE(@textual("last_error"), ''), :pause))
 
+-- Whether the row has the :mark of an HTTP destination's outage. With `followers`, also whether it waits behind an earlier event.
+
+-- @define awaits_recovery
+(FALSE
+-- ? last_error: OR @contains((@exact(@textual("last_error"))), :mark)
+-- ? last_error followers: OR @textual("last_error") = :behind OR COALESCE(@textual("last_error"), '') = '' AND @is_postponed
+    )
+
 -- The conditions of operators/criteria.rs. @in_range is a range of `idx_pending`, and @matches needs the row.
 
 -- @define in_range

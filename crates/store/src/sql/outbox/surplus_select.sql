@@ -1,6 +1,6 @@
--- Purpose: locks the events that were postponed the longest for a slow destination, so that event_retry.sql can make them due.
+-- Purpose: locks the next events that were postponed for a slow destination, so that event_retry.sql can make them due.
 -- Locks: the rows, without waiting.
--- Index: `idx_pending` backwards, over the rows that are due :within the longest postponement.
+-- Index: `idx_pending`, over the rows that are due :within the longest postponement.
 SELECT @index_hint(listed, "idx_pending") listed."event_id" AS event_id
 FROM "outbox_event" AS listed
 WHERE "status" = 'NEW'
@@ -8,6 +8,6 @@ WHERE "status" = 'NEW'
     AND "available_at" <= @after(@now, :within)
 -- ? last_error: AND @textual("last_error") = :error
 -- ? !last_error: AND FALSE
-ORDER BY listed."available_at" DESC, listed."event_id" DESC
+ORDER BY listed."available_at", listed."event_id"
 LIMIT :limit
 @skip_locked;

@@ -37,14 +37,14 @@ const INDEXED: [(&str, &str); 9] = [
          request_answer request_select result_adopt result_delete result_double \
          result_resolve result_select sent_purge settle_dead settle_delete settle_inspect settle_release \
          settle_retry settle_sent sweep_dead sweep_return transaction_confirm transaction_forget \
-         transaction_put_off unpark parked_delete parked_skip_lock entry_update marker_sample",
+         transaction_put_off unpark parked_delete parked_skip_lock entry_update marker_sample waiting_wake",
     ),
     (
         "idx_pending",
         "claim_select dead_event_select event_count event_edge event_find event_list \
          idle_poll leader_read leader_select outbox_expired \
          outbox_pending outbox_sample outbox_status postponed_page sent_page sweep_select untaken_word \
-         sent_newest sent_range sent_range_count waiting_headers",
+         sent_newest sent_range sent_range_count waiting_headers waiting_page",
     ),
     (
         "idx_id",
@@ -70,7 +70,9 @@ fn bound(
     statement.parameters.iter().fold(select, |select, name| match name.as_str() {
         "applied_before" | "before" | "due_at" | "last_due_at" => select.bind("2030-01-01"),
         "age" | "bytes_max" | "checksums" | "delay" | "depth" | "duration" | "first" | "from" | "last"
-        | "lease" | "length" | "lengths" | "limit" | "payload_bytes" | "within" => select.bind(limit),
+        | "leads" | "lease" | "length" | "lengths" | "limit" | "payload_bytes" | "within" => {
+            select.bind(limit)
+        }
         "status" => select.bind("SENT"),
         _ => select.bind(text.to_owned()),
     })

@@ -1,0 +1,177 @@
+//! Lets the rows of an HTTP destination wait in their table during an outage, and wakes them when it ends.
+//!
+//! A waiting row is postponed for a multiple of the outage's length, and its `last_error` gets a mark. Only the
+//! candidates for the next probe come back sooner. After a success, a recall (`recall.rs`) makes the marked rows due,
+//! oldest first. The mark is in the table, so any relay can do that. A row that waits for its schedule, its backoff or a
+//! `Retry-After` has no mark. In a table that cannot hold the mark, all rows come back every few seconds.
+
+use std::time::Duration;
+
+use crate::failure::FailureReason;
+use crate::lease::Claim;
+use crate::route::DestinationName;
+use crate::time::{Monotonic, RandomSource};
+
+use super::Relay;
+use super::circuit::Admission;
+use super::provider_domain::{Group, RETURN_MARGIN};
+use super::provider_state::DomainId;
+use super::recall::{EventTypes, POSTPONEMENT_MAX, RecallKind, Waits};
+
+/// Delay of a row that was not chosen as the probe, or that is queued behind hanging calls.
+pub(super) const SHORT_WAIT: Duration = Duration::from_secs(1);
+/// A waiting row is postponed for this multiple of the outage so far, and for up to twice as long.
+const OUTAGE_MULTIPLE: u32 = 4;
+const POSTPONEMENT_MIN: Duration = Duration::from_secs(20);
+/// The number of different delays. Rows that share one are updated by one statement.
+const DELAY_STEPS: f64 = 8.0;
+/// This share of the rows comes back sooner, so that probes can find healthy events among failing ones.
+const SAMPLED_SHARE: f64 = 0.125;
+/// The longest time for which calls wait for the older rows that are being woken.
+const HOLD_MAX: Duration = Duration::from_secs(2);
+/// The pause after a recall that found rows, and after one that found none.
+const RECALL_INTERVAL_MIN: Duration = Duration::from_secs(2);
+const RECALL_INTERVAL_MAX: Duration = Duration::from_secs(30);
+
+/// Until when a row behind an open circuit is not needed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Until {
+    NextProbe,
+    Recovery,
+}
+
+/// Decides when to wake the waiting rows of one destination.
+#[derive(Debug)]
+pub(super) struct Waking {
+    /// Set if a recall is wanted, to the number of settlements that the relay must have written first.
+    wanted_after: Option<u64>,
+    not_before: Monotonic,
+    /// Whether the last recall found rows, so that it may have left some.
+    has_found_rows: bool,
+    hold: Option<Hold>,
+}
+
+/// No call starts while the older rows are on their way to the queue.
+#[derive(Debug)]
+struct Hold {
+    until: Monotonic,
+    woken_at: Option<Monotonic>,
+}
+
+impl Waking {
+    /// The new process may have the corrected config, so it does not leave the rows of an earlier one waiting.
+    pub(super) fn at_start() -> Self {
+        Self { wanted_after: Some(0), not_before: Monotonic::default(), has_found_rows: false, hold: None }
+    }
+
+    /// Records the end of an outage, during which this relay has postponed rows with some of its first `settlements`.
+    pub(super) fn record_recovery(&mut self, now: Monotonic, settlements: u64) {
+        self.wanted_after = Some(settlements);
+        self.not_before = now;
+        self.hold = Some(Hold { until: now.plus(HOLD_MAX), woken_at: None });
+    }
+
+    /// Records a response. An event of some `age` may have been another relay's candidate for a probe.
+    pub(super) fn record_response(&mut self, age: Duration) {
+        if age >= SHORT_WAIT || self.has_found_rows {
+            self.wanted_after.get_or_insert(0);
+        }
+    }
+
+    pub(super) fn record_recall(&mut self, now: Monotonic, rows: u32) {
+        self.has_found_rows = rows > 0;
+        // A recovery during this recall needs its own.
+        if self.wanted_after.unwrap_or(0) == 0 {
+            self.not_before = now.plus(if rows > 0 { RECALL_INTERVAL_MIN } else { RECALL_INTERVAL_MAX });
+            if let Some(hold) = &mut self.hold {
+                hold.woken_at = Some(now);
+            }
+        }
+    }
+
+    /// Ends the hold if the claim that `began` at this time has seen the woken rows, or if it was full.
+    pub(super) fn record_claim(&mut self, began: Monotonic, is_full: bool) {
+        let has_started = self.wanted_after.unwrap_or(0) == 0;
+        self.hold.take_if(|hold| hold.woken_at.is_some_and(|at| began >= at) || is_full && has_started);
+    }
+
+    pub(super) fn holds_calls(&mut self, now: Monotonic) -> bool {
+        self.hold.take_if(|hold| now >= hold.until);
+        self.hold.is_some()
+    }
+
+    pub(super) fn timer(&self) -> Option<Monotonic> {
+        self.hold.as_ref().map(|hold| hold.until)
+    }
+}
+
+impl<D: RandomSource> Relay<D> {
+    /// Releases a row whose circuit is open, and returns its delay. A row that has failed keeps its own error.
+    pub(super) fn release_blocked(
+        &mut self,
+        now: Monotonic,
+        name: &DestinationName,
+        (id, group): (DomainId, Group),
+        claim: Claim,
+        until: Until,
+    ) -> Duration {
+        let destination = self.destinations.get_mut(name).expect("routes only name configured destinations");
+        let circuit = destination.deciding_circuit(now, id, group);
+        let wait = match circuit.admission(now) {
+            Admission::Wait(delay) => delay,
+            Admission::Full | Admission::Probe => SHORT_WAIT,
+        };
+        let domain = &destination.provider[id];
+        let mut why = match domain.evidence.last_failure(&claim.event.id, claim.attempt) {
+            Some(failed) => failed.error.clone(),
+            None if destination.circuit.forbids_probes(now) => destination.unavailable_reason.clone(),
+            None => domain.unavailable_reason.clone(),
+        };
+        let is_paused = now < domain.paused_until || destination.circuit.forbids_probes(now);
+        let outage = domain.outage(now).filter(|_| self.waits == Waits::UntilWoken && !is_paused);
+        let delay = match (outage, until) {
+            (None, _) => destination.return_delay(now, wait),
+            (Some(_), Until::NextProbe) => circuit.probe_at().map_or(wait, |at| at.since(now).max(wait)),
+            (Some(length), Until::Recovery) => {
+                let least =
+                    length.saturating_mul(OUTAGE_MULTIPLE).clamp(POSTPONEMENT_MIN, POSTPONEMENT_MAX / 2);
+                let spread = least.mul_f64((self.draw.fraction() * DELAY_STEPS).floor() / DELAY_STEPS);
+                spread + if self.draw.fraction() < SAMPLED_SHARE { SHORT_WAIT } else { least }
+            }
+        };
+        if outage.is_some() {
+            why.push_str(&FailureReason::waiting_mark(name.as_str()));
+            destination.provider[id].recall_probe_at.get_or_insert(now);
+        }
+        destination.provider.record_release(now, &claim.event.id, delay);
+        self.push_settlement(now, claim.release(delay, why));
+        delay
+    }
+
+    /// Returns the recall of waiting rows that is due for this destination, and records that it starts.
+    pub(super) fn start_waking(&mut self, now: Monotonic, name: &DestinationName) -> Option<RecallKind> {
+        let written = self.written_settlements();
+        let destination = self.destination(name);
+        if destination.paused.is_some() {
+            return None;
+        }
+        let state = &mut destination.provider;
+        let is_due = now >= state.waking.not_before;
+        if state.waking.wanted_after.take_if(|count| is_due && written >= *count).is_some() {
+            let types = state.event_types(|id| state[id].outage(now).is_none());
+            if types != EventTypes::Only(Vec::new()) {
+                return Some(RecallKind::Recovery(types));
+            }
+        }
+        // The candidate for a probe may not come back: it was discarded or dead-lettered, or another relay took it.
+        let lacks_probe = |id: &DomainId| {
+            let domain = &state[*id];
+            let probe_at = domain.backlog_circuit.probe_at().or_else(|| domain.new_circuit.probe_at());
+            let times = domain.recall_probe_at.zip(probe_at);
+            times.is_some_and(|(recall_at, probe_at)| now >= recall_at.max(probe_at).plus(RETURN_MARGIN))
+        };
+        let id = state.domain_ids().find(lacks_probe)?;
+        state[id].recall_probe_at = Some(now.plus(RECALL_INTERVAL_MAX));
+        Some(RecallKind::Probe(state.event_types(|other| other == id)))
+    }
+}

@@ -1,0 +1,191 @@
+//! Makes events due early that a relay has postponed for an HTTP destination: the *surplus* of a slow one, and the
+//! events that *wait* for the end of an outage.
+
+use consign_core::internal::{EventTypes, POSTPONEMENT_MAX, RecallKind};
+use consign_core::ports::StoreError;
+use consign_core::relay::{BEHIND, Order};
+use futures_util::FutureExt;
+
+use super::Outbox;
+use super::prepared::Prepared;
+use super::settling::micros;
+use crate::driver::database::{Backend, Purpose};
+use crate::driver::session::{Query, Row, query};
+use crate::sql::{EVENT_RETRY, File, SURPLUS_SELECT, WAITING_PAGE, WAITING_WAKE};
+use crate::statement::flag::Flag;
+use crate::statement::rendered::Sql;
+use crate::statement::{lists, padded};
+
+/// A `last_error` of this length has room for the longest mark, and for the start of the reason before it.
+const ERROR_LENGTH_MIN: u64 = 128;
+const PAGE_ROWS: u32 = 5_000;
+/// Bounds the memory of one recall. The relay repeats a recall that has found rows.
+const WOKEN_MAX: usize = 100_000;
+
+#[derive(Clone, Debug)]
+pub struct Recaller {
+    outbox: Outbox,
+    order: Order,
+}
+
+/// Selects waiting events.
+#[derive(Clone, Copy)]
+struct Waiting<'a> {
+    mark: &'a str,
+    types: &'a EventTypes,
+    /// Also selects the events behind an earlier one of their aggregate. A claim postpones them again if it must.
+    with_followers: bool,
+}
+
+struct WaitingRow {
+    /// The position in the order of insertion.
+    place: Option<i64>,
+    id: String,
+    due_at: String,
+}
+
+impl Recaller {
+    pub fn new<D: Backend>(outbox: &Outbox<D>, order: Order) -> Self {
+        Self { outbox: outbox.without_backend_type(), order }
+    }
+
+    /// Returns whether the table is known to have the column by which a recall finds its events.
+    pub fn can_recall(&self) -> bool {
+        self.error_length() > 0
+    }
+
+    /// Returns whether that column can also hold the mark of a waiting event.
+    pub fn can_wake(&self) -> bool {
+        self.error_length() >= ERROR_LENGTH_MIN
+    }
+
+    fn error_length(&self) -> u64 {
+        let Some(prepared) = self.outbox.shared.prepared.peek() else { return 0 };
+        prepared.shape.column("last_error").map_or(0, |column| column.length.unwrap_or(u64::MAX))
+    }
+
+    /// Makes the events due that were postponed for `reason`, and returns their number.
+    pub async fn recall(&self, reason: &str, kind: &RecallKind) -> Result<u32, StoreError> {
+        let waiting = |types| Waiting { mark: reason, types, with_followers: false };
+        let rows = match kind {
+            RecallKind::Surplus(limit) => self.recall_surplus(reason, *limit).await,
+            RecallKind::Probe(types) => self.wake_one(waiting(types)).await,
+            RecallKind::Recovery(types) => self.wake_all(waiting(types)).await,
+        };
+        self.outbox.reset_if_stale(rows).map(|rows| rows.try_into().unwrap_or(u32::MAX))
+    }
+
+    async fn recall_surplus(&self, reason: &str, limit: u32) -> Result<u64, StoreError> {
+        let prepared = self.outbox.prepared().await?;
+        let [select, update] = [SURPLUS_SELECT, EVENT_RETRY].map(|file| self.query(&prepared, file, &[]));
+        let select = select.set("error", prepared.last_error(reason)).set("within", micros(POSTPONEMENT_MAX));
+        let recalling = self.outbox.store().transact(Purpose::Settle, move |session| {
+            async move {
+                let rows = select.set("limit", limit).fetch_all(session).await?;
+                let ids: Vec<String> =
+                    rows.iter().map(|row| prepared.ids.read(row, 0)).collect::<Result<_, _>>()?;
+                Ok(update.list("ids", ids.iter().map(|id| prepared.ids.bind(id))).execute(session).await?)
+            }
+            .boxed()
+        });
+        recalling.await
+    }
+
+    async fn wake_one(&self, waiting: Waiting<'_>) -> Result<u64, StoreError> {
+        let ids: Vec<_> = self.read_page(waiting, None, 1).await?.into_iter().map(|row| row.id).collect();
+        self.wake(waiting, &ids).await
+    }
+
+    async fn wake_all(&self, waiting: Waiting<'_>) -> Result<u64, StoreError> {
+        let with_followers = self.order != Order::Competing;
+        if with_followers && self.read_page(waiting, None, 1).await?.is_empty() {
+            return Ok(0);
+        }
+        let waiting = Waiting { with_followers, ..waiting };
+        let mut rows = Vec::new();
+        let mut last = None;
+        loop {
+            let mut page = self.read_page(waiting, last.as_ref(), PAGE_ROWS).await?;
+            rows.extend(page.iter().map(|row| (row.place, row.id.clone())));
+            let has_ended = page.len() < PAGE_ROWS as usize;
+            if has_ended || rows.len() >= 2 * WOKEN_MAX {
+                rows.sort_unstable();
+                rows.truncate(WOKEN_MAX);
+            }
+            if has_ended {
+                break;
+            }
+            last = page.pop();
+        }
+        let ids: Vec<_> = rows.into_iter().map(|(_, id)| id).collect();
+        self.wake(waiting, &ids).await
+    }
+
+    async fn read_page(
+        &self,
+        waiting: Waiting<'_>,
+        after: Option<&WaitingRow>,
+        limit: u32,
+    ) -> Result<Vec<WaitingRow>, StoreError> {
+        let prepared = self.outbox.prepared().await?;
+        let (EventTypes::Only(listed) | EventTypes::Except(listed)) = waiting.types;
+        // The list must not be empty, and no UTF-8 text equals this byte.
+        let listed: Vec<_> =
+            listed.iter().map(|name| name.clone().into_bytes()).chain([vec![0xFF]]).collect();
+        let flags = [
+            (Flag::BEHIND, after.is_some()),
+            (Flag::EXCLUDING_TYPES, matches!(waiting.types, EventTypes::Except(_))),
+        ];
+        let mut select = self
+            .waiting_query(&prepared, WAITING_PAGE, waiting, &flags)
+            .cases("types", padded(&listed).cloned())
+            // An ordered claim rounds the delay of a follower up.
+            .set("within", micros(2 * POSTPONEMENT_MAX))
+            .set("limit", limit);
+        if let Some(row) = after {
+            select = select.set("due_at", &row.due_at).set("id", prepared.ids.bind(&row.id));
+        }
+        let read = |row: &Row| {
+            Ok(WaitingRow {
+                place: row.get("place")?,
+                id: prepared.ids.read(row, 0)?,
+                due_at: row.get("due_at")?,
+            })
+        };
+        self.outbox.store().list(select, read).await
+    }
+
+    /// Makes the events due in this order. Claims can take the first ones while the others are still being written.
+    async fn wake(&self, waiting: Waiting<'_>, ids: &[String]) -> Result<u64, StoreError> {
+        let prepared = self.outbox.prepared().await?;
+        let mut woken = 0;
+        for ids in lists(ids) {
+            let leads = (0..ids.len()).rev().map(|lead| i64::try_from(lead).unwrap_or_default());
+            let update = self
+                .waiting_query(&prepared, WAITING_WAKE, waiting, &[])
+                .list("ids", ids.iter().map(|id| prepared.ids.bind(id)))
+                .list("leads", leads);
+            let waking = self.outbox.store().transact(Purpose::Settle, move |session| {
+                async move { Ok(update.execute(session).await?) }.boxed()
+            });
+            woken += waking.await?;
+        }
+        Ok(woken)
+    }
+
+    fn waiting_query(
+        &self,
+        prepared: &Prepared,
+        file: File,
+        waiting: Waiting<'_>,
+        flags: &[(Flag, bool)],
+    ) -> Query {
+        let flags = [flags, &[(Flag::FOLLOWERS, waiting.with_followers)]].concat();
+        self.query(prepared, file, &flags).set("mark", waiting.mark).set("behind", BEHIND)
+    }
+
+    fn query(&self, prepared: &Prepared, file: File, flags: &[(Flag, bool)]) -> Query {
+        let flags = flags.iter().copied().chain(prepared.table_flags());
+        query(&Sql::with_flags(self.outbox.dialect(), file, &prepared.names, &prepared.shape, flags))
+    }
+}
