@@ -212,9 +212,12 @@ impl DestinationState {
         if let Some(age) = self.late_routes.awaited_for(now, &route)
             && pending.lease.is_in_sequence
             && mode == PublishMode::Window
-            && !self.stall.yields(now)
+            && !self.stall.yields(now, &pending.event)
         {
             self.stall.probe_late_route(now, &pending.event, &route, age);
+        }
+        if pending.lease.is_in_sequence {
+            self.late_routes.record_start(id, &pending.event);
         }
         self.in_flight_weight += weight;
         self.quarantined += usize::from(mode == PublishMode::Quarantine);
@@ -226,6 +229,7 @@ impl DestinationState {
 
     pub(super) fn finish_publish(&mut self, id: PublishId) -> Option<InFlight> {
         let publish = self.in_flight.remove(&id)?;
+        self.late_routes.record_end(id, &publish.pending.event);
         self.in_flight_weight -= publish.weight;
         self.quarantined -= usize::from(publish.mode == PublishMode::Quarantine);
         Some(publish)

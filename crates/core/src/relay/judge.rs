@@ -241,7 +241,7 @@ impl<D: RandomSource> Relay<D> {
         // The first event of an outage fails alone too, and would lose its place. The stall decides that later.
         let keeps_place = publish.pending.lease.is_in_sequence
             && !matches!(unknown, UnknownReason::ChannelClosed(_))
-            && self.keeps_place(now, name);
+            && self.keeps_place(now, name, &publish.pending.event);
         let to = if counts && !keeps_place {
             self.attribute_failure(now, &publish, why, DeadLetterWhen::AfterLastAttempt)
         } else {
@@ -269,8 +269,11 @@ impl<D: RandomSource> Relay<D> {
         let staggered = Duration::from_secs(destination.return_delay(now, PARTITION_RETRY).as_secs());
         let age = publish.pending.age.clamp(PARTITION_RETRY, PARTITION_RETRY_MAX);
         let by_age = Duration::from_secs(1 << age.as_secs().ilog2());
-        let delay =
-            staggered.max(if destination.stall.yields(now) { LASTING_PARTITION_RETRY } else { by_age });
+        let delay = staggered.max(if destination.stall.yields(now, &publish.pending.event) {
+            LASTING_PARTITION_RETRY
+        } else {
+            by_age
+        });
         self.push_settlement(now, publish.pending.settle(Transition::Release { delay, why }));
     }
 

@@ -3,11 +3,16 @@
 //! A topic or binding often comes a little after its first events, and that is an outage like any other. But it may
 //! never come, and the waiting rows hold back their aggregates on all other routes. So a route key counts as *late* only
 //! for a while. After that, its events fail by themselves: they use attempts, and are overtaken.
+//!
+//! A new event type is often deployed before its route. Until a type has had an outcome, its publishes are *untested*, and the
+//! next event of their aggregate waits for them.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
-use crate::event::EventId;
+use crate::event::{Event, EventId};
 use crate::failure::History;
+use crate::lease::PublishId;
 use crate::retry::{RetryPolicy, UnroutablePolicy};
 use crate::route::Route;
 use crate::source::LISTED_MAX;
@@ -18,6 +23,8 @@ use super::stall::PATIENCE;
 
 /// How long a route key is awaited while its destination confirms nothing. Otherwise it gets [`PATIENCE`].
 const WAIT_MAX: Duration = Duration::from_mins(5);
+/// Once this many event types are known, all further ones count as tested.
+const TESTED_TYPES_MAX: usize = 1024;
 
 /// The time from a route key's first unroutable event until that event is confirmed.
 #[derive(Debug)]
@@ -36,11 +43,18 @@ pub(super) struct LateRoutes {
     incidents: History<String, Incident>,
     /// When the latest confirmed publish to the destination started.
     last_success: Monotonic,
+    tested_types: BTreeSet<String>,
+    untested_publishes: BTreeSet<PublishId>,
 }
 
 impl Default for LateRoutes {
     fn default() -> Self {
-        Self { incidents: History::new(LISTED_MAX, WAIT_MAX), last_success: Monotonic::default() }
+        Self {
+            incidents: History::new(LISTED_MAX, WAIT_MAX),
+            last_success: Monotonic::default(),
+            tested_types: BTreeSet::new(),
+            untested_publishes: BTreeSet::new(),
+        }
     }
 }
 
@@ -55,6 +69,22 @@ pub(super) fn longest_wait(policy: &RetryPolicy) -> Duration {
 }
 
 impl LateRoutes {
+    pub(super) fn record_start(&mut self, id: PublishId, event: &Event) {
+        if self.tested_types.len() < TESTED_TYPES_MAX && !self.tested_types.contains(&event.event_type) {
+            self.untested_publishes.insert(id);
+        }
+    }
+
+    pub(super) fn record_end(&mut self, id: PublishId, event: &Event) {
+        if self.untested_publishes.remove(&id) {
+            self.tested_types.insert(event.event_type.clone());
+        }
+    }
+
+    pub(super) fn untested_publishes(&self) -> impl Iterator<Item = &PublishId> {
+        self.untested_publishes.iter()
+    }
+
     /// Records an unroutable event. Returns whether its key is awaited, which lasts at most `wait_max` from now.
     pub(super) fn record_failure(&mut self, now: Monotonic, publish: &InFlight, wait_max: Duration) -> bool {
         let key = &publish.route.key;

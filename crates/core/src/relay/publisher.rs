@@ -91,7 +91,9 @@ impl<D: RandomSource> Relay<D> {
             let is_admitted = !matches!(admission, Admission::Wait(_));
             let is_behind = is_admitted && destination.holds_back(claim, route);
             let flow = (is_admitted && !is_behind).then(|| destination.flow(now, claim, route));
-            if flow == Some(Flow::AwaitOutcome) {
+            if flow == Some(Flow::AwaitOutcome)
+                || flow == Some(Flow::Publish) && destination.follows_untested_route(claim, route)
+            {
                 return;
             }
             let Some((claim, route)) = destination.dequeue() else { return };

@@ -84,9 +84,19 @@ impl DestinationState {
             && SourceSafeguard::StalledLane.is_enabled()
     }
 
+    /// Returns whether an earlier event of this row's aggregate is in flight to another route, which may not exist yet.
+    pub(super) fn follows_untested_route(&self, claim: &Claim, route: &Route) -> bool {
+        let aggregate = &claim.event.aggregate.id;
+        let mut untested = self.late_routes.untested_publishes().filter_map(|id| self.in_flight.get(id));
+        aggregate.is_some()
+            && untested.any(|earlier| {
+                earlier.pending.event.aggregate.id == *aggregate && earlier.route.key != route.key
+            })
+    }
+
     fn is_stall_due(&self, now: Monotonic) -> bool {
         let takes_rows = self.paused.is_none() && !matches!(self.circuit.admission(now), Admission::Wait(_));
-        self.stall.due_at().is_some_and(|due| takes_rows && now >= due || self.stall.yields(now))
+        self.stall.due_at().is_some_and(|due| takes_rows && now >= due || self.stall.yields_all(now))
     }
 
     /// Returns when the stall becomes due, unless that depends on an input.
@@ -98,10 +108,10 @@ impl DestinationState {
 
 impl<D: RandomSource> Relay<D> {
     /// Returns whether a row that fails because of this destination keeps its place in the table.
-    pub(super) fn keeps_place(&self, now: Monotonic, name: &DestinationName) -> bool {
+    pub(super) fn keeps_place(&self, now: Monotonic, name: &DestinationName, event: &Event) -> bool {
         self.settings.order == Order::Competing
             && !self.is_provider(name)
-            && !self.destinations[name].stall.yields(now)
+            && !self.destinations[name].stall.yields(now, event)
             && SourceSafeguard::OutageKeepsRows.is_enabled()
     }
 
@@ -109,7 +119,7 @@ impl<D: RandomSource> Relay<D> {
     pub(super) fn awaits_late_route(&mut self, now: Monotonic, publish: &InFlight) -> bool {
         let name = &publish.route.destination;
         let event = &publish.pending.event;
-        if !publish.pending.lease.is_in_sequence || !self.keeps_place(now, name) {
+        if !publish.pending.lease.is_in_sequence || !self.keeps_place(now, name, event) {
             return false;
         }
         let has_open_circuit = !self.route_circuits.open_cause(&self.routes, name, event).is_empty();
@@ -133,12 +143,12 @@ impl<D: RandomSource> Relay<D> {
             |route: &Route| self.settings.order == Order::Competing && !self.is_provider(&route.destination);
         let is_returned = match route.filter(stalls) {
             _ if matches!(reason, FailureReason::RouteOpen(_)) => false,
-            Some(route) if is_unstarted || self.keeps_place(now, &route.destination) => {
+            Some(route) if is_unstarted || self.keeps_place(now, &route.destination, &event) => {
                 self.stall_behind(now, &event, &route, settlement.trial(), reason);
                 true
             }
             Some(route) => {
-                self.destination(&route.destination).stall.start_yielding(now);
+                self.destination(&route.destination).stall.keep_yielding(now, &event);
                 false
             }
             None => {
@@ -212,7 +222,7 @@ impl<D: RandomSource> Relay<D> {
             Trial::Untried => stall.stall_all(now, event),
         }
         if starves_others && stall.is_total() {
-            stall.start_yielding(now);
+            stall.yield_all(now);
         }
     }
 

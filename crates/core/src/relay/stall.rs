@@ -5,7 +5,8 @@
 //! A lane stays stalled until none of its events is in flight, because each of those may still fail.
 //!
 //! An event that keeps failing while others succeed is the cause of its own failure, and must not hold its lane for
-//! ever. The stall then *yields*: failed rows lose their place and are retried later, as those of a table without an order do.
+//! ever. The event types that have failed then *yield*: their failed rows lose their place and are retried later, as those of
+//! a table without an order do. Other types keep their order.
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::time::Duration;
@@ -31,7 +32,7 @@ const PROBE_HEAD_START: Duration = Duration::from_secs(1);
 const UNREAD_MAX: Duration = Duration::from_secs(2);
 /// The shortest pause between rewinds for refusing routes grows up to this, however many such routes there are.
 const ROUTE_PAUSE_FLOOR_MAX: Duration = Duration::from_secs(1);
-/// Maximum number of event types that reads leave out.
+/// Maximum number of event types that reads leave out, or that yield one by one.
 const TYPES_MAX: usize = 1024;
 
 fn lane<'a>(event: &'a Event, route: &'a Route) -> &'a str {
@@ -55,6 +56,16 @@ struct Series {
     /// When the destination first and last confirmed an event that was published after `began`. Time alone says
     /// nothing against `first`, because an outage may have begun after the last success.
     others_succeeded: Option<(Monotonic, Monotonic)>,
+    /// The event types that have failed since the connection last changed.
+    types: HashSet<String>,
+}
+
+impl Series {
+    fn record_type(&mut self, event: &Event) {
+        if self.types.len() < TYPES_MAX && !self.types.contains(&event.event_type) {
+            self.types.insert(event.event_type.clone());
+        }
+    }
 }
 
 #[derive(Debug, Default)]
@@ -72,7 +83,9 @@ pub(super) struct Stall {
     /// Since when lanes have stalled without the leader reaching the end of the table.
     unread_since: Option<Monotonic>,
     series: Option<Series>,
-    yields_until: Monotonic,
+    /// Until when the failed rows of each event type, or of all types, lose their place.
+    yielding_types: HashMap<String, Monotonic>,
+    all_yield_until: Monotonic,
 }
 
 impl Stall {
@@ -103,14 +116,38 @@ impl Stall {
         self.lanes.get(lane(event, route)).is_some_and(Option::is_none)
     }
 
-    /// Returns whether failed rows go to the retry table.
-    pub(super) fn yields(&self, now: Monotonic) -> bool {
-        now < self.yields_until
+    /// Returns whether this event's row loses its place if it fails.
+    pub(super) fn yields(&self, now: Monotonic, event: &Event) -> bool {
+        self.yields_all(now) || self.yielding_types.get(&event.event_type).is_some_and(|until| now < *until)
     }
 
-    pub(super) fn start_yielding(&mut self, now: Monotonic) {
-        self.yields_until = now.plus(PATIENCE);
+    pub(super) fn yields_all(&self, now: Monotonic) -> bool {
+        now < self.all_yield_until
+    }
+
+    pub(super) fn yield_all(&mut self, now: Monotonic) {
+        self.all_yield_until = now.plus(PATIENCE);
         self.series = None;
+    }
+
+    /// Records a failed row that has lost its place.
+    pub(super) fn keep_yielding(&mut self, now: Monotonic, event: &Event) {
+        if self.yields_all(now) {
+            self.yield_all(now);
+        } else if let Some(until) = self.yielding_types.get_mut(&event.event_type) {
+            *until = now.plus(PATIENCE);
+        }
+    }
+
+    /// Ends the series, and lets the types yield that have failed in it.
+    fn yield_series(&mut self, now: Monotonic) {
+        let types = self.series.take().into_iter().flat_map(|series| series.types);
+        self.yielding_types.retain(|_, until| now < *until);
+        self.yielding_types.extend(types.map(|event_type| (event_type, now.plus(PATIENCE))));
+        self.lanes_until = now;
+        if self.yielding_types.len() >= TYPES_MAX {
+            self.yield_all(now);
+        }
     }
 
     /// Stalls all lanes, because the destination could not take this event.
@@ -145,6 +182,9 @@ impl Stall {
     ) {
         let floor = self.pause_of_series(now).min(ROUTE_PAUSE_FLOOR_MAX);
         let until = now.plus(until.since(now).clamp(floor, PAUSE_MAX));
+        if let Some(series) = &mut self.series {
+            series.record_type(event);
+        }
         self.awaits_route_since.get_or_insert(now);
         self.awaited_key.take_if(|key| *key != route.key);
         if self.lanes.is_empty() {
@@ -225,7 +265,9 @@ impl Stall {
             began: now,
             last_seen: now,
             others_succeeded: None,
+            types: HashSet::new(),
         });
+        series.record_type(event);
         let age = now.since(series.began);
         // A failure in another lane does not show that `first` still fails.
         let is_events_fault = series.lane == lane(event, route)
@@ -239,7 +281,7 @@ impl Stall {
         }
         self.lanes.insert(lane(event, route).to_owned(), None);
         if is_events_fault && SourceSafeguard::StallYields.is_enabled() {
-            self.start_yielding(now);
+            self.yield_series(now);
         }
     }
 
@@ -257,6 +299,7 @@ impl Stall {
         if let Some(series) = &mut self.series {
             series.last_seen = now;
             series.others_succeeded = None;
+            series.types.clear();
         }
     }
 
@@ -272,9 +315,9 @@ impl Stall {
     /// Ends the stalls that are due. Only a rewind may do that.
     pub(super) fn lift<'a>(&mut self, now: Monotonic, in_flight: impl Iterator<Item = &'a InFlight>) {
         self.types = None;
-        if now >= self.lanes_until || self.yields(now) {
+        if now >= self.lanes_until || self.yields_all(now) {
             let in_flight =
-                in_flight.filter(|publish| publish.pending.lease.is_in_sequence && !self.yields(now));
+                in_flight.filter(|publish| publish.pending.lease.is_in_sequence && !self.yields_all(now));
             let busy: HashSet<&str> =
                 in_flight.map(|publish| lane(&publish.pending.event, &publish.route)).collect();
             self.lanes.retain(|lane, _| busy.contains(lane.as_str()));

@@ -29,8 +29,13 @@ mod outages;
 const LEASE_TOKEN: u128 = 1;
 const ORDERED: Order = Order::PerAggregate { dead: DeadHead::Block };
 
+/// An `M` in the id gives the event another type and route key.
 fn event_of(id: &str) -> Event {
     let mut event = event(id, "a", 0);
+    if id.contains('M') {
+        event.event_type = "Mail".into();
+        event.destination = Some("a".into());
+    }
     event.aggregate.id = Some(id[id.len() - 1..].to_owned());
     event
 }

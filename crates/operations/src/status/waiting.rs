@@ -151,7 +151,7 @@ async fn explain_unclaimed(config: &Config, destination: &DestinationName) -> St
     };
     match connection_error {
         Some(error) => format!("the destination is unreachable from here: {error}"),
-        None => "it waits behind a failed event or a backlog, or no relay is running".into(),
+        None => "it waits behind a failed event, a locked row or a backlog, or no relay is running".into(),
     }
 }
 

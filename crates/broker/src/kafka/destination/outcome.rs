@@ -38,8 +38,9 @@ pub(super) fn classify(code: Code) -> (Subject, &'static str) {
             Subject::Record,
             "the broker rejected the record; a compacted topic needs a key, so set the event's aggregate id",
         ),
+        // The producer sets the timestamp at each attempt, so the event is not the cause.
         Code::InvalidTimestamp => {
-            (Subject::Record, "the broker rejected the record's timestamp; correct this host's clock")
+            (Subject::Partition, "the broker rejected the record's timestamp; correct this host's clock")
         }
         Code::InvalidTopic => {
             (Subject::Record, "clients may not write to this topic; correct the route's key")

@@ -294,7 +294,8 @@ async fn each_error_of_a_broker_has_its_outcome_and_the_destination_recovers() {
     for (error, first, later) in [
         (RDKafkaRespErr::RD_KAFKA_RESP_ERR_NOT_ENOUGH_REPLICAS, "waits, perhaps sent", "waits, unsent"),
         (RDKafkaRespErr::RD_KAFKA_RESP_ERR_REQUEST_TIMED_OUT, "waits, perhaps sent", "waits, unsent"),
-        (RDKafkaRespErr::RD_KAFKA_RESP_ERR_INVALID_TIMESTAMP, "rejected", "rejected"),
+        (RDKafkaRespErr::RD_KAFKA_RESP_ERR_INVALID_TIMESTAMP, "waits, perhaps sent", "waits, unsent"),
+        (RDKafkaRespErr::RD_KAFKA_RESP_ERR_INVALID_RECORD, "rejected", "rejected"),
         (RDKafkaRespErr::RD_KAFKA_RESP_ERR_POLICY_VIOLATION, "counts", "counts"),
         // This error is fatal for an idempotent producer.
         (RDKafkaRespErr::RD_KAFKA_RESP_ERR_OUT_OF_ORDER_SEQUENCE_NUMBER, "lost", "refused"),

@@ -68,6 +68,30 @@ fn a_publish_that_has_not_started_is_withdrawn_behind_a_failure() {
 }
 
 #[test]
+fn the_first_event_of_a_type_is_not_overtaken_if_its_route_is_missing() {
+    let mut source = Source::with_window(10, "1Ma 2b 3a");
+    assert_eq!(source.relay.in_flight_ids(), ["1Ma", "2b"]);
+
+    source.relay.complete("1Ma", unroutable());
+
+    assert_eq!(source.confirm_all(), "2b 1Ma 3a");
+    source.pending.extend(["4Ma", "5a"]);
+    source.work();
+    assert_eq!(source.relay.in_flight_ids(), ["4Ma", "5a"], "a known type is not awaited");
+}
+
+#[test]
+fn a_type_that_has_given_up_its_order_does_not_cost_other_types_theirs() {
+    let mut source = Source::with_window(10, "1Ma");
+    source.seconds_in_place(&no_leader(), true, 80).unwrap();
+    source.transferred.clear();
+    source.pending.extend(["2a", "3a"]);
+
+    assert_eq!(source.seconds_in_place(&no_leader(), true, 30), None);
+    assert!(source.seconds_in_place(&no_leader(), true, 50).is_some(), "they have their own minute");
+}
+
+#[test]
 fn only_the_first_row_of_each_aggregate_probes_a_late_route() {
     let mut source = Source::with_window(10, "1a 2a");
     source.fail_a(&unroutable());
