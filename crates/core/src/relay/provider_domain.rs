@@ -49,6 +49,7 @@ pub(super) enum Turn {
     New,
     /// The row is in a backlog whose oldest rows fail.
     YoungestFirst,
+    /// The row has failed, or its handler hangs.
     Retry,
     /// The row waits in the queue until its circuit closes.
     Blocked,
@@ -125,6 +126,8 @@ pub(super) struct FailureDomain {
     /// Events created before this moment are the backlog.
     pub(super) backlog_until: Option<Monotonic>,
     pub(super) fault: Fault,
+    /// Whether a call has hung since the last response, so that new events must leave a slot to other domains.
+    pub(super) hangs: bool,
     /// The `last_error` of rows that are released untried, with the latest cause.
     pub(super) unavailable_reason: String,
     /// Set while rows wait in the table for the recovery, to the earliest time at which one is recalled as a probe.
@@ -160,6 +163,7 @@ impl FailureDomain {
             backlog_circuit: closed(),
             backlog_until: None,
             fault: Fault::Absent,
+            hangs: false,
             unavailable_reason: String::new(),
             recall_probe_at: None,
             paused_until: now,
@@ -232,6 +236,7 @@ impl FailureDomain {
         let was_oldest_first = self.direction.is_oldest_first();
         self.close_circuits(now);
         self.fault = Fault::Absent;
+        self.hangs = false;
         self.tolerated = TOLERATED_FAILURES;
         match turn {
             Turn::OldestFirst => self.direction = Direction::default(),
@@ -247,8 +252,8 @@ impl FailureDomain {
     pub(super) fn record_failure(&mut self, now: Monotonic, started: Monotonic, turn: Turn) {
         self.fault = match self.fault {
             Fault::Retesting(since) if started >= since => Fault::Own(now),
-            Fault::Absent | Fault::Retesting(_) => Fault::Unexplained(now),
-            Fault::Unexplained(_) | Fault::Own(_) => self.fault,
+            Fault::Absent => Fault::Unexplained(now),
+            Fault::Unexplained(_) | Fault::Retesting(_) | Fault::Own(_) => self.fault,
         };
         if turn == Turn::OldestFirst {
             self.direction.record_failure();
@@ -311,6 +316,7 @@ impl FailureDomain {
             failed.is_some_and(|failed| failed.strikes == 0 && Some(failed.at) <= self.recovered_at)
         };
         match (group, self.direction.is_oldest_first()) {
+            (Group::New, _) if self.hangs => Turn::Retry,
             (Group::New, _) => Turn::New,
             (Group::Backlog, true) => Turn::OldestFirst,
             (Group::Backlog, false) => Turn::YoungestFirst,

@@ -74,10 +74,25 @@ impl DestinationState {
         }
     }
 
-    /// Returns the calls of the backlog and the retries that are in flight, with their start times.
+    /// Returns the calls in flight of the backlog, the retries and the handlers that hang, with their start times.
     fn older_calls(&self) -> impl Iterator<Item = (Call, Monotonic)> {
         let calls = self.in_flight.values().filter_map(|publish| Some((publish.call?, publish.started)));
-        calls.filter(|(call, _)| call.group != Group::New)
+        calls.filter(|(call, _)| call.group != Group::New || self.provider[call.domain].hangs)
+    }
+
+    fn is_hanging(&self, now: Monotonic, started: Monotonic) -> bool {
+        now.since(started) >= HANGING_AFTER + 2 * self.throughput.average().unwrap_or_default()
+    }
+
+    fn mark_hanging_handlers(&mut self, now: Monotonic) {
+        for publish in self.in_flight.values() {
+            if let Some(call) = publish.call
+                && self.provider.has_several_types()
+                && self.is_hanging(now, publish.started)
+            {
+                self.provider[call.domain].hangs = true;
+            }
+        }
     }
 
     /// Returns the position in the queue of the row to call next, if fewer than `window` calls are in flight.
@@ -150,6 +165,7 @@ impl<D: RandomSource> Relay<D> {
     }
 
     fn review_queue(&mut self, now: Monotonic, name: &DestinationName) {
+        self.destination(name).mark_hanging_handlers(now);
         let DestinationState { waiting, provider, .. } = self.destination(name);
         // Rows with equal creation times would otherwise stay reversed when the backlog is sent oldest first again.
         waiting.make_contiguous()[provider.schedule.positions(Turn::YoungestFirst)].reverse();
@@ -203,6 +219,7 @@ impl<D: RandomSource> Relay<D> {
         let backlog = rows.iter().enumerate().filter(|(_, row)| row.group == Group::Backlog);
         let youngest = backlog.map(|(at, row)| (Rank::by_youth(&row.claim, lease), at)).max();
         let youngest = youngest.and_then(|(rank, at)| domain.record_youngest(rank).then_some(at));
+        let hangs = domain.hangs;
         let has_just_worked = domain.has_just_worked(now);
 
         let mut kept = None;
@@ -210,7 +227,8 @@ impl<D: RandomSource> Relay<D> {
         for (at, row) in rows.into_iter().enumerate() {
             let is_best = at == best && is_candidate;
             if is_best && is_due {
-                kept = Some(row);
+                // The probe of a handler that hangs must not take the slot of the other types' new events.
+                kept = Some(if hangs { Row { turn: Turn::BacklogProbe, ..row } } else { row });
             } else if at == best && row.group == Group::Backlog && has_just_worked {
                 // Each success of a new event lets a few calls through. Released rows return in the same order, so
                 // this one could otherwise be claimed just too late every time.
@@ -234,8 +252,8 @@ impl<D: RandomSource> Relay<D> {
         let rows_max =
             if self.destinations.len() > 1 { batch_rows } else { self.sizes().held_rows - batch_rows } / 2;
         let destination = &self.destinations[name];
-        let limit = HANGING_AFTER + 2 * destination.throughput.average().unwrap_or_default();
-        if rows.len() <= rows_max || destination.older_calls().all(|(_, started)| now.since(started) < limit)
+        if rows.len() <= rows_max
+            || destination.older_calls().all(|(_, started)| !destination.is_hanging(now, started))
         {
             return;
         }
@@ -257,8 +275,11 @@ fn sort_by_turn(rows: &mut [Row], lease: Duration) {
     }
     let waiting: HashSet<_> =
         rows.iter().filter(|row| row.turn == Turn::OldestFirst).filter_map(Row::aggregate).collect();
-    let follows =
-        |row: &Row| row.turn == Turn::New && row.aggregate().is_some_and(|it| waiting.contains(&it));
+    let follows = |row: &Row| {
+        row.group == Group::New
+            && row.turn >= Turn::New
+            && row.aggregate().is_some_and(|it| waiting.contains(&it))
+    };
     let followers: Vec<usize> = (0..rows.len()).filter(|at| follows(&rows[*at])).collect();
     for at in followers {
         rows[at].turn = Turn::OldestFirst;

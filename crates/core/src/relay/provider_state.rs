@@ -106,6 +106,10 @@ impl ProviderState {
         }
     }
 
+    pub(super) fn has_several_types(&self) -> bool {
+        self.by_type.len() > 1
+    }
+
     pub(super) fn domain_ids(&self) -> impl Iterator<Item = DomainId> + use<> {
         (0..self.domains.len()).map(DomainId)
     }

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use consign_core::internal::{allow_waking, finish_recall, limit_push_attempts, poll_recall};
+use consign_core::lease::PublishId;
 use consign_core::outcome::{Outcome, UnknownReason, answer_reason};
 use consign_core::ports::{Claimed, Readiness};
 use consign_core::relay::{Command, Input, Relay, RelaySettings};
@@ -13,7 +14,7 @@ use consign_core::settle::{Settled, Settlement, Swept, Transition};
 use consign_core::time::Monotonic;
 
 use crate::draw::Seeded;
-use crate::harness::{confirmed, event, millis, refused, rule, seconds};
+use crate::harness::{confirmed, event, millis, refused, rule, seconds, timed_out};
 
 const TYPES: [&str; 3] = ["Created", "Paid", "Mail"];
 
@@ -33,6 +34,8 @@ struct System {
     pending: BTreeSet<(Monotonic, usize)>,
     failing_types: &'static [&'static str],
     failure: Outcome,
+    /// The calls of the only relay that time out, with their deadlines.
+    hanging: Vec<(Monotonic, PublishId)>,
     /// The ids of all calls, and of the successful ones.
     called: Vec<usize>,
     delivered: Vec<usize>,
@@ -63,6 +66,7 @@ impl System {
             pending: BTreeSet::new(),
             failing_types,
             failure: unavailable(None),
+            hanging: Vec::new(),
             called: Vec::new(),
             delivered: Vec::new(),
             dead: 0,
@@ -96,6 +100,9 @@ impl System {
             self.now = self.now.plus(millis(100));
             let mut relay = self.relays.remove(0);
             relay.handle(self.now, Input::Timer);
+            for (_, id) in self.hanging.extract_if(.., |(deadline, _)| *deadline <= self.now) {
+                relay.handle(self.now, Input::Outcome(id, timed_out()));
+            }
             self.recall(&mut relay);
             while let Some(command) = relay.next_command() {
                 let input = self.answer(command);
@@ -137,6 +144,10 @@ impl System {
                 let row = publish.event.id.as_str().parse().unwrap();
                 self.called.push(row);
                 if self.failing_types.contains(&publish.event.event_type.as_str()) {
+                    if self.failure == timed_out() {
+                        self.hanging.push((publish.deadline, id));
+                        return Input::Timer;
+                    }
                     return Input::Outcome(id, self.failure.clone());
                 }
                 self.delivered.push(row);
@@ -236,6 +247,21 @@ fn a_failing_handler_makes_only_its_own_events_wait() {
         assert!(system.rows.iter().all(|row| row.attempts == 0));
         assert!(system.updates <= 20 * 620, "{retry_after:?}: {}", system.updates);
     }
+}
+
+#[test]
+fn a_handler_that_hangs_leaves_a_slot_to_other_types() {
+    let mut system = System { failure: timed_out(), ..System::new(&["Mail"]) };
+
+    for second in 1..=120 {
+        system.run_mixed_traffic(1);
+        assert_eq!(system.delivered.len(), second);
+    }
+
+    assert!(system.hanging.len() <= 2, "only the probes of both circuits are in flight");
+    system.failing_types = &[];
+    system.run(seconds(15));
+    system.recover();
 }
 
 #[test]
