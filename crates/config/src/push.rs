@@ -89,7 +89,8 @@ pub fn retry_policies(
             return None;
         }
         let named = of_destinations.get(&DestinationName::new(to));
-        let applies = |key: &str| named.is_none() || checker.has(&format!("consumer[{index}].{key}"));
+        let is_written = |key: &str| checker.has(&format!("consumer[{index}].{key}"));
+        let applies = |key: &str| named.is_none() || is_written(key);
         let mut policy = named.copied().unwrap_or_default();
         if applies("retry_delay_seconds") {
             // The delays are those of the consumer's own retries.
@@ -99,10 +100,12 @@ pub fn retry_policies(
         }
         if applies("attempts_max") {
             policy.attempts_max = consumer.attempts_max.try_into().ok()?;
-            // Without this, the default minimum age would keep a push alive after its last attempt.
-            if named.is_none() || !checker.has("retry.min_age_before_dead_seconds") {
-                policy.min_age_before_dead = Duration::ZERO;
-            }
+        }
+        // The default minimum age protects pushes in a partial outage, but must not outlast an explicit limit.
+        if is_written("attempts_max")
+            && (named.is_none() || !checker.has("retry.min_age_before_dead_seconds"))
+        {
+            policy.min_age_before_dead = Duration::ZERO;
         }
         Some((consumer.name.clone()?, policy))
     };

@@ -1,6 +1,7 @@
 //! A URL in `push_to`, the settings of pushes, and the dead-letter queues of RabbitMQ.
 
 use consign_core::event::{Aggregate, Event, EventId};
+use consign_core::retry::RetryPolicy;
 
 use super::*;
 
@@ -54,23 +55,35 @@ fn the_consumer_sets_the_number_of_concurrent_pushes() {
     }
 }
 
+/// Returns the policy of the stored pushes of a consumer with these keys.
+fn retry_policy(keys: &str, destination: &str) -> RetryPolicy {
+    let event = Event {
+        id: EventId::stored("e-1"),
+        aggregate: Aggregate::default(),
+        event_type: "A".into(),
+        business_key: None,
+        payload: None,
+        headers: vec![("consign-pushed-by".into(), "billing".into())],
+        destination: Some(destination.into()),
+        route_key: None,
+        created_at_micros: None,
+    };
+    *read(&pushing(keys)).unwrap().routes.retry(&event, &DestinationName::new(destination)).unwrap()
+}
+
+#[test]
+fn a_push_has_a_minimum_age_unless_its_attempts_are_limited() {
+    let seconds =
+        |key| retry_policy(&format!("push_to = 'http://a/'\n{key}"), "billing").min_age_before_dead.as_secs();
+
+    assert_eq!([seconds(""), seconds("attempts_max = 5")], [900, 0]);
+}
+
 #[test]
 fn pushes_follow_the_consumer_unless_the_destination_has_a_retry_section() {
     let attempts_max = |retry: &str| {
         let api = "[destination.api]\ntype = 'http'\nurl = 'https://a.example'\nduplicates = 'harmless'";
-        let config = read(&pushing(&format!("push_to = 'api'\nattempts_max = 7\n{api}\n{retry}"))).unwrap();
-        let event = Event {
-            id: EventId::stored("e-1"),
-            aggregate: Aggregate::default(),
-            event_type: "A".into(),
-            business_key: None,
-            payload: None,
-            headers: vec![("consign-pushed-by".into(), "billing".into())],
-            destination: Some("api".into()),
-            route_key: None,
-            created_at_micros: None,
-        };
-        config.routes.retry(&event, &DestinationName::new("api")).unwrap().attempts_max
+        retry_policy(&format!("push_to = 'api'\nattempts_max = 7\n{api}\n{retry}"), "api").attempts_max
     };
 
     assert_eq!([attempts_max(""), attempts_max("retry.attempts_max = 9")], [7, 9]);
