@@ -70,9 +70,9 @@ fn describe_marker(table: &SourceTable) -> Vec<String> {
     lines.extend(table.available_at.as_ref().map(|column| format!("It is not published before {column}.")));
     lines.push(match &table.sent {
         WhenSent::Set(values) => {
-            format!("Once the broker has confirmed it, consign sets {}.", assignments(values))
+            format!("Once the destination has confirmed it, consign sets {}.", assignments(values))
         }
-        _ => "Once the broker has confirmed it, consign deletes it.".into(),
+        _ => "Once the destination has confirmed it, consign deletes it.".into(),
     });
     if !table.failed.is_empty() {
         lines.push(format!("If it becomes a dead letter, consign sets {}.", assignments(&table.failed)));
