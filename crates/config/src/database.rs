@@ -1,6 +1,6 @@
 //! The location of a database, as `[store]`, `[[outbox]]` and `[database.NAME]` give it.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use super::url::ConnectionUrl;
 
@@ -8,7 +8,8 @@ use super::url::ConnectionUrl;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Database {
     /// A server: MySQL, MariaDB or PostgreSQL, as the URL's scheme says. PostgreSQL shares this variant
-    /// because a new one would break the matches of existing programs.
+    /// because a new one would break the matches of existing programs. Use [`Self::server`] and
+    /// [`Self::server_url`] instead of naming it.
     MySql {
         /// The server URL. Its path is the database name, and its query includes the TLS settings,
         /// `schema` and `pooled`.
@@ -21,11 +22,47 @@ pub enum Database {
 }
 
 impl Database {
+    /// Describes a database on a MySQL, MariaDB or PostgreSQL server, as the URL's scheme says. Without a
+    /// `time_zone`, sessions use the server's global setting on MySQL, and UTC on PostgreSQL.
+    pub fn server(url: ConnectionUrl, time_zone: Option<String>) -> Self {
+        Self::MySql { url, time_zone }
+    }
+
+    /// Returns the URL of a MySQL, MariaDB or PostgreSQL database, and `None` for a SQLite file.
+    pub fn server_url(&self) -> Option<&ConnectionUrl> {
+        match self {
+            Self::MySql { url, .. } => Some(url),
+            Self::Sqlite { .. } => None,
+        }
+    }
+
+    pub(crate) fn server_url_mut(&mut self) -> Option<&mut ConnectionUrl> {
+        match self {
+            Self::MySql { url, .. } => Some(url),
+            Self::Sqlite { .. } => None,
+        }
+    }
+
     /// Returns the URL if this is a PostgreSQL database.
     pub fn postgres_url(&self) -> Option<&ConnectionUrl> {
-        match self {
-            Self::MySql { url, .. } if url.is_postgres() => Some(url),
-            Self::MySql { .. } | Self::Sqlite { .. } => None,
+        self.server_url().filter(|url| url.is_postgres())
+    }
+}
+
+/// The borrowed fields of a [`Database`], for code that handles both servers and files.
+#[derive(Clone, Copy, Debug)]
+pub enum Location<'a> {
+    /// MySQL, MariaDB or PostgreSQL.
+    Server { url: &'a ConnectionUrl, time_zone: Option<&'a str> },
+    /// SQLite.
+    File { path: &'a Path },
+}
+
+impl<'a> Location<'a> {
+    pub fn of(database: &'a Database) -> Self {
+        match database {
+            Database::MySql { url, time_zone } => Self::Server { url, time_zone: time_zone.as_deref() },
+            Database::Sqlite { path } => Self::File { path },
         }
     }
 }

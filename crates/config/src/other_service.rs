@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use anyhow::anyhow;
 
 use super::checker::{Checker, Environment, Owner};
-use super::database::Database;
+use super::database::Location;
 use super::overlay::Override;
 use super::raw::RawDatabase;
 use super::server::{Tls, add_postgres_keys};
@@ -30,9 +30,9 @@ impl Neighbour {
         let directory = file.parent().unwrap_or(Path::new(""));
         let text = text::read(file, text::Limit::CONFIG).map_err(|problem| anyhow!("{shown} {problem}"))?;
         // The file may leave its URL to the service's own DATABASE_URL, which differs from ours.
-        let url = self.store.as_ref().map(|store| match &store.database {
-            Database::MySql { url, .. } => url.expose(),
-            Database::Sqlite { path } => format!("sqlite:{}", path.display()),
+        let url = self.store.as_ref().map(|store| match Location::of(&store.database) {
+            Location::Server { url, .. } => url.expose(),
+            Location::File { path } => format!("sqlite:{}", path.display()),
         });
         let overrides = url.map(Override::default_store);
         let config = Config::read_as(
@@ -79,7 +79,7 @@ pub fn read_other_services(
             }
             let mut database = store::server(checker, &section, &url, password_file, time_zone, &tls)?;
             add_postgres_keys(checker, &section, &mut database, schema, pooled);
-            if let (Some(region), Database::MySql { url, .. }) = (aws_iam_region, &mut database) {
+            if let (Some(region), Some(url)) = (aws_iam_region, database.server_url_mut()) {
                 crate::iam::log_in_to_rds(checker, &section, url, &tls, region);
             }
             Some(database)

@@ -11,7 +11,7 @@ use consign_store::mapping::{Identifier, InvalidStatuses, Statuses};
 use consign_store::retention::OnSent;
 
 use super::checker::{Checker, Named};
-use super::database::Database;
+use super::database::{Database, Location};
 use super::internal::login_key;
 use super::raw::{RawOutbox, Word};
 use super::server::{inherit_from_store, server_url};
@@ -206,7 +206,7 @@ fn different_places(checker: &mut Checker<'_>, outboxes: &[OutboxConfig], store:
 /// Returns the server, database, schema and name of an outbox's table, as far as the config shows them.
 fn place_of(outbox: &OutboxConfig, store: &StoreConfig) -> Option<[String; 4]> {
     let database = outbox.database.as_ref().unwrap_or(&store.database);
-    let Database::MySql { url, .. } = database else { return None };
+    let url = database.server_url()?;
     let table = Identifier::table(&outbox.table).ok()?;
     let server = login_key(database)?.server.replace("localhost:", "127.0.0.1:");
     let (name, schema) = if url.is_postgres() {
@@ -260,23 +260,23 @@ fn database(
         return None;
     };
     let home = &store?.database;
-    let database = match (home, checker.sqlite_path(&url)) {
-        (Database::Sqlite { .. }, Some(path)) => {
+    let database = match (Location::of(home), checker.sqlite_path(&url)) {
+        (Location::File { .. }, Some(path)) => {
             if aws_iam_region.is_some() {
                 checker.reject(&format!("{key}.aws_iam_region"), "does not apply to sqlite: remove it");
             }
             Some(sqlite_file(checker, &format!("{key}.url"), &path)?)
         }
-        (Database::MySql { url: home, time_zone }, None) => {
+        (Location::Server { url: home, time_zone }, None) => {
             let mut url = server_url(checker, key, &url, password_file, &store?.tls)?;
             inherit_from_store(&mut url, home);
             if let Some(region) = aws_iam_region {
                 crate::iam::log_in_to_rds(checker, key, &mut url, &store?.tls, region);
             }
             (url.is_postgres() == home.is_postgres())
-                .then(|| Database::MySql { url, time_zone: time_zone.clone() })
+                .then(|| Database::server(url, time_zone.map(str::to_owned)))
         }
-        (Database::Sqlite { .. }, None) | (Database::MySql { .. }, Some(_)) => None,
+        (Location::File { .. }, None) | (Location::Server { .. }, Some(_)) => None,
     };
     let Some(database) = database else {
         let text = "must use the same database engine as store.url: run a separate process for each engine";

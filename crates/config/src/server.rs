@@ -130,8 +130,8 @@ pub fn add_postgres_keys(
     schema: Option<String>,
     pooled: bool,
 ) {
-    match database {
-        Database::MySql { url, .. } if url.is_postgres() => {
+    match database.server_url_mut() {
+        Some(url) if url.is_postgres() => {
             if schema
                 .as_ref()
                 .is_some_and(|names| names.split(',').any(|name| !(1..=63).contains(&name.trim().len())))

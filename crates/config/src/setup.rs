@@ -29,11 +29,11 @@ pub async fn set_up(config: &Config) -> anyhow::Result<()> {
 /// With several outboxes, returns the errors of single ones, and sets up the others.
 pub(crate) async fn set_up_databases(config: &Config) -> anyhow::Result<Vec<anyhow::Error>> {
     let mut failures = Vec::new();
-    if let Database::MySql { url, .. } = &config.store.database {
+    if let Some(url) = config.store.database.server_url() {
         create_database(url).await.context("cannot create the database of [store]")?;
     }
     for outbox in &config.outboxes {
-        if let Some(Database::MySql { url, .. }) = &outbox.database {
+        if let Some(url) = outbox.database.as_ref().and_then(Database::server_url) {
             let name = &outbox.name;
             let created = create_database(url).await;
             match created.with_context(|| format!("cannot create the database of outbox {name:?}")) {

@@ -85,7 +85,7 @@ pub fn read_store(checker: &mut Checker<'_>, raw: Option<RawStore>) -> Option<St
     let tls = server::read_tls(checker, &mut raw);
     let mut database = server(checker, "store", &url, raw.password_file, raw.time_zone, &tls)?;
     add_postgres_keys(checker, "store", &mut database, raw.schema, raw.pooled);
-    if let (Some(region), Database::MySql { url, .. }) = (raw.aws_iam_region, &mut database) {
+    if let (Some(region), Some(url)) = (raw.aws_iam_region, database.server_url_mut()) {
         super::iam::log_in_to_rds(checker, "store", url, &tls, region);
     }
     Some(StoreConfig { database, tls, connections })
@@ -128,7 +128,7 @@ pub fn server(
         checker.reject(&format!("{section}.time_zone"), text);
     }
     let url = server_url(checker, section, url, password_file, tls)?;
-    Some(Database::MySql { url, time_zone })
+    Some(Database::server(url, time_zone))
 }
 
 /// Accepts an offset in MySQL's range, or text that looks like a zone name.

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use consign_broker::envelope;
 pub use consign_config::QueueInfo;
-use consign_config::internal::{OutboxReader, Sharing, applied};
+use consign_config::internal::{Location, OutboxReader, Sharing, applied};
 use consign_config::{
     Config, ConnectionUrl, ConsumerConfig, Database, Environment, OutboxConfig, StoreConfig, parts,
 };
@@ -261,11 +261,11 @@ pub(crate) fn load_other_services(config: &Config) -> BTreeMap<String, Answer<Ar
 /// Returns an environment variable whose value is the URL of `database`. Another service's config is expanded with our
 /// variables, so its `${DATABASE_URL}` would silently name our database.
 fn variable_holding(database: &Database) -> Option<String> {
-    let is_its_url = |value: &str| match database {
-        Database::MySql { url, .. } => ConnectionUrl::parse(value, |_| None).is_ok_and(|it| {
+    let is_its_url = |value: &str| match Location::of(database) {
+        Location::Server { url, .. } => ConnectionUrl::parse(value, |_| None).is_ok_and(|it| {
             (&it.scheme, &it.host, it.port, &it.path) == (&url.scheme, &url.host, url.port, &url.path)
         }),
-        Database::Sqlite { path } => value
+        Location::File { path } => value
             .strip_prefix("sqlite:")
             .is_some_and(|file| path.ends_with(file.trim_start_matches(['.', '/']))),
     };

@@ -3,9 +3,7 @@
 use std::path::Path;
 
 use consign_config::scratch::Scratch;
-use consign_config::{
-    Config, ConnectionUrl, Database, DestinationConfig, Environment, parts, writes_password,
-};
+use consign_config::{Config, ConnectionUrl, DestinationConfig, Environment, parts, writes_password};
 use consign_rocketmq::Options;
 
 use super::sandbox::{Address, Backend, Cluster};
@@ -132,7 +130,7 @@ impl Servers {
     }
 
     fn of_config(config: &Config, file: &Path) -> anyhow::Result<Self> {
-        let Database::MySql { url, .. } = &config.store.database else {
+        let Some(url) = config.store.database.server_url() else {
             return Err(usage_error(
                 "--config",
                 format!(

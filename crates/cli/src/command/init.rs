@@ -25,7 +25,8 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
 use anyhow::{Context, anyhow, ensure};
-use consign_config::{Config, ConfigArguments, Database, StoreConfig, parts};
+use consign_config::internal::Location;
+use consign_config::{Config, ConfigArguments, StoreConfig, parts};
 use consign_core::relay::Order;
 use consign_operations::output::{self, Exit, Table};
 use serde_json::json;
@@ -275,14 +276,14 @@ async fn connect(draft: &mut Draft, arguments: &Arguments, url: &str) -> anyhow:
     let Config { store, findings, .. } = draft.config()?;
     let ambiguous = findings.iter().filter(|finding| finding.code == "sqlite-path-absolute");
     draft.notes.extend(ambiguous.map(|finding| format!("{}: {}.", finding.text, finding.fix)));
-    let (name, database) = match &store.database {
+    let (name, database) = match Location::of(&store.database) {
         // Opening a SQLite file must not create it.
-        Database::Sqlite { path } if !path.exists() => {
+        Location::File { path } if !path.exists() => {
             ensure!(folder(path).is_dir(), "the directory of {} does not exist: create it", path.display());
             (stem(path), None)
         }
-        Database::Sqlite { path } => (stem(path), Some(parts::open_to_look(&store, None).await?)),
-        Database::MySql { url, .. } => {
+        Location::File { path } => (stem(path), Some(parts::open_to_look(&store, None).await?)),
+        Location::Server { url, .. } => {
             let opened = parts::open_to_look(&store, None).await.map_err(|error| {
                 // A server that has reported its version has accepted the login.
                 if !consign_store::internal::outdated_servers().is_empty() {

@@ -1,11 +1,12 @@
 //! Overrides, placeholders and password files.
 
 use super::*;
+use crate::database::Location;
 
 fn database_url(config: &Config) -> String {
-    match &config.store.database {
-        Database::MySql { url, .. } => url.expose(),
-        Database::Sqlite { path } => path.display().to_string(),
+    match Location::of(&config.store.database) {
+        Location::Server { url, .. } => url.expose(),
+        Location::File { path } => path.display().to_string(),
     }
 }
 

@@ -12,8 +12,7 @@ fn store(keys: &str) -> String {
 
 fn url_of(keys: &str) -> String {
     let config = read(&store(keys)).unwrap();
-    let Database::MySql { url, .. } = config.store.database else { panic!("not MySQL") };
-    url.expose()
+    config.store.database.server_url().unwrap().expose()
 }
 
 /// The driver ignores unknown parameters, so `?ssl_mode=verify_identity` verifies nothing. Such configs

@@ -10,7 +10,8 @@ use std::os::unix::fs::{DirBuilderExt, MetadataExt};
 use std::path::PathBuf;
 
 use anyhow::{Context, bail, ensure};
-use consign_config::{Config, Database};
+use consign_config::Config;
+use consign_config::internal::Location;
 use rustix::process::geteuid;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -40,11 +41,11 @@ pub struct Lines {
 impl Work {
     /// Creates and locks the folder. Keys are business data, so only the owner may read it.
     pub fn take(config: &Config) -> anyhow::Result<Self> {
-        let database = match &config.store.database {
-            Database::Sqlite { path } => digest(&fs::canonicalize(path).ok()),
+        let database = match Location::of(&config.store.database) {
+            Location::File { path } => digest(&fs::canonicalize(path).ok()),
             // Services may share a PostgreSQL database, each with its own schema in the query.
-            Database::MySql { url, .. } if url.is_postgres() => digest(&(url.to_string(), &url.query)),
-            Database::MySql { url, .. } => digest(&url.to_string()),
+            Location::Server { url, .. } if url.is_postgres() => digest(&(url.to_string(), &url.query)),
+            Location::Server { url, .. } => digest(&url.to_string()),
         };
         let parent = config.reconcile.work_folder.clone();
         let user = geteuid().as_raw();

@@ -1,6 +1,7 @@
 //! Spells the SQL of suggested expressions for each database.
 
 use consign_config::Database;
+use consign_config::internal::Location;
 use consign_store::introspection::{Column, ColumnKind};
 
 /// The reserved words that are likely as names of an outbox's columns.
@@ -22,10 +23,10 @@ pub fn literal(text: &str) -> Option<String> {
 
 impl Spelling {
     pub fn of(database: &Database) -> Self {
-        match database {
-            Database::Sqlite { .. } => Self::Sqlite,
-            Database::MySql { url, .. } if url.is_postgres() => Self::Postgres,
-            Database::MySql { .. } => Self::MySql,
+        match Location::of(database) {
+            Location::File { .. } => Self::Sqlite,
+            Location::Server { url, .. } if url.is_postgres() => Self::Postgres,
+            Location::Server { .. } => Self::MySql,
         }
     }
 

@@ -34,7 +34,7 @@ pub async fn print(config: &Config, account: &str, role: Role, is_json: bool) ->
     let mut documents = Vec::new();
     let mut lines = Vec::new();
     for mut needs in all {
-        let Database::MySql { url, .. } = needs.database else { continue };
+        let Some(url) = needs.database.server_url() else { continue };
         let database = match needs.shard {
             Some(outbox) => store.outbox(outbox)?.database().clone(),
             None => store.home.clone(),

@@ -12,6 +12,7 @@ use consign_store::{Outbox, mysql, postgres, sqlite};
 
 use super::servers::login_key;
 use super::{Shard, Store, operator_outbox, outbox_to_look};
+use crate::database::Location;
 use crate::{Config, ConnectionUrl, Database, OutboxConfig, Secret, StoreConfig, Tls};
 
 /// Which databases must be reachable when a store is opened.
@@ -29,12 +30,13 @@ pub async fn open_to_look(
     outbox: Option<&OutboxConfig>,
 ) -> anyhow::Result<consign_store::Database> {
     let elsewhere = outbox.and_then(|outbox| outbox.database.as_ref());
-    match elsewhere.unwrap_or(&store.database) {
-        Database::Sqlite { path } => {
+    let database = elsewhere.unwrap_or(&store.database);
+    match Location::of(database) {
+        Location::File { path } => {
             let file = sqlite::Database::open_to_look(path).await;
             Ok(file.with_context(|| format!("cannot open {}", path.display()))?.into())
         }
-        server @ Database::MySql { .. } => open(server, store, Reach::Home).await,
+        Location::Server { .. } => open(database, store, Reach::Home).await,
     }
 }
 
@@ -132,14 +134,14 @@ async fn open(
     store: &StoreConfig,
     reach: Reach,
 ) -> anyhow::Result<consign_store::Database> {
-    if let Database::MySql { url: ConnectionUrl { password: Some(password), .. }, .. } = database {
+    if let Some(ConnectionUrl { password: Some(password), .. }) = database.server_url() {
         load_first_token(password).await?;
     }
-    match database {
-        Database::MySql { url, time_zone } if url.is_postgres() => {
+    match Location::of(database) {
+        Location::Server { url, time_zone } if url.is_postgres() => {
             let mut options = postgres::Options::new(url.expose());
             options.password = url.client_password();
-            options.time_zone.clone_from(time_zone);
+            options.time_zone = time_zone.map(str::to_owned);
             if store.tls == Tls::Off {
                 options.encryption = postgres::Encryption::Off;
             }
@@ -151,10 +153,10 @@ async fn open(
             }
             Ok(server.into())
         }
-        Database::MySql { url, time_zone } => {
+        Location::Server { url, time_zone } => {
             let mut options = mysql::Options::new(driver_url(url));
             options.password = url.client_password();
-            options.time_zone.clone_from(time_zone);
+            options.time_zone = time_zone.map(str::to_owned);
             if store.tls == Tls::Off {
                 options.encryption = mysql::Encryption::Off;
             }
@@ -166,7 +168,7 @@ async fn open(
             }
             Ok(server.into())
         }
-        Database::Sqlite { path } => {
+        Location::File { path } => {
             let file = sqlite::Database::open(path, sqlite::Creation::IfMissing).await;
             Ok(file.with_context(|| format!("cannot open {}", path.display()))?.into())
         }
@@ -217,7 +219,7 @@ mod tests {
             recorded.get_or_init(|| std::thread::current().id());
             Ok("token".into())
         });
-        let Database::MySql { url, .. } = &mut config.store.database else { panic!("not a server") };
+        let url = config.store.database.server_url_mut().unwrap();
         url.password = Some(Secret::generated(option));
 
         open_store_to(&config, Reach::Nothing).await.unwrap();

@@ -16,7 +16,7 @@ pub const DASHBOARD_CONNECTIONS: u32 = 2;
 
 /// Returns what identifies the connections to a database; `None` for a file. The schema is set per transaction.
 pub fn login_key(database: &Database) -> Option<LoginKey> {
-    let Database::MySql { url, .. } = database else { return None };
+    let url = database.server_url()?;
     let host = url.parameter("host").or(url.parameter("socket")).unwrap_or(&url.host);
     let port = url.port.unwrap_or(if url.is_postgres() { 5432 } else { 3306 }).to_string();
     let is_lasting =
