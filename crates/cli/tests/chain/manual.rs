@@ -1,9 +1,11 @@
 //! Runs the code blocks of the README and the tutorial as a reader would, and checks the output that they show.
 //!
-//! A `toml` block is saved as `consign.toml`. `sh` and `sql` blocks run once. In a `console` block, each command
+//! A `toml` block is saved as `consign.toml`, or appended to it if it starts with a consumer. `sh` and `sql` blocks run
+//! once, and a block that ends in `consign run` first stops the previous process. In a `console` block, each command
 //! after `$ ` is repeated until it prints the lines below it, in which `...` stands for any text. The output of
 //! `consign status` must be shown whole, and may differ only in its ages.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::process::Output;
 use std::time::Duration;
@@ -17,6 +19,7 @@ use crate::harness::rabbitmq::RabbitMqClient;
 use crate::harness::{Broker, Child, Database, Deployment, WAIT_LIMIT};
 
 const README: &str = include_str!("../../../../README.md");
+const CHINESE_README: &str = include_str!("../../../../README.zh-CN.md");
 pub const POLLER_GUIDE: &str = include_str!("../../../../docs/guides/replace-your-poller.md");
 const TUTORIAL: &str = include_str!("../../../../docs/tutorial.md");
 
@@ -58,20 +61,27 @@ pub async fn follow(page: &str, deployment: &Deployment, environment: &[(&str, &
         shell.args(["-ec", script]).current_dir(folder).env("PATH", &path).envs(environment.iter().copied());
         shell.output().unwrap()
     };
-    let mut running = Vec::new();
+    let config = folder.join("consign.toml");
+    let mut running: Option<Child> = None;
     let mut checked = 0;
     for (language, code) in blocks(page) {
         match language {
-            "toml" => std::fs::write(folder.join("consign.toml"), code).unwrap(),
+            "toml" if code.starts_with("[[consumer]]") => {
+                std::fs::write(&config, std::fs::read_to_string(&config).unwrap() + code).unwrap();
+            }
+            "toml" => std::fs::write(&config, code).unwrap(),
             "sql" => deployment.run(code).await,
             "sh" => {
                 let before_run = code.strip_suffix("consign run\n");
+                if let Some(mut previous) = running.take_if(|_| before_run.is_some()) {
+                    previous.drain(WAIT_LIMIT).await;
+                }
                 let output = shell(before_run.unwrap_or(code));
                 assert!(output.status.success(), "{code} failed: {output:?}");
                 if before_run.is_some() {
-                    let program = Child::monitored("run", &folder.join("consign.toml"), environment);
+                    let program = Child::monitored("run", &config, environment);
                     program.until_started().await;
-                    running.push(program);
+                    running = Some(program);
                 }
             }
             "console" => {
@@ -133,11 +143,9 @@ async fn the_guide_on_replacing_a_poller_prints_what_it_shows() {
     assert!(excerpt.lines().all(|line| config.contains(line)), "{config}");
 }
 
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs MySQL and RabbitMQ"]
-async fn the_readme_publishes_an_event_from_an_empty_database() {
-    let deployment = Deployment::unmigrated().await;
-    deployment.run("DROP TABLE outbox_event").await;
+/// Follows the README in an empty database. `schema` is the SQL expression for the connection's schema.
+async fn follow_readme(database: Database, schema: &str) {
+    let deployment = Deployment::new(database, Broker::RabbitMq).await;
     // Tests share the broker, so the exchange and the queue need names of their own.
     let page = README
         .replace("shop-events", &deployment.name)
@@ -145,9 +153,49 @@ async fn the_readme_publishes_an_event_from_an_empty_database() {
     let database = deployment.store_url();
     let broker = Broker::RabbitMq.url();
 
-    follow(&page, &deployment, &[("DATABASE_URL", &database), ("AMQP_URL", &broker)]).await;
+    let checked = follow(&page, &deployment, &[("DATABASE_URL", &database), ("AMQP_URL", &broker)]).await;
 
+    assert_eq!(checked, README.matches("\n$ ").count());
     assert_eq!(deployment.count_status("SENT").await, 1);
+    assert_eq!(deployment.lines("SELECT CONCAT(order_id, '') FROM invoices").await, ["42"]);
+
+    let tables =
+        format!("SELECT CONCAT(table_name, '') FROM information_schema.tables WHERE table_schema = {schema}");
+    let tables = deployment.lines(&tables).await;
+    let created: BTreeSet<_> = tables.iter().map(String::as_str).filter(|name| *name != "invoices").collect();
+    let (_, named) = blocks(README).into_iter().find(|(language, _)| *language == "text").unwrap();
+    assert_eq!(created, named.split_whitespace().collect::<BTreeSet<_>>());
+    assert!(README.contains(&format!("**{} tables**", created.len())));
+    assert!(CHINESE_README.contains(&format!("**{} 张表**", created.len())));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
+async fn the_readme_runs_as_written_on_mysql() {
+    follow_readme(Database::MySql, "DATABASE()").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL and RabbitMQ (--full)"]
+async fn the_readme_runs_as_written_on_postgres() {
+    follow_readme(Database::Postgres, "current_schema()").await;
+}
+
+/// Returns the bold start of each list item below a heading.
+fn bold_items<'a>(page: &'a str, heading: &str) -> Vec<&'a str> {
+    let section = page.split("\n## ").find(|section| section.starts_with(heading)).unwrap();
+    let items = section.lines().filter_map(|line| line.strip_prefix("- **")?.split_once("**"));
+    items.map(|(bold, _)| bold.trim_end_matches('.')).collect()
+}
+
+#[test]
+fn the_readme_makes_the_promises_of_the_tested_table() {
+    let guarantees = include_str!("../../../../docs/internals/guarantees.md");
+    let (_, table) = guarantees.split_once("| Promise | Check |\n|---|---|\n").unwrap();
+    let tested: Vec<_> = table.lines().map_while(|row| row.split('|').nth(1)).map(str::trim).collect();
+
+    assert_eq!(bold_items(README, "Promises"), tested);
+    assert_eq!(bold_items(CHINESE_README, "承诺").len(), tested.len());
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -184,7 +232,7 @@ async fn doctor_has_no_warning_for_the_first_config_of_a_guide() {
 
 #[test]
 fn the_chinese_pages_have_the_same_code_blocks() {
-    assert_eq!(blocks(include_str!("../../../../README.zh-CN.md")), blocks(README));
+    assert_eq!(blocks(CHINESE_README), blocks(README));
     assert_eq!(blocks(include_str!("../../../../docs/tutorial.zh-CN.md")), blocks(TUTORIAL));
     assert_eq!(
         blocks(include_str!("../../../../docs/guides/replace-your-poller.zh-CN.md")),
