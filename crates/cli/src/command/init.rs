@@ -1,14 +1,22 @@
 //! `consign init`: inspects a database and a broker, and writes a config for them.
 //!
-//! `draft` collects the text and asks questions. `table` chooses the outbox. `source` describes an
-//! application's own table, and `columns` and `statuses` map one that consign may change. `schema` offers a
-//! separate schema, and `broker` writes the destination: a new one, or with `poller` the one that is in use. `push`
-//! writes a consumer instead. `rocketmq` has the keys of that broker, and `production` adds the settings of a new outbox.
-//! `mode` chooses the relay mode.
+//! Each step writes a part of the config:
+//!
+//! 1. `schema` offers a separate PostgreSQL schema.
+//! 2. `table` chooses the outbox. `source` describes an application's own table, `columns` and `statuses` map a table
+//!    that consign may change, and `production` adds the settings of a new one.
+//! 3. `broker` writes a new destination, or with `poller` the one that is in use. `destination_keys` and `rocketmq` have
+//!    the keys that both need. `push` writes a consumer instead.
+//!
+//! The steps share `arguments` (the flags), `draft` (the text so far, and the prompts), `existing` (the definition of a
+//! table) and `mode` (the choice of the relay mode).
 
+mod arguments;
 mod broker;
 mod columns;
+mod destination_keys;
 mod draft;
+mod existing;
 mod mode;
 mod poller;
 mod production;
@@ -26,152 +34,16 @@ use std::path::Path;
 
 use anyhow::{Context, anyhow, ensure};
 use consign_config::internal::Location;
-use consign_config::{Config, ConfigArguments, StoreConfig, parts};
+use consign_config::{Config, StoreConfig, parts};
 use consign_core::relay::Order;
 use consign_operations::output::{self, Exit, Table};
 use serde_json::json;
 
 use crate::command::preview::messages::{self, Preview};
 use crate::command::{doctor, usage};
+pub use arguments::Arguments;
 use broker::Destination;
-use draft::{Draft, Usage};
-use mode::Mode;
-
-#[derive(Debug, clap::Args)]
-#[expect(clippy::struct_excessive_bools, reason = "command-line flags")]
-#[command(after_help = "Examples:\n  consign init\n  \
-    consign init --database postgres://app@db/shop --push-to http://127.0.0.1:8000/events --yes\n  \
-    consign init --database mysql://app@db/shop --broker amqp://app@mq/%2f --yes\n  \
-    consign init --database postgres://app@db/shop --broker kafka://kafka-1:9092,kafka-2:9092 --yes\n  \
-    consign init --database sqlite:shop.db --broker embedded:queues.db --yes\n  \
-    consign init --table outbox --queue orders --yes\n  \
-    consign init --table outbox --topic orders --route PaymentFailed=payments\n  \
-    consign init --table local_message --name-server 127.0.0.1:9876 --topic orders --yes\n  \
-    consign init --table outbox --exchange shop --routing-key '{event_type}'\n  \
-    consign init --table outbox --column payload=body --status NEW=pending --status SENT=done\n\n\
-    An existing outbox table is published as it is, to the topic, queue or exchange that you name. The command shows what it has inferred about the table, and asks \
-    wherever a mistake would resend, skip or delete events.\n\n\
-    Writes only the config file, with no password in it, and for --push-to a signing key. Exits with 2 if it needs an answer, and with 3 if it \
-    wrote the config but the table, the broker or a route needs a change.")]
-pub struct Arguments {
-    #[command(flatten)]
-    config: ConfigArguments,
-    /// The database: postgres://…, mysql://… or sqlite:FILE. JDBC and SQLAlchemy URLs work too.
-    #[arg(long, env = "DATABASE_URL", hide_env_values = true, value_name = "URL")]
-    database: Option<String>,
-    #[arg(long, env = "AMQP_URL", hide_env_values = true, value_name = "URL")]
-    #[arg(help = format!("Where events go: {}", broker::KINDS))]
-    broker: Option<String>,
-    /// Instead of a broker: the URL of your service's endpoint, which gets every event in a signed POST request.
-    #[arg(long, value_name = "URL", conflicts_with_all = [
-        "poller", "name_server", "sasl_mechanism", "key_converter", "value_converter", "tls_ca_file", "allow_network",
-        "duplicates",
-    ])]
-    push_to: Option<String>,
-    #[command(flatten)]
-    poller: poller::Arguments,
-    /// The name of a new exchange or topic, and of its first queue [default: DATABASE-events]. With --push-to, the
-    /// consumer's name [default: app].
-    #[arg(long)]
-    name: Option<String>,
-    /// The outbox table. If it does not exist, `consign migrate` creates it.
-    #[arg(long)]
-    table: Option<String>,
-    /// Plan a new table, although the database has one that may be the outbox.
-    #[arg(long)]
-    new_table: bool,
-    /// Whether to select ordered mode, in which a failed or delayed event holds back the later events of its aggregate.
-    /// Pushes keep their order only with yes, and a new table keeps none with no [default: ask for a new table and for
-    /// pushes; with --yes, a new table gets exclusive mode from a database server to Kafka, RabbitMQ or RocketMQ
-    /// without a proxy, which keeps the order and holds nothing back; otherwise no].
-    #[arg(long, value_parser = ["yes", "no"])]
-    ordered: Option<String>,
-    /// PostgreSQL: a separate schema for consign's tables, or "none" [default: consign if a migration tool
-    /// manages the database].
-    #[arg(long, value_name = "NAME")]
-    schema: Option<String>,
-    /// Your name for a standard column, such as payload=body, status=published or sent_at=processed_on. Can be
-    /// repeated. event_id and payload take several names with commas, and no name leaves a column unused. RocketMQ also
-    /// has tag and keys.
-    #[arg(long, value_name = "STANDARD=YOURS", value_parser = pair)]
-    column: Vec<(String, String)>,
-    /// The meaning of a status value: NEW, SENDING, SENT, DEAD, DISCARDED or ignore. Can be repeated.
-    #[arg(long, value_name = "MEANING=VALUE", value_parser = pair)]
-    status: Vec<(String, String)>,
-    /// Publish only the rows with one of these values, such as blocked=false,NULL. For a column of the sent marker,
-    /// these are further values of pending rows. Can be repeated.
-    #[arg(long, value_name = "COLUMN=VALUES", value_parser = pair)]
-    pending: Vec<(String, String)>,
-    /// A further value to write to a sent row, such as 'expires_at=NOW + 1 day'. Can be repeated.
-    #[arg(long, value_name = "COLUMN=VALUE", value_parser = pair, conflicts_with = "delete_sent")]
-    sent: Vec<(String, String)>,
-    /// Keep the mapping although this column's values seem to contradict it. Can be repeated.
-    #[arg(long, value_name = "COLUMN", value_delimiter = ',')]
-    accept: Vec<String>,
-    /// The time zone in which producers write times without a zone, such as +08:00 [default: the database's].
-    #[arg(long, value_name = "ZONE", allow_hyphen_values = true)]
-    time_zone: Option<String>,
-    /// The type of all events, for a table without a column for it [default: the table's name].
-    #[arg(long, value_name = "TYPE", conflicts_with = "event_type_field")]
-    event_type: Option<String>,
-    /// The field of the JSON payload that has the event's type, such as meta.type.
-    #[arg(long, value_name = "PATH")]
-    event_type_field: Option<String>,
-    /// Delete the rows of an existing table once they are sent, instead of marking them.
-    #[arg(long)]
-    delete_sent: bool,
-    /// Let `consign migrate` add consign's own columns to an existing table, so that several relays can publish it
-    /// at once.
-    #[arg(long, conflicts_with_all = ["delete_sent", "event_type", "event_type_field"])]
-    add_columns: bool,
-    /// The prefix that makes numeric event ids unique among all services.
-    #[arg(long, value_name = "PREFIX")]
-    id_prefix: Option<String>,
-    /// RocketMQ's name servers, with commas or semicolons. Without --broker, consign publishes over the classic
-    /// protocol, and needs no proxy.
-    #[arg(long, value_name = "HOST:PORT")]
-    name_server: Option<String>,
-    /// The access key for RocketMQ without a proxy. The variable `ROCKETMQ_SECRET_KEY` must hold its secret.
-    #[arg(long, value_name = "KEY", requires = "name_server", conflicts_with = "push_to")]
-    access_key: Option<String>,
-    /// Kafka's SASL mechanism [default: scram-sha-512].
-    #[arg(long, value_parser = ["scram-sha-512", "scram-sha-256", "plain"])]
-    sasl_mechanism: Option<String>,
-    /// For Debezium's table and Kafka: the connector's key converter [default: json].
-    #[arg(long, value_parser = ["string", "json", "json-with-schema"])]
-    key_converter: Option<String>,
-    /// The connector's value converter [default: json].
-    #[arg(long, value_parser = ["string", "json", "json-with-schema"])]
-    value_converter: Option<String>,
-    /// The certificate authorities of the broker (PEM), relative to the config [default: the system's].
-    #[arg(long, value_name = "FILE")]
-    tls_ca_file: Option<String>,
-    /// The network of an HTTP endpoint that is private or unencrypted, such as 10.1.0.0/16.
-    #[arg(long, value_name = "CIDR")]
-    allow_network: Option<String>,
-    /// How an HTTP endpoint treats a duplicate request [default: harmful].
-    #[arg(long, value_parser = broker::DUPLICATES, alias = "second-copy")]
-    duplicates: Option<String>,
-    /// Accept the default answers, and fail at a question that has no safe default.
-    #[arg(long)]
-    yes: bool,
-    /// Replace an existing config file.
-    #[arg(long)]
-    force: bool,
-    /// Print one JSON document.
-    #[arg(long)]
-    json: bool,
-}
-
-impl Arguments {
-    fn names_rocketmq(&self) -> bool {
-        self.name_server.is_some() || self.broker.as_ref().is_some_and(|url| url.starts_with("rocketmq"))
-    }
-}
-
-fn pair(text: &str) -> Result<(String, String), &'static str> {
-    text.split_once('=').map(|(key, value)| (key.into(), value.into())).ok_or("write NAME=VALUE")
-}
+use draft::{Draft, Mode, Usage, folder};
 
 pub async fn run(mut arguments: Arguments) -> anyhow::Result<Exit> {
     if arguments.name_server.is_some() {
@@ -376,10 +248,6 @@ async fn session_settings(
         draft.set("schema", schemas);
     }
     Ok(database)
-}
-
-fn folder(file: &Path) -> &Path {
-    file.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."))
 }
 
 fn stem(file: &Path) -> String {

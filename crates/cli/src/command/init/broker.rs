@@ -4,23 +4,20 @@ use std::net::IpAddr;
 
 #[cfg(feature = "kafka")]
 use anyhow::Context;
-use anyhow::{bail, ensure};
+use anyhow::ensure;
 use consign_config::internal::{check_publish_paths, is_unreachable};
 use consign_config::{ConnectionUrl, DestinationConfig, topology};
 use consign_core::finding::{Finding, Severity};
 use consign_store::Database;
 
-use super::Arguments;
-use super::draft::{Draft, Usage, usage};
-use super::mode::{self, Mode, ORDER_KEEPING_TYPES};
+use super::arguments::{Arguments, DUPLICATES, KINDS};
+use super::destination_keys::{require_connection, write_connection, write_debezium_format};
+use super::draft::{Draft, Mode, Usage, usage};
+use super::mode::{self, ORDER_KEEPING_TYPES};
 use super::poller::{self, Broker};
 use super::rocketmq::{self, WITHOUT_PROXY};
 use super::source::PROPERTIES;
 use crate::command::doctor;
-
-pub const DUPLICATES: [&str; 2] = ["harmful", "harmless"];
-
-pub const KINDS: &str = "amqp://…, kafka://…, rocketmq://…, sqs://…, sns://…, https://… or embedded:FILE";
 
 /// Where the config sends its events.
 #[derive(Clone, Copy)]
@@ -110,7 +107,7 @@ async fn write_new(
         ("amqp" | "amqps", _) => {
             let name = ask_name(draft, "exchange and its first queue")?;
             let (name, dead) = (quoted(&name), quoted(&format!("{name}-dead")));
-            server(draft, arguments, "rabbitmq", given)?;
+            write_connection(draft, arguments, "rabbitmq", given)?;
             draft.add(&format!(
                 "exchange = {{ name = {name}, type = \"topic\" }}\n\n\
                  # Keeps every event until a consumer takes it. Give each consuming service a queue like this one, and\n\
@@ -132,17 +129,17 @@ async fn write_new(
                 draft,
                 if given == WITHOUT_PROXY { "topic" } else { "topic and its first consumer group" },
             )?;
-            server(draft, arguments, "rocketmq", given)?;
+            write_connection(draft, arguments, "rocketmq", given)?;
             rocketmq::write_topic(draft, given, &quoted(&name));
             topic = Some(name);
         }
         ("kafka" | "kafkas", _) if draft.debezium.is_some() && arguments.name.is_none() => {
-            server(draft, arguments, "kafka", given)?;
-            debezium(draft, arguments)?;
+            write_connection(draft, arguments, "kafka", given)?;
+            write_debezium_format(draft, arguments)?;
             topic = Some("outbox.event.{aggregate_type}".into());
         }
         ("kafka" | "kafkas", _) => {
-            server(draft, arguments, "kafka", given)?;
+            write_connection(draft, arguments, "kafka", given)?;
             // This fails in a build without Kafka.
             draft.config()?;
             let name = ask_name(draft, "topic")?;
@@ -152,7 +149,7 @@ async fn write_new(
         }
         (kind @ ("sqs" | "sns"), _) => {
             let name = ask_name(draft, if kind == "sqs" { "queue" } else { "topic and its first queue" })?;
-            server(draft, arguments, kind, given)?;
+            write_connection(draft, arguments, kind, given)?;
             draft.add(&aws_topology(kind, &quoted(&name)));
             topic = Some(name);
         }
@@ -210,48 +207,6 @@ fn reject_unused_flags(draft: &Draft, arguments: &Arguments, scheme: &str) -> an
     Ok(())
 }
 
-/// Writes the keys with which a destination connects.
-pub fn server(draft: &mut Draft, arguments: &Arguments, kind: &str, url: &str) -> anyhow::Result<()> {
-    draft.set("type", kind);
-    if url != WITHOUT_PROXY {
-        let url = draft.url(url, "BROKER")?;
-        draft.set("url", url);
-    }
-    for (key, value) in
-        [("sasl_mechanism", &arguments.sasl_mechanism), ("tls_ca_file", &arguments.tls_ca_file)]
-    {
-        if let Some(value) = value {
-            draft.set(key, value.as_str());
-        }
-    }
-    if kind == "rocketmq" {
-        rocketmq::write_name_servers(draft, arguments, url)?;
-    }
-    Ok(())
-}
-
-/// Writes the settings under which Kafka records equal those of the user's Debezium connector.
-pub fn debezium(draft: &mut Draft, arguments: &Arguments) -> anyhow::Result<()> {
-    draft.add("\n# Debezium's record format. docs/guides/debezium.md maps your connector's settings to it.\n[destination.main.debezium]");
-    for (part, given) in [("key", &arguments.key_converter), ("value", &arguments.value_converter)] {
-        let question = format!("What is the connector's {part}.converter: string, json or json-with-schema?");
-        let answer =
-            draft.ask(given.as_deref(), &question, &format!("--{part}-converter NAME"), Some("json"))?;
-        draft.set(&format!("{part}_converter"), answer);
-    }
-    let columns = draft.debezium.take().unwrap_or_default();
-    let config = draft.config()?;
-    let tables = config.outboxes.iter().filter_map(|outbox| outbox.append_only.as_ref());
-    for table in tables {
-        let needed = config.destinations.values().flat_map(|it| it.needed_settings(table, &columns));
-        needed.filter_map(|it| it.setting).for_each(|setting| draft.add(&setting));
-    }
-    draft.notes.push(
-        "compare [destination.main.debezium] with your connector: another converter changes partitions and values.".into(),
-    );
-    Ok(())
-}
-
 /// Declares the topic as it exists, or as the cluster can create it.
 #[cfg(feature = "kafka")]
 async fn kafka_topic(draft: &mut Draft, name: &str) -> anyhow::Result<()> {
@@ -261,7 +216,7 @@ async fn kafka_topic(draft: &mut Draft, name: &str) -> anyhow::Result<()> {
     };
     let topic = cluster.admin()?.topic_or_default(name).await;
     let topic = topic.context("cannot use --broker, so nothing was written")?;
-    kafka_size_limit(draft, &cluster, vec![name.into()]).await?;
+    super::destination_keys::write_kafka_size_limit(draft, &cluster, vec![name.into()]).await?;
     let partitions = topic.partitions;
     let replicas = topic.replicas;
     draft.add(&format!(
@@ -271,25 +226,6 @@ async fn kafka_topic(draft: &mut Draft, name: &str) -> anyhow::Result<()> {
     if replicas < 3 {
         draft.notes.push(format!(
             "the topic has replicas = {replicas}. In production, use 3 brokers and 3 replicas."
-        ));
-    }
-    Ok(())
-}
-
-/// Writes the size limit that all existing `topics` have, if it is below the default. `doctor` reports other cases.
-#[cfg(feature = "kafka")]
-pub async fn kafka_size_limit(
-    draft: &mut Draft,
-    cluster: &consign_config::KafkaConfig,
-    topics: Vec<String>,
-) -> anyhow::Result<()> {
-    let limits = consign_broker::internal::topic_size_limits(&cluster.admin()?, topics).await;
-    let common = limits.values().max().filter(|limit| Some(*limit) == limits.values().min());
-    if let Some(limit) =
-        common.filter(|limit| Some(**limit) < consign_config::BrokerConfig::message_bytes_max(cluster))
-    {
-        draft.add(&format!(
-            "message_bytes_max = {limit}    # the topic's limit; a larger batch would fail and lose its order"
         ));
     }
     Ok(())
@@ -306,7 +242,7 @@ fn aws_topology(kind: &str, name: &str) -> String {
 
 /// Writes an HTTP destination. A private or unencrypted endpoint needs its network in `allow_networks`.
 fn http(draft: &mut Draft, arguments: &Arguments, given: &str, url: &str) -> anyhow::Result<()> {
-    server(draft, arguments, "http", given)?;
+    write_connection(draft, arguments, "http", given)?;
     let origin: Vec<&str> = url.split(['/', '?']).take(3).collect();
     let host =
         ConnectionUrl::parse(&origin.join("/"), |_| None).map(|origin| origin.host).unwrap_or_default();
@@ -375,19 +311,5 @@ async fn check(draft: &mut Draft) -> anyhow::Result<()> {
         "cannot use the broker, so nothing was written\n{lines}Check --broker and --name. To use an existing topic, queue \
          or exchange as it is, pass --topic, --queue or --exchange instead of --name."
     );
-    Ok(())
-}
-
-/// Fails unless the draft's destination answers in the protocol that publishes.
-pub async fn require_connection(draft: &Draft) -> anyhow::Result<()> {
-    rocketmq::require_proxy(draft.config()?).await?;
-    let config = draft.config()?;
-    for (name, destination) in &config.destinations {
-        if let Some(reason) = topology::unreachable(&config, name).await {
-            let is_rocketmq = matches!(destination, DestinationConfig::RocketMq(_));
-            let flag = if is_rocketmq { "--name-server and the credentials" } else { "--broker" };
-            bail!("cannot use the broker, so nothing was written: {reason}\nCheck {flag}.");
-        }
-    }
     Ok(())
 }

@@ -8,10 +8,10 @@ use consign_store::ids::IdSettings;
 use consign_store::introspection::{Column, ColumnKind};
 use consign_store::mapping::{Identifier, OUTBOX_OPTIONAL, OUTBOX_REQUIRED, OutboxMapping};
 
-use super::draft::{Draft, usage};
-use super::mode::Mode;
-use super::table::Existing;
-use super::{Arguments, statuses};
+use super::arguments::Arguments;
+use super::draft::{Draft, Mode, usage};
+use super::existing::Existing;
+use super::statuses;
 
 /// Other common names of the standard columns, in lower case and without underscores.
 const SYNONYMS: [(&str, &str); 12] = [

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::io::{BufRead, IsTerminal, Read, stderr, stdin};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use anyhow::{bail, ensure};
 use consign_config::{Config, ConnectionUrl, Environment, Secret, writes_password};
@@ -11,11 +11,21 @@ use consign_operations::output::printable;
 use consign_store::SourceSurvey;
 use consign_store::introspection::Column;
 
-use super::mode::Mode;
 pub use crate::command::usage::{Usage, usage};
 
 /// Maximum length of an answer, in bytes.
 const ANSWER_MAX: usize = 4096;
+
+/// The relay mode of a draft.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Mode {
+    /// The config has no `mode`.
+    Default,
+    /// The table has consign's own layout, and `mode::section` chooses its mode once the destination is known.
+    Undecided,
+    Exclusive,
+    Ordered,
+}
 
 /// The text of the new config, and what `init` has learned while writing it.
 #[derive(Clone)]
@@ -96,7 +106,7 @@ impl Draft {
 
     /// Validates the text so far.
     pub fn config(&self) -> anyhow::Result<Config> {
-        let config = Config::read("the new config", &self.text, super::folder(&self.file), &self.environment);
+        let config = Config::read("the new config", &self.text, folder(&self.file), &self.environment);
         let config = config.map_err(|error| {
             let problems = error.problems.iter().map(|problem| format!("{}: {}", problem.key, problem.text));
             usage(problems.collect::<Vec<_>>().join("\n"))
@@ -250,4 +260,14 @@ impl Draft {
 fn has_literal_password(url: &str) -> bool {
     let after_variables = url.split("${").skip(1).filter_map(|piece| Some(piece.split_once('}')?.1));
     writes_password(&url.split("${").take(1).chain(after_variables).collect::<String>())
+}
+
+/// Returns the directory of a file, which is `.` for a bare name.
+pub fn folder(file: &Path) -> &Path {
+    file.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."))
+}
+
+/// Returns one value as itself, and several as a list.
+pub fn one_or_list(mut values: Vec<toml::Value>) -> toml::Value {
+    if values.len() == 1 { values.remove(0) } else { values.into() }
 }

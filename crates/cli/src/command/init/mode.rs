@@ -3,8 +3,8 @@
 use anyhow::ensure;
 use consign_store::SourceTable;
 
-use super::Arguments;
-use super::draft::{Draft, Usage};
+use super::arguments::Arguments;
+use super::draft::{Draft, Mode, Usage};
 
 const HOLD_BACK_QUESTION: &str = "The events of one aggregate, such as an order, arrive in the order of their INSERTs. \
      Must a failed or delayed event also hold back the later ones? That is slower (yes or no)";
@@ -21,17 +21,6 @@ const ORDERED_SECTION: &str = "\n# Publishes the events of each aggregate_id one
 
 /// The destination types that always keep the order in which a leader publishes. RocketMQ does so only without a proxy.
 pub const ORDER_KEEPING_TYPES: [&str; 2] = ["kafka", "rabbitmq"];
-
-/// The relay mode of a draft.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub enum Mode {
-    /// The config has no `mode`.
-    Default,
-    /// The table has consign's own layout, and [`section`] chooses its mode once the destination is known.
-    Undecided,
-    Exclusive,
-    Ordered,
-}
 
 /// Writes `[relay]` if the mode is undecided. `leader_keeps_order` says whether exclusive mode would keep the order
 /// with this database and destination.

@@ -2,131 +2,28 @@
 //! destination would take the events, the rows would be marked as sent, and no consumer would receive them.
 //!
 //! `rows` reads what the table says about destinations, `exchanges` handles a column that names exchanges, and
-//! `objects` checks and writes the topics, queues and exchanges.
+//! `objects` checks and writes the topics, queues and exchanges. `route` has the types that they share.
 
 mod exchanges;
 mod objects;
+mod route;
 mod rows;
 
 use anyhow::ensure;
 use consign_store::Database;
 
+use super::arguments::{Arguments, PollerArguments};
+use super::destination_keys::write_debezium_format;
 use super::draft::{Draft, Usage, usage};
 use objects::Server;
+pub use route::Broker;
+use route::{Route, ask_routing_key, unquote};
 use rows::Rows;
-
-#[derive(Clone, Debug, clap::Args)]
-#[group(id = "poller", multiple = true, conflicts_with = "name")]
-pub struct Arguments {
-    /// The existing topic to which your poller publishes, on Kafka, RocketMQ or SNS. It may contain `{event_type}`
-    /// and `{aggregate_type}`.
-    #[arg(long, value_name = "NAME")]
-    pub topic: Option<String>,
-    /// The same for a queue of SQS, or of RabbitMQ through its default exchange.
-    #[arg(long, value_name = "NAME", conflicts_with_all = ["exchange", "routing_key"])]
-    pub queue: Option<String>,
-    /// The existing RabbitMQ exchange to which your poller publishes; '' is the default exchange.
-    #[arg(long, value_name = "NAME")]
-    pub exchange: Option<String>,
-    /// The routing key, unless a column holds it: a constant, a text with `{event_type}`, or '' for a fanout exchange.
-    #[arg(long, value_name = "KEY")]
-    pub routing_key: Option<String>,
-    /// The column that names each row's exchange, or '' if none does.
-    #[arg(long, value_name = "COLUMN")]
-    pub exchange_column: Option<String>,
-    /// The topic or queue of one event type, or with --exchange its routing key. `exchange:NAME` or
-    /// `exchange:NAME/KEY` names another exchange. Can be repeated.
-    #[arg(long, value_name = "TYPE=NAME", value_parser = route)]
-    pub route: Vec<(String, String)>,
-}
-
-/// Splits at the last `=`, because the type names of .NET contain that sign.
-fn route(text: &str) -> Result<(String, String), &'static str> {
-    text.rsplit_once('=').map(|(event_type, name)| (event_type.into(), name.into())).ok_or("write TYPE=NAME")
-}
-
-impl Arguments {
-    pub fn names_destination(&self) -> bool {
-        let column = self.exchange_column.as_ref().filter(|name| !name.is_empty());
-        self.topic.is_some()
-            || self.queue.is_some()
-            || self.exchange.is_some()
-            || column.is_some()
-            || !self.route.is_empty()
-    }
-
-    /// Returns the route key of all types without a route of their own.
-    fn common_key(&self) -> Option<&String> {
-        self.topic.as_ref().or(self.queue.as_ref()).or(self.routing_key.as_ref())
-    }
-}
-
-/// The brokers on which a poller can have consumers.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub enum Broker {
-    RabbitMq,
-    Kafka,
-    RocketMq,
-    Sqs,
-    Sns,
-}
-
-impl Broker {
-    pub fn of(scheme: &str) -> Option<Self> {
-        Some(match scheme {
-            "amqp" | "amqps" => Self::RabbitMq,
-            "kafka" | "kafkas" => Self::Kafka,
-            "rocketmq" | "rocketmqs" => Self::RocketMq,
-            "sqs" => Self::Sqs,
-            "sns" => Self::Sns,
-            _ => return None,
-        })
-    }
-
-    pub const fn kind(self) -> &'static str {
-        match self {
-            Self::RabbitMq => "rabbitmq",
-            Self::Kafka => "kafka",
-            Self::RocketMq => "rocketmq",
-            Self::Sqs => "sqs",
-            Self::Sns => "sns",
-        }
-    }
-
-    /// Returns what a route key names, unless the route has an exchange.
-    pub const fn noun(self) -> &'static str {
-        match self {
-            Self::RabbitMq | Self::Sqs => "queue",
-            Self::Kafka | Self::RocketMq | Self::Sns => "topic",
-        }
-    }
-}
-
-/// Where the events of one type go.
-struct Route {
-    event_type: String,
-    /// Empty for RabbitMQ's default exchange, and for other brokers.
-    exchange: String,
-    /// `None` if each row has its own.
-    key: Option<String>,
-}
-
-impl Route {
-    /// Returns the `key` of the `[[route]]`, which also applies to a row whose own key is NULL or empty.
-    fn key(&self) -> &str {
-        match &self.key {
-            Some(key) => key,
-            // An empty routing key in a row is as valid as any other.
-            None if !self.exchange.is_empty() => "",
-            None => "{event_type}",
-        }
-    }
-}
 
 /// Writes the poller's destinations and routes. Returns false, and writes nothing, if the table gets a new destination.
 pub async fn section(
     draft: &mut Draft,
-    arguments: &super::Arguments,
+    arguments: &Arguments,
     database: Option<&Database>,
     broker: Broker,
     url: &str,
@@ -176,13 +73,13 @@ pub async fn section(
     }
     server.write(draft, &routes, &rows).await?;
     if arguments.key_converter.is_some() || arguments.value_converter.is_some() {
-        super::broker::debezium(draft, arguments)?;
+        write_debezium_format(draft, arguments)?;
     }
     Ok(true)
 }
 
 /// Asks for the destination, and stores the answer in `flags`. Returns false if the user wants a new one.
-fn ask(draft: &Draft, flags: &mut Arguments, rows: &Rows<'_>, broker: Broker) -> anyhow::Result<bool> {
+fn ask(draft: &Draft, flags: &mut PollerArguments, rows: &Rows<'_>, broker: Broker) -> anyhow::Result<bool> {
     let noun = broker.noun();
     let (forms, exchange_flags) = match (broker, &rows.key_column) {
         (Broker::RabbitMq, Some(column)) => (
@@ -217,22 +114,10 @@ fn ask(draft: &Draft, flags: &mut Arguments, rows: &Rows<'_>, broker: Broker) ->
     })
 }
 
-/// Reads the answer `''` as empty text.
-fn unquote(answer: String) -> String {
-    if matches!(answer.as_str(), "''" | "\"\"") { String::new() } else { answer }
-}
-
-fn ask_routing_key(draft: &Draft, flags: &Arguments) -> anyhow::Result<String> {
-    let question = "Which routing key does the poller use: a constant, {event_type}, or '' for a fanout exchange? (For a \
-                    key per type, start again with --route TYPE=KEY.)";
-    let options = "--routing-key KEY, or --column route_key=NAME if a column holds it";
-    draft.ask(flags.routing_key.as_deref(), question, options, None).map(unquote)
-}
-
 /// Returns the routes of single types, and then the one for all others if the flags or a column give one.
 fn plan_routes(
     draft: &Draft,
-    flags: &Arguments,
+    flags: &PollerArguments,
     rows: &Rows<'_>,
     broker: Broker,
 ) -> anyhow::Result<Vec<Route>> {

@@ -10,8 +10,9 @@ use consign::draw::SystemDraw;
 use consign_config::topology;
 use consign_core::time::RandomSource;
 
+use super::arguments::Arguments;
 use super::draft::{Draft, Usage};
-use super::{Arguments, mode};
+use super::mode;
 
 const KEY_FILE: &str = "webhook.key";
 

@@ -4,9 +4,8 @@ use anyhow::bail;
 use consign_config::internal::{check_publish_paths, is_unreachable};
 use consign_config::{Config, DestinationConfig};
 
-use super::Arguments;
-use super::draft::Draft;
-use super::mode::Mode;
+use super::arguments::Arguments;
+use super::draft::{Draft, Mode};
 
 /// Stands for the broker's URL if `--name-server` is given alone. Such a destination uses the classic protocol.
 pub const WITHOUT_PROXY: &str = "rocketmq:";
@@ -105,7 +104,7 @@ mod tests {
     use clap::{Args, FromArgMatches};
 
     use super::*;
-    use crate::command::init::broker;
+    use crate::command::init::destination_keys::write_connection;
 
     #[test]
     fn the_commented_settings_are_valid_once_uncommented() {
@@ -115,7 +114,7 @@ mod tests {
         for url in [WITHOUT_PROXY, "rocketmq://127.0.0.1:8081"] {
             let mut draft = Draft::new("consign.toml", true);
             draft.add("[store]\nurl = 'sqlite:shop.db'\n[destination.main]");
-            broker::server(&mut draft, &arguments, "rocketmq", url).unwrap();
+            write_connection(&mut draft, &arguments, "rocketmq", url).unwrap();
             write_topic(&mut draft, url, "'orders'");
             draft.add("[[route]]\nevent_type = '*'\ndestination = 'main'\nkey = 'orders'");
             let config = draft.config().unwrap();

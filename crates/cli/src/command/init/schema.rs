@@ -7,7 +7,7 @@ use consign_config::parts;
 use consign_store::Database;
 use consign_store::mapping::Identifier;
 
-use super::Arguments;
+use super::arguments::Arguments;
 use super::draft::{Draft, Usage, usage};
 
 /// The tables in which migration tools record their progress, in lower case.

@@ -2,7 +2,7 @@
 //!
 //! `proposal` infers the settings from `facts`, without I/O: `content` finds the columns of a message, and `marker`
 //! those that show whether it was sent, with the meanings of their values from `values`. `name` takes column names
-//! apart. This file reads the samples, asks the questions and writes the result.
+//! apart, and `given` reads `--column`. This file reads the samples, asks the questions and writes the result.
 //!
 //! `cursor` recognises tables that cannot be published, `rows` asks about data that contradicts the settings, `summary`
 //! shows the result, and `order` says which order the config keeps.
@@ -13,6 +13,7 @@
 mod content;
 mod cursor;
 mod facts;
+mod given;
 mod marker;
 mod name;
 mod order;
@@ -28,27 +29,17 @@ use consign_store::ValueCounts;
 use consign_store::internal::filtered_value_counts;
 use consign_store::introspection::{Column, ColumnKind};
 use consign_store::mapping::OutboxMapping;
-use toml::Value;
 
-use super::Arguments;
+use super::arguments::Arguments;
 use super::draft::{Draft, Usage, usage};
-use super::table::Existing;
-use content::Content;
+use super::existing::Existing;
 pub use content::PROPERTIES;
+use content::{Content, DEBEZIUM};
 use facts::{ALL_ROWS, Facts, MANY_ROWS, Need, Sample, Stop};
 use marker::Marker;
 pub use order::order_notes;
 use proposal::Proposal;
 pub use summary::Summary;
-
-/// Debezium's names for the standard columns.
-const DEBEZIUM: [(&str, &str); 5] = [
-    ("event_id", "id"),
-    ("aggregate_type", "aggregatetype"),
-    ("aggregate_id", "aggregateid"),
-    ("event_type", "type"),
-    ("payload", "payload"),
-];
 
 /// Writes `[[outbox]]` with its source table. `tables` are the names of all tables in the database.
 pub async fn section(
@@ -232,9 +223,4 @@ fn write_debezium_table(draft: &mut Draft, table: &Existing<'_>, content: &Conte
         table.name
     ));
     draft.debezium = Some(table.columns.iter().map(|(column, _)| column.clone()).collect());
-}
-
-/// Returns one value as itself, and several as a list.
-fn one_or_list(mut values: Vec<Value>) -> Value {
-    if values.len() == 1 { values.remove(0) } else { values.into() }
 }

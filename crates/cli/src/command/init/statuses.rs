@@ -9,7 +9,7 @@ use consign_store::Database;
 use consign_store::introspection::{Column, ColumnKind};
 use consign_store::mapping::{OutboxMapping, STATUSES, Statuses};
 
-use super::Arguments;
+use super::arguments::Arguments;
 use super::draft::{Draft, Usage, usage};
 
 /// The column defaults that certainly mean NEW.

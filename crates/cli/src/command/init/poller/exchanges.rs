@@ -8,8 +8,9 @@ use consign_core::internal::shell_word;
 use consign_store::introspection::ColumnKind;
 
 use super::objects::Server;
+use super::route::{Route, ask_routing_key};
 use super::rows::Rows;
-use super::{Arguments, Route, ask_routing_key};
+use crate::command::init::arguments::PollerArguments;
 use crate::command::init::draft::{Draft, Usage, usage};
 use crate::command::preview::messages;
 
@@ -19,7 +20,7 @@ const NO_EXCHANGE: &str = "amq.default";
 /// Asks about each column whose name or values suggest exchanges, and returns the one that the user confirms.
 pub async fn ask(
     draft: &Draft,
-    flags: &Arguments,
+    flags: &PollerArguments,
     rows: &Rows<'_>,
     server: &Server,
 ) -> anyhow::Result<Option<String>> {
@@ -63,7 +64,7 @@ pub async fn ask(
 /// draft's last section.
 pub async fn plan_routes(
     draft: &mut Draft,
-    flags: &Arguments,
+    flags: &PollerArguments,
     rows: &Rows<'_>,
     name: &str,
 ) -> anyhow::Result<Vec<Route>> {

@@ -9,10 +9,11 @@ use consign_config::{DestinationConfig, RocketMqConfig, topology};
 use consign_core::finding::{Finding, Severity};
 use toml::Table;
 
+use super::route::{Broker, Route};
 use super::rows::{Rows, resolve};
-use super::{Broker, Route};
+use crate::command::init::arguments::Arguments;
 use crate::command::init::draft::{Draft, Usage, usage};
-use crate::command::init::{Arguments, broker, mode};
+use crate::command::init::{destination_keys, mode};
 
 /// Each exchange needs a destination, and each destination a connection.
 const EXCHANGES_MAX: usize = 64;
@@ -34,11 +35,11 @@ impl Server {
         url: &str,
     ) -> anyhow::Result<Self> {
         let end = draft.text.len();
-        broker::server(draft, arguments, broker.kind(), url)?;
+        destination_keys::write_connection(draft, arguments, broker.kind(), url)?;
         let keys = draft.text.split_off(end).trim_end().to_owned();
         let mut probe = draft.clone();
         probe.add(&format!("[destination.main]\n{keys}"));
-        broker::require_connection(&probe).await?;
+        destination_keys::require_connection(&probe).await?;
         Ok(Self { broker, keys, probe })
     }
 
@@ -210,12 +211,8 @@ impl Server {
             #[cfg(feature = "kafka")]
             Some(DestinationConfig::Kafka(cluster)) => {
                 let compacted = self.with_finding("topic", names, "topic-compacted").await?;
-                crate::command::init::broker::kafka_size_limit(
-                    draft,
-                    cluster,
-                    names.iter().cloned().collect(),
-                )
-                .await?;
+                destination_keys::write_kafka_size_limit(draft, cluster, names.iter().cloned().collect())
+                    .await?;
                 let admin = cluster.admin()?;
                 for (name, entry) in names.iter().zip(&mut entries) {
                     let topic = admin.topic_or_default(name).await?;

@@ -10,7 +10,7 @@ use consign_store::introspection::{Column, ColumnKind};
 use consign_store::mapping::Identifier;
 use consign_store::{Database, SourceTable};
 
-use super::Route;
+use super::route::Route;
 use crate::command::init::draft::{Draft, usage};
 use crate::command::preview::messages;
 

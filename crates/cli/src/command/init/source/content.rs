@@ -12,12 +12,20 @@ use consign_store::introspection::{Column, ColumnKind};
 use consign_store::{SourceTable, headers};
 
 use super::facts::{Facts, Stop};
+use super::given::{Given, given};
 use super::marker::Marker;
 use super::name::{Name, holds_time, is_among, is_attempts, is_last_error, is_usable};
-use super::proposal::{Given, given};
-use super::{DEBEZIUM, one_or_list};
-use crate::command::init::Arguments;
-use crate::command::init::draft::Draft;
+use crate::command::init::arguments::Arguments;
+use crate::command::init::draft::{Draft, one_or_list};
+
+/// Debezium's names for the standard columns.
+pub const DEBEZIUM: [(&str, &str); 5] = [
+    ("event_id", "id"),
+    ("aggregate_type", "aggregatetype"),
+    ("aggregate_id", "aggregateid"),
+    ("event_type", "type"),
+    ("payload", "payload"),
+];
 
 /// The usual names of columns, in lower case and without separators, with the best first.
 const ID_NAMES: &str = "eventid messageid eventuuid uuid outboxid id";

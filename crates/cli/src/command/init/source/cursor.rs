@@ -6,7 +6,7 @@ use consign_store::mapping::Identifier;
 
 use super::name::Name;
 use crate::command::init::draft::Usage;
-use crate::command::init::table::Existing;
+use crate::command::init::existing::Existing;
 
 const CURSOR_WORDS: &str =
     "offset offsets cursor cursors checkpoint checkpoints position positions watermark bookmark";

@@ -10,7 +10,7 @@ use consign_store::internal::RowFilter;
 use consign_store::introspection::Column;
 use consign_store::mapping::Identifier;
 
-use crate::command::init::table::find_column;
+use crate::command::init::existing::find_column;
 
 /// The depth of a sample of the whole table.
 pub const ALL_ROWS: u64 = i64::MAX.unsigned_abs();

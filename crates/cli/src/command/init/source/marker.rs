@@ -20,14 +20,12 @@ use consign_store::introspection::{Column, ColumnKind};
 use consign_store::mapping::Identifier;
 use toml::Value;
 
-use super::content::Content;
 use super::facts::{ALL_ROWS, Facts, MANY_ROWS, Sample, Stop};
+use super::given::{Given, given};
 use super::name::{Name, holds_time, is_attempts, is_last_error, is_usable};
-use super::one_or_list;
-use super::proposal::{Given, given};
 use super::values::{Meanings, NEGATED_STEMS, SENT_STEMS};
-use crate::command::init::Arguments;
-use crate::command::init::draft::Draft;
+use crate::command::init::arguments::Arguments;
+use crate::command::init::draft::{Draft, one_or_list};
 
 /// The words that the name of a status column may consist of. A column with any other word, such as `order_status`,
 /// may be business data.
@@ -360,7 +358,8 @@ fn now(table: &Facts, column: &Column) -> Result<Value, Stop> {
     Ok(if column.kind == ColumnKind::Integer { unit } else { "NOW" }.into())
 }
 
-fn is_defined_like_marker(column: &Column, is_sqlite: bool) -> bool {
+/// Returns whether a column's name or type suggests a sent marker.
+pub fn is_defined_like_marker(column: &Column, is_sqlite: bool) -> bool {
     let name = Name::new(&column.name);
     let is_state = name.has("status state flag") && !name.has("trace");
     let is_unknown_time = is_unset_time(column, is_sqlite) && !name.has("lock locked lease claimed expires");
@@ -369,7 +368,7 @@ fn is_defined_like_marker(column: &Column, is_sqlite: bool) -> bool {
 
 /// Returns whether a column's values could divide the rows into sent and pending ones, whatever its name: it is a flag,
 /// is set in only some rows, or has a few states.
-fn has_marker_values(table: &Facts, column: &Column) -> Result<bool, Stop> {
+pub fn has_marker_values(table: &Facts, column: &Column) -> Result<bool, Stop> {
     const STATES_MAX: usize = 5;
     const ZERO_TIMES: [&str; 3] = ["0000-00-00", "0001-01-01", "1970-01-01"];
     let is_document = matches!(column.kind, ColumnKind::Json | ColumnKind::Bytes);
@@ -389,24 +388,4 @@ fn has_marker_values(table: &Facts, column: &Column) -> Result<bool, Stop> {
     let is_repeated = counts.iter().any(|(_, rows)| *rows > 1);
     let has_states = (2..=STATES_MAX).contains(&values.len()) && (is_repeated || column.default.is_some());
     Ok(is_partly_set || is_flag || has_states || !table.allowed_values(column)?.is_empty())
-}
-
-/// Returns the columns that may be the marker of a table without a known one. The relay would delete that table's rows.
-pub fn possible_markers<'t>(
-    table: &'t Facts,
-    content: &Content<'_>,
-    marker: &Marker<'_>,
-) -> Result<Vec<&'t str>, Stop> {
-    let mut names = Vec::new();
-    for (column, _) in &table.columns {
-        let may_be_marker = if content.column("created_at") == Some(column) {
-            // Every row has a creation time, so a `publication_date` that is NULL is something else.
-            table.counts(Sample::of(column, &[], MANY_ROWS))?.iter().any(|(values, _)| values[0].is_none())
-        } else {
-            (!content.has_role(column) || marker.is_filter(column))
-                && (is_defined_like_marker(column, table.is_file) || has_marker_values(table, column)?)
-        };
-        names.extend(may_be_marker.then_some(column.name.as_str()));
-    }
-    Ok(names)
 }

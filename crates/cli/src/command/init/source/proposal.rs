@@ -4,12 +4,11 @@
 mod tests;
 
 use consign_store::SourceTable;
-use consign_store::introspection::Column;
 
 use super::content::{Content, PROPERTIES};
-use super::facts::{Facts, Stop};
-use super::marker::{Marker, possible_markers};
-use crate::command::init::Arguments;
+use super::facts::{Facts, MANY_ROWS, Sample, Stop};
+use super::marker::{Marker, has_marker_values, is_defined_like_marker};
+use crate::command::init::arguments::Arguments;
 
 pub struct Proposal<'t> {
     pub marker: Marker<'t>,
@@ -36,27 +35,22 @@ pub fn infer<'t>(table: &'t Facts, arguments: &Arguments) -> Result<Proposal<'t>
     Ok(Proposal { marker, content, is_debezium, possible_markers })
 }
 
-/// What `--column` says about a standard column.
-pub enum Given<'t> {
-    /// No flag mentions the standard column, so it is inferred.
-    Nothing,
-    /// The flag names no column, so none gets this meaning.
-    Unused,
-    Columns(Vec<&'t Column>),
-}
-
-/// Returns what the last `--column STANDARD=…` says about `standard`.
-pub fn given<'t>(arguments: &Arguments, table: &'t Facts, standard: &str) -> Result<Given<'t>, Stop> {
-    let Some((_, names)) = arguments.column.iter().rfind(|(name, _)| name == standard) else {
-        return Ok(Given::Nothing);
-    };
-    if names.is_empty() {
-        return Ok(Given::Unused);
+/// Returns the columns that may be the marker of a table without a known one. The relay would delete that table's rows.
+fn possible_markers<'t>(
+    table: &'t Facts,
+    content: &Content<'_>,
+    marker: &Marker<'_>,
+) -> Result<Vec<&'t str>, Stop> {
+    let mut names = Vec::new();
+    for (column, _) in &table.columns {
+        let may_be_marker = if content.column("created_at") == Some(column) {
+            // Every row has a creation time, so a `publication_date` that is NULL is something else.
+            table.counts(Sample::of(column, &[], MANY_ROWS))?.iter().any(|(values, _)| values[0].is_none())
+        } else {
+            (!content.has_role(column) || marker.is_filter(column))
+                && (is_defined_like_marker(column, table.is_file) || has_marker_values(table, column)?)
+        };
+        names.extend(may_be_marker.then_some(column.name.as_str()));
     }
-    let columns =
-        names.split_terminator(',').map(|name| table.column(name)).collect::<Result<Vec<_>, _>>()?;
-    if columns.len() != 1 && !["event_id", "payload"].contains(&standard) {
-        return Err(format!("--column {standard} takes one column").into());
-    }
-    Ok(Given::Columns(columns))
+    Ok(names)
 }

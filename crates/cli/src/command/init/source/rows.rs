@@ -7,9 +7,9 @@ use consign_store::internal::{Contradiction, ContradictionKind as Kind, find_con
 use consign_store::mapping::Identifier;
 
 use super::marker::Marker;
-use crate::command::init::Arguments;
+use crate::command::init::arguments::Arguments;
 use crate::command::init::draft::{Draft, Usage};
-use crate::command::init::table::Existing;
+use crate::command::init::existing::Existing;
 
 /// Fails unless the user accepts every contradiction. Adds `accepted` to the source table's section, which must be the
 /// draft's last, so that `doctor` does not ask again.

@@ -9,7 +9,7 @@ use toml::Value;
 
 use super::facts::{Facts, Stop};
 use super::name::{Name, is_among};
-use crate::command::init::Arguments;
+use crate::command::init::arguments::Arguments;
 
 /// The words in the names of columns that are set in a sent row, as in `is_published`.
 pub const SENT_STEMS: &str =

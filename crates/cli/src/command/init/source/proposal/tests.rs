@@ -9,7 +9,7 @@ use consign_store::{ColumnValue, ValueCounts};
 use toml::Value;
 
 use super::{Proposal, infer};
-use crate::command::init::Arguments;
+use crate::command::init::arguments::Arguments;
 use crate::command::init::draft::Draft;
 use crate::command::init::source::facts::{Facts, Need, Sample, Stop};
 
