@@ -8,6 +8,9 @@
 //! If a broker fails, the relay engine *returns* the rows that the broker has not confirmed, and later *rewinds*: it asks
 //! for a new pass (`relay/rewind.rs`). `obstacles.rs` decides how long the leader waits for a row that it cannot take.
 //!
+//! A *stray claim* is a SENDING row that this leader has not claimed, such as one that its predecessor left. Later rows
+//! would overtake it, so the leader waits for it.
+//!
 //! For each request of the engine, the store calls these methods of [`InSequence`]:
 //!
 //! ```text
@@ -101,11 +104,13 @@ pub struct Fetched {
 /// What the leader remembers about its reads under one leader lease.
 #[derive(Debug, Default)]
 pub(super) struct Reading {
+    /// The cursor and the horizon, both values of `sequence`.
     pass: Pass<i64, i64>,
     /// The time that the queries of this pass have taken.
     query_time: Duration,
     /// Whether this pass has left a due row behind.
     has_skipped_rows: bool,
+    /// When the next read may begin.
     pacing: Pacing,
     /// The rows that the engine has returned. They are not read again until it rewinds.
     returned: BTreeSet<i64>,
@@ -126,7 +131,7 @@ impl Reading {
         self.pass.rewind();
     }
 
-    /// Moves the cursor behind the fetched rows.
+    /// Moves the cursor past the fetched rows.
     fn advance(&mut self, now: Monotonic, fetched: &Fetched) {
         let rows = fetched.sequences.len();
         let is_past_locks = rows > 0 && fetched.skipped == 0;
@@ -141,6 +146,7 @@ impl Reading {
         }
     }
 
+    /// Schedules the next pass. If this pass has taken every due row, later rows are no longer possible duplicates.
     fn complete_pass(&mut self, now: Monotonic) {
         let has_drained_backlog = self.pass.horizon.is_some() && self.pass.rows > 0;
         if !has_drained_backlog {
@@ -164,6 +170,7 @@ fn error_hash(settlement: &Settlement) -> Option<u64> {
 pub struct InSequence<'l>(pub &'l mut Leader);
 
 impl InSequence<'_> {
+    /// Returns the state of the reads, which is created at the first use under each leader lease.
     fn reading(&mut self) -> &mut Reading {
         let may_repeat = self.0.inherited > 0;
         self.0.reading.get_or_insert_with(|| Reading { may_repeat, ..Reading::default() })
@@ -173,7 +180,8 @@ impl InSequence<'_> {
     pub fn plan_read(&mut self, now: Monotonic, request: &ClaimRequest) -> Plan {
         self.0.sweep(now);
         let reading = self.reading();
-        if std::mem::replace(&mut reading.rewinds, request.rewinds) != request.rewinds {
+        if reading.rewinds != request.rewinds {
+            reading.rewinds = request.rewinds;
             reading.returned.clear();
             reading.pass.rewind();
             reading.pacing.next_read = now;
@@ -197,6 +205,7 @@ impl InSequence<'_> {
         let in_flight = self.0.held.values().filter_map(|row| row.sequence);
         excluded.extend(in_flight.filter(|&sequence| after.is_none_or(|cursor| sequence > cursor)));
         if excluded.len() > LISTED_MAX {
+            // The list is too long for one query. Settles and the next rewind shorten it.
             return Plan::Wait(Claimed { more: true, ..Claimed::default() });
         }
         Plan::Read(Read {
@@ -254,14 +263,12 @@ impl InSequence<'_> {
         let may_repeat = reading.may_repeat;
         reading.advance(now, &fetched);
         let Fetched { taken: (mut claimed, rows), sequences, skipped, more, .. } = fetched;
-        // The engine asks again at once if `more` is set and the read has made progress: a taken or deferred row.
         if more {
             claimed.more = true;
             claimed.deferred = skipped;
         } else if reading.pass.horizon.is_some() {
-            // Further rows may lie beyond the horizon. Reaching it counts as progress, even with an empty page.
-            claimed.more = true;
-            claimed.deferred = 1;
+            // Further rows may lie beyond the horizon. The next pass reads them.
+            claimed.request_next_claim();
         }
         claimed.claims = claimed.claims.into_iter().map(Claim::in_sequence).collect();
         let tracked = rows
@@ -277,8 +284,8 @@ impl InSequence<'_> {
         Some((row.held.checksum?, row.sequence))
     }
 
-    /// Returns false for a returned row that is still NEW, unless it has a new error. That is written once, so that it
-    /// and the next duplicate flag survive this process.
+    /// Returns whether the store must write this result. A returned row that was never claimed is still NEW, and needs
+    /// a write only for a new error. A later leader then sees the error, and flags the event as a possible duplicate.
     pub fn needs_write(&self, settlement: &Settlement) -> bool {
         let Some((_, sequence)) = self.unclaimed(settlement).filter(|_| settlement.is_returned) else {
             return true;

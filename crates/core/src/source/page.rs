@@ -9,6 +9,16 @@
 //!
 //! The cursor of the *pass*, the current scan of the table, moves only after the page's last write. An error
 //! therefore loses no row.
+//!
+//! This code performs no I/O. A method returns a [`Step`], the store runs it, and the next method gets the result:
+//!
+//! ```text
+//! on_page ─► on_retries ─► on_earlier_rows ─► plan_writes ─► write_or_finish, until no write is left
+//!            └─── only in ordered mode ───┘
+//! ```
+//!
+//! `self.term` is what the leader remembers while it holds its lease. The *retry table* is an ordinary outbox, from
+//! which failed events are published again. `pass.rs` explains the *horizon*, the highest sequence that a pass reads.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -38,6 +48,7 @@ pub(super) struct CurrentPage {
     is_full: bool,
     /// The rows. Once the writes are planned, only those to publish.
     rows: Vec<Row>,
+    /// The unsent earlier events of the page's aggregates.
     blockers: Blockers,
     /// The writes that must commit before the rows are published.
     writes: VecDeque<Step>,
@@ -48,6 +59,7 @@ pub(super) struct CurrentPage {
 }
 
 impl Scan<'_> {
+    /// Takes the result of a read. In ordered mode, next asks the retry table for earlier events of its aggregates.
     pub(super) fn on_page(self, page: Page) -> Step {
         let read = &self.page.read;
         let may_lack_index = self.table.keeps_rows && read.excludes_nothing();
@@ -69,6 +81,7 @@ impl Scan<'_> {
         self.plan_writes(Admitted { rows, enqueued: Vec::new() })
     }
 
+    /// Takes the result of [`Step::ForgetSkippedRows`].
     pub(super) fn on_cleanup(self, has_skipped_rows: bool) -> Step {
         self.term.skipped.may_exist = has_skipped_rows;
         self.write_or_finish()
@@ -96,6 +109,7 @@ impl Scan<'_> {
         })
     }
 
+    /// Takes the result of [`Step::FindEarlierRows`].
     pub(super) fn on_earlier_rows(self, rows: Vec<(Arc<str>, OrderKey)>) -> Step {
         self.page.blockers.pending = rows;
         self.admit_in_order()
@@ -124,6 +138,7 @@ impl Scan<'_> {
         self.write_or_finish()
     }
 
+    /// Plans the write that puts these rows into the retry table.
     fn plan_transfer(&mut self, rows: Vec<Row>, how: Transfer) {
         if rows.is_empty() {
             return;
@@ -150,15 +165,15 @@ impl Scan<'_> {
         let pass = &self.term.pass;
         let may_have_rows_beyond_horizon = pass.horizon.is_some() && pass.phase != Phase::InBacklog;
         let has_more_work = is_next_pass_waiting || rows_suspected > 0 || may_have_rows_beyond_horizon;
-        let mut deferred = rows_read - claims.len();
-        if has_more_work && claims.is_empty() {
-            // A deferred row counts as progress for the engine, which then claims again at once.
-            deferred += 1;
+        let deferred = rows_read - claims.len();
+        let mut claimed = Claimed { more: is_full || has_more_work, deferred, claims, malformed: Vec::new() };
+        if has_more_work && claimed.claims.is_empty() {
+            claimed.request_next_claim();
         }
-        self.finish(Claimed { more: is_full || has_more_work, deferred, claims, malformed: Vec::new() })
+        self.finish(claimed)
     }
 
-    /// Moves the cursor behind the page, or ends the pass if reading on could break the order (see `pass.rs`).
+    /// Moves the cursor past the page, or ends the pass if reading on could break the order (see `pass.rs`).
     fn advance_pass(&mut self) {
         let pass = &mut self.term.pass;
         let may_use_cursor = pass.keeps_order(self.table.sequence, self.is_ordered);
@@ -166,7 +181,7 @@ impl Scan<'_> {
         pass.advance(self.page.last.take(), self.page.is_full, may_use_cursor);
         let has_order = self.table.sequence != Sequence::Absent;
         if self.page.rows_enqueued > 0 || (has_order && self.page.rows_suspected > 0) {
-            // A transfer leaves a row behind if that has changed meanwhile.
+            // A transfer skips a row that has changed since the read. Start over, so that no later row overtakes it.
             pass.rewind();
         }
     }

@@ -18,7 +18,9 @@ const ORDERED_RETRY_POLL_MAX: Duration = Duration::from_millis(50);
 
 /// The result of a claim after which the engine claims again at once.
 pub(super) fn claim_again() -> Claimed {
-    Claimed { more: true, deferred: 1, ..Claimed::default() }
+    let mut claimed = Claimed::default();
+    claimed.request_next_claim();
+    claimed
 }
 
 /// The result of a claim that has to wait for the engine's settles, which then do not linger.
@@ -72,7 +74,7 @@ impl Turns {
             Order::Competing => RETRY_POLL_MAX,
             Order::PerAggregate { .. } => ORDERED_RETRY_POLL_MAX,
         };
-        let is_busy = claimed.claims.len() + claimed.malformed.len() + claimed.deferred > 0;
+        let is_busy = claimed.progress() > 0;
         self.retry_poll_interval = if is_busy {
             Duration::ZERO
         } else {
