@@ -85,7 +85,7 @@ pub struct Outbox<D = Database> {
     shared: Arc<Shared>,
     /// Set if this is the retry table of a source table that keeps its sent rows. The queries of operators
     /// then include those rows.
-    kept: Option<Arc<KeptRows>>,
+    source_rows: Option<Arc<KeptRows>>,
 }
 
 #[derive(Debug)]
@@ -105,7 +105,7 @@ struct Shared {
     activity: idle::Activity,
     /// Set after a claim's schema error, and cleared by `look_again`. Meanwhile, claims fetch payloads in a
     /// separate query on a database that would otherwise have to sort them.
-    careful: AtomicBool,
+    reads_payloads_separately: AtomicBool,
     /// Payloads above this size are not read.
     payload_bytes_max: AtomicU64,
     /// Set by [`Outbox::label_publications`].
@@ -125,7 +125,7 @@ impl Shared {
         let reading = self.database.read(move |session| {
             async move {
                 let options = ClaimOptions {
-                    is_careful: shared.careful.load(Ordering::Relaxed),
+                    reads_payloads_separately: shared.reads_payloads_separately.load(Ordering::Relaxed),
                     labels_publications: shared.labels_publications.load(Ordering::Relaxed),
                 };
                 let prepared =
@@ -173,12 +173,12 @@ impl<D: Backend> Outbox<D> {
             bookmark: Arc::default(),
             empty_claims: AtomicU8::new(0),
             activity: idle::Activity::default(),
-            careful: AtomicBool::new(false),
+            reads_payloads_separately: AtomicBool::new(false),
             payload_bytes_max: AtomicU64::new(u64::MAX),
             labels_publications: AtomicBool::new(false),
             makes_no_calls: AtomicBool::new(false),
         };
-        Self { backend: database, shared: Arc::new(shared), kept: None }
+        Self { backend: database, shared: Arc::new(shared), source_rows: None }
     }
 
     /// Sets the maximum payload size. A larger event is marked DEAD without being read into memory.
@@ -231,14 +231,14 @@ impl<D: Backend> Outbox<D> {
 
     /// Invalidates the cached table definition, so that columns added by a migration are used.
     pub fn look_again(&self) {
-        self.shared.careful.store(false, Ordering::Relaxed);
+        self.shared.reads_payloads_separately.store(false, Ordering::Relaxed);
         self.shared.prepared.clear();
     }
 
     /// Returns a handle to the same table without the type parameter. It leaves out the rows of a source
     /// table.
     pub(crate) fn without_backend_type(&self) -> Outbox {
-        Outbox { backend: self.store().clone(), shared: Arc::clone(&self.shared), kept: None }
+        Outbox { backend: self.store().clone(), shared: Arc::clone(&self.shared), source_rows: None }
     }
 
     /// Returns the database without its backend type.
@@ -264,6 +264,12 @@ impl<D: Backend> Outbox<D> {
     /// Returns the cached table definition and statements.
     pub(crate) async fn prepared(&self) -> Result<Arc<Prepared>, StoreError> {
         self.shared.prepared.get(async { self.shared.read_definition().await }).await
+    }
+
+    /// Reads the failures of whole routes that the relays have stored.
+    async fn read_systemic_failures(&self) -> Result<Vec<SystemicFailure>, StoreError> {
+        // With no notes to write, the exchange only reads.
+        self.share_trouble(&[]).await
     }
 
     /// Returns whether the relay's last poll found no due event.
@@ -323,7 +329,7 @@ impl<D: Backend> OutboxStore for Outbox<D> {
         let claiming = claim::claim(self.store(), Arc::clone(&prepared), bookmark, request);
         let result = self.unless_idle(&prepared.idle_poll, claiming).await;
         if matches!(result, Err(StoreError::Schema(_))) {
-            self.shared.careful.store(true, Ordering::Relaxed);
+            self.shared.reads_payloads_separately.store(true, Ordering::Relaxed);
         }
         self.reset_if_stale(result)
     }
@@ -345,6 +351,7 @@ impl<D: Backend> OutboxStore for Outbox<D> {
         }
         self.reset_if_stale(sweep::sweep(self.store(), prepared, request).await)
     }
+
     async fn share_trouble(&self, notes: &[SystemicFailureNote]) -> Result<Vec<SystemicFailure>, StoreError> {
         let activity = &self.shared.activity;
         if notes.is_empty() && activity.is_still_without_failures() {

@@ -226,13 +226,13 @@ pub(super) fn status<'a>(
             let exists =
                 database.read(move |session| async move { catalog::exists(session, &table).await }.boxed());
             if exists.await? {
-                *number = counter.number(name, &text).await?;
+                *number = counter.count(name, query(&text)).await?;
             }
         }
         if status.parked.is_some_and(|parked| parked > 0) {
             status.held = database.read(|session| read_held_deliveries(session).boxed()).await?;
         }
-        status.gave_up = counter.gave_up;
+        status.gave_up = counter.timed_out;
         Ok(status)
     })
 }

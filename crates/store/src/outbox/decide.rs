@@ -87,8 +87,8 @@ impl<D: Backend> Outbox<D> {
 
     /// Makes SENT events due again with the same event ids. Returns the ids that were replayed.
     pub async fn replay(&self, ids: &[EventId], audit: &Audit) -> Result<Vec<EventId>, StoreError> {
-        if let Some(kept) = &self.kept {
-            return kept.replay(ids, audit).await;
+        if let Some(source_rows) = &self.source_rows {
+            return source_rows.replay(ids, audit).await;
         }
         self.decide(ids, REPLAY, None, audit).await
     }

@@ -1,7 +1,7 @@
 //! Counts and lists events by an operator's filter or by the start of their id, examining a bounded number of
 //! rows.
 //!
-//! If this outbox is the retry table of a source table that keeps its rows, `self.kept` answers for both
+//! If this outbox is the retry table of a source table that keeps its rows, `self.source_rows` answers for both
 //! tables.
 
 use consign_core::ports::StoreError;
@@ -31,8 +31,8 @@ impl<D: Backend> Outbox<D> {
 
     /// Counts the matching events among the oldest or newest [`EXAMINED_MAX`] rows.
     pub async fn count(&self, criteria: &Criteria, newest_first: bool) -> Result<Count, StoreError> {
-        if let Some(kept) = &self.kept {
-            return kept.count(criteria, newest_first).await;
+        if let Some(source_rows) = &self.source_rows {
+            return source_rows.count(criteria, newest_first).await;
         }
         let prepared = self.prepared().await?;
         let select = self.filter_query(EVENT_COUNT, &prepared, criteria, &[(Flag::NEWEST, newest_first)]);
@@ -51,8 +51,8 @@ impl<D: Backend> Outbox<D> {
         after: Option<&Position>,
         limit: u32,
     ) -> Result<Page<FoundEvent, Position>, StoreError> {
-        if let Some(kept) = &self.kept {
-            return kept.find(criteria, newest_first, after, limit).await;
+        if let Some(source_rows) = &self.source_rows {
+            return source_rows.find(criteria, newest_first, after, limit).await;
         }
         let prepared = self.prepared().await?;
         let select = |file, bounded| {
@@ -90,8 +90,8 @@ impl<D: Backend> Outbox<D> {
         after: Option<&str>,
         limit: u32,
     ) -> Result<Page<FoundEvent, String>, StoreError> {
-        if let Some(kept) = &self.kept {
-            return kept.find_by_prefix(prefix, after, limit).await;
+        if let Some(source_rows) = &self.source_rows {
+            return source_rows.find_by_prefix(prefix, after, limit).await;
         }
         let prepared = self.prepared().await?;
         let ids = &prepared.ids;
@@ -132,8 +132,8 @@ impl<D: Backend> Outbox<D> {
 
     /// Returns the events with these ids, newest first.
     pub async fn find_by_ids(&self, ids: &[String]) -> Result<Vec<FoundEvent>, StoreError> {
-        if let Some(kept) = &self.kept {
-            return kept.find_by_ids(ids).await;
+        if let Some(source_rows) = &self.source_rows {
+            return source_rows.find_by_ids(ids).await;
         }
         let prepared = self.prepared().await?;
         let select = self

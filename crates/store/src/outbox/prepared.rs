@@ -114,7 +114,7 @@ impl OptionalColumns {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ClaimOptions {
     /// Claims do not return payloads on a database that would have to sort them.
-    pub(super) is_careful: bool,
+    pub(super) reads_payloads_separately: bool,
     pub(super) labels_publications: bool,
 }
 
@@ -158,7 +158,7 @@ impl Prepared {
         let log = AttemptTexts::read(session, names, &shape, &ids, keeping, relay).await?;
         let deletes_sent = keeping.on_sent == OnSent::Delete;
         let whole = if dialect.sorts_payloads {
-            !options.is_careful && reads_in_index_order(session, mapping, &shape).await?
+            !options.reads_payloads_separately && reads_in_index_order(session, mapping, &shape).await?
         } else {
             // Reading rows whole saves a round trip, which only a server needs.
             !dialect.locks_all

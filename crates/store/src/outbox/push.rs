@@ -46,8 +46,8 @@ impl<D: Backend> Outbox<D> {
             }
         }
         // The rows of a source table are events too, and never pushes.
-        if let (Some(kept), "NEW" | "SENT") = (&self.kept, status) {
-            counts.events += kept.count_rows(status == "SENT").await?;
+        if let (Some(source_rows), "NEW" | "SENT") = (&self.source_rows, status) {
+            counts.events += source_rows.count_rows(status == "SENT").await?;
         }
         Ok(counts)
     }

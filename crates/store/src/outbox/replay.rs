@@ -33,8 +33,8 @@ impl<D: Backend> Outbox<D> {
         after: Option<&str>,
         rows: u32,
     ) -> Result<ReplayPage, StoreError> {
-        if let Some(kept) = &self.kept {
-            return kept.replay_page(filter, after, rows).await;
+        if let Some(source_rows) = &self.source_rows {
+            return source_rows.replay_page(filter, after, rows).await;
         }
         let prepared = self.prepared().await?;
         let shape = &prepared.shape;

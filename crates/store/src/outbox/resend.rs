@@ -12,16 +12,16 @@ use crate::outbox::Outbox;
 /// Like [`Outbox::revisit_rows`], but reads the rows of a source table as its relay does, with all their headers.
 pub async fn read_as_published(outbox: &Outbox, ids: &[&str]) -> Result<Vec<OutboxRow>, StoreError> {
     let mut rows = outbox.revisit_rows(ids).await?;
-    if let Some(kept) = &outbox.kept {
-        kept.read_as_published(&mut rows).await?;
+    if let Some(source_rows) = &outbox.source_rows {
+        source_rows.read_as_published(&mut rows).await?;
     }
     Ok(rows)
 }
 
 /// Returns the column `sequence` of those events that are sent and have a number in it, by event id.
 pub async fn read_sequences(outbox: &Outbox, ids: &[&str]) -> Result<HashMap<String, i64>, StoreError> {
-    if let Some(kept) = &outbox.kept {
-        return kept.read_sequences(ids).await;
+    if let Some(source_rows) = &outbox.source_rows {
+        return source_rows.read_sequences(ids).await;
     }
     if ids.is_empty() || !outbox.prepared().await?.shape.has("sequence") {
         return Ok(HashMap::new());

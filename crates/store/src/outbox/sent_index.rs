@@ -64,8 +64,10 @@ enum Table {
 impl SentIndex {
     /// The inner error says how to create the index that the table lacks.
     pub async fn open(outbox: &Outbox) -> Result<Result<Self, String>, StoreError> {
-        let (table, identity) = match &outbox.kept {
-            Some(kept) => (Table::Source(kept.source.clone()), kept.source.sent_index_identity().await?),
+        let (table, identity) = match &outbox.source_rows {
+            Some(source_rows) => {
+                (Table::Source(source_rows.source.clone()), source_rows.source.sent_index_identity().await?)
+            }
             None => (Table::Own(outbox.clone()), own_identity(outbox).await?),
         };
         Ok(identity.map(|identity| Self { table, identity, page_rows: FIRST_PAGE_ROWS.into() }))

@@ -1,9 +1,12 @@
 //! Counts outbox rows, with one statement per count, because the server's time limit is per statement.
+//!
+//! An outbox may hold only the retries of an application's own table, its *source table*. If that table keeps its sent
+//! rows, `self.source_rows` adds its rows to the counts.
 
 use std::collections::HashSet;
 use std::time::Duration;
 
-use consign_core::ports::{OutboxStore, StoreError};
+use consign_core::ports::StoreError;
 use consign_core::systemic::SystemicFailure;
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
@@ -32,7 +35,7 @@ pub async fn find_unreadable_rows(outbox: &Outbox) -> Result<Vec<UntakenRows>, S
     let mut counter = Counter::new(outbox.store());
     let found = counter.find_unclaimable_rows(outbox.mapping(), &prepared.shape).await;
     let mut found = outbox.reset_if_stale(found)?;
-    if !counter.gave_up.is_empty() {
+    if !counter.timed_out.is_empty() {
         return Err(StoreError::Contended("the search for rows that no relay can claim timed out".into()));
     }
     // A producer may schedule an event far ahead.
@@ -48,31 +51,41 @@ pub enum Totals {
     Skip,
 }
 
+/// Whether other outboxes write to the same attempt log.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum LogSharing {
+    Dedicated,
+    /// The entries of the other outboxes must be left out.
+    Shared,
+}
+
 /// Like [`Outbox::status`], with [`Totals::Skip`].
 pub async fn unsent_status(outbox: &Outbox) -> Result<OutboxStatus, StoreError> {
-    outbox.reset_if_stale(outbox.count_all(false, Totals::Skip).await)
+    outbox.reset_if_stale(outbox.count_all(LogSharing::Dedicated, Totals::Skip).await)
 }
 
 impl<D: Backend> Outbox<D> {
-    /// Counts rows by status, and all logged fenced settles. Use it if the database has one outbox.
+    /// Counts rows by status, and all *fenced* settles: results that were not stored, because their relay had lost
+    /// the lease. Use it if the database has one outbox.
     pub async fn status(&self) -> Result<OutboxStatus, StoreError> {
-        self.reset_if_stale(self.count_all(false, Totals::Count).await)
+        self.reset_if_stale(self.count_all(LogSharing::Dedicated, Totals::Count).await)
     }
 
     /// Like [`Outbox::status`], but counts only this outbox's fenced settles in the shared attempt log.
     pub async fn status_among_several(&self) -> Result<OutboxStatus, StoreError> {
-        self.reset_if_stale(self.count_all(true, Totals::Count).await)
+        self.reset_if_stale(self.count_all(LogSharing::Shared, Totals::Count).await)
     }
 
     /// Returns only [`OutboxStatus::oldest_pending`], which is cheap enough to poll.
     pub async fn oldest_pending(&self) -> Result<Option<Duration>, StoreError> {
-        if let Some(kept) = &self.kept {
-            return kept.oldest_pending().await;
+        if let Some(source_rows) = &self.source_rows {
+            return source_rows.oldest_pending().await;
         }
         let prepared = self.reset_if_stale(self.prepared().await)?;
         let flags = [prepared.order_index.flag()];
-        let text = Sql::with_flags(self.dialect(), OUTBOX_PENDING, &prepared.names, &prepared.shape, flags);
-        let reading = self.store().read(move |session| oldest(session, text).boxed());
+        let statement =
+            Sql::with_flags(self.dialect(), OUTBOX_PENDING, &prepared.names, &prepared.shape, flags);
+        let reading = self.store().read(move |session| read_oldest_age(session, statement).boxed());
         self.reset_if_stale(reading.await)
     }
 
@@ -94,71 +107,74 @@ impl<D: Backend> Outbox<D> {
         self.reset_if_stale(reading.await)
     }
 
-    /// Runs all counts. With `several`, other outboxes share the attempt log, and their entries are left out.
-    async fn count_all(&self, several: bool, totals: Totals) -> Result<OutboxStatus, StoreError> {
+    async fn count_all(&self, log: LogSharing, totals: Totals) -> Result<OutboxStatus, StoreError> {
         let prepared = self.prepared().await?;
         let dialect = self.dialect();
         let names = self.mapping().names();
-        let rows = |status| self.search_query(OUTBOX_STATUS, &prepared, status_flags(status));
+        let with_status = |status| self.search_query(OUTBOX_STATUS, &prepared, status_flags(status));
         let [pending, waiting] = [OUTBOX_PENDING, OUTBOX_WAITING].map(|file| {
             Sql::with_flags(dialect, file, names, &prepared.shape, [prepared.order_index.flag()])
         });
         let expired = Sql::new(dialect, OUTBOX_EXPIRED, names, &prepared.shape);
         let mut counter = Counter::new(self.store());
         let mut status = OutboxStatus {
-            new: counter.rows("new", rows("NEW")).await?,
-            sending: counter.rows("sending", rows("SENDING")).await?,
-            dead: counter.rows("dead", rows("DEAD")).await?,
-            oldest_pending: counter.oldest("oldest_pending_seconds", pending).await?,
-            expired: counter.number("expired", &expired).await?,
+            new: counter.count("new", with_status("NEW")).await?,
+            sending: counter.count("sending", with_status("SENDING")).await?,
+            dead: counter.count("dead", with_status("DEAD")).await?,
+            oldest_pending: counter.oldest_age("oldest_pending_seconds", pending).await?,
+            expired: counter.count("expired", query(&expired)).await?,
             untaken: counter.find_unclaimable_rows(self.mapping(), &prepared.shape).await?,
             ..OutboxStatus::default()
         };
         if totals == Totals::Count {
-            status.sent = counter.rows("sent", rows("SENT")).await?;
-            status.discarded = counter.rows("discarded", rows("DISCARDED")).await?;
+            status.sent = counter.count("sent", with_status("SENT")).await?;
+            status.discarded = counter.count("discarded", with_status("DISCARDED")).await?;
         }
-        // A settle is *fenced* if its relay had lost the lease. Only the attempt log records those.
+        // Only the attempt log records fenced settles.
         if totals == Totals::Count && prepared.log.exists() {
-            status.fenced = if several && !prepared.ids.are_plain() {
-                self.count_fenced(&prepared, &mut counter).await?
+            let is_shared = log == LogSharing::Shared;
+            status.fenced = if is_shared && !prepared.ids.are_plain() {
+                self.count_fenced_by_id(&prepared, &mut counter).await?
             } else {
-                let flags = [(Flag::SEVERAL, several)];
+                let flags = [(Flag::SEVERAL, is_shared)];
                 let fenced = Sql::with_flags(dialect, ATTEMPT_COUNT, names, &prepared.shape, flags);
-                counter.number("fenced", &fenced).await?
+                counter.count("fenced", query(&fenced)).await?
             };
         }
-        status.stuck = self.stuck(&mut counter, &waiting).await?;
-        status.gave_up = counter.gave_up;
-        if let Some(kept) = &self.kept {
-            kept.add_counts(&mut status).await?;
+        status.stuck = self.failing_routes(&mut counter, &waiting).await?;
+        status.gave_up = counter.timed_out;
+        if let Some(source_rows) = &self.source_rows {
+            source_rows.add_counts(&mut status).await?;
         }
         Ok(status)
     }
 
     /// Returns the routes on which all events are failing. `waiting` counts the waiting events by type.
-    async fn stuck(&self, counter: &mut Counter<'_>, waiting: &Sql) -> Result<Vec<Stuck>, StoreError> {
-        // Without notes to write, this only reads the failures that the relays have shared.
-        let known = match self.share_trouble(&[]).await {
-            Ok(known) => known,
+    async fn failing_routes(
+        &self,
+        counter: &mut Counter<'_>,
+        waiting: &Sql,
+    ) -> Result<Vec<Stuck>, StoreError> {
+        let failures = match self.read_systemic_failures().await {
+            Ok(failures) => failures,
             // Without `consign_trouble`, relays share no failures.
             Err(error) if is_missing(&error) => return Ok(Vec::new()),
             Err(error) => return Err(error),
         };
-        let open: Vec<SystemicFailure> = known.into_iter().filter(SystemicFailure::is_open).collect();
-        let types = if open.is_empty() { Some(Vec::new()) } else { counter.types(waiting).await? };
-        let stuck = open.into_iter().map(|failure| Stuck {
-            waiting: types.as_ref().map(|types| waiting_for(&failure.scope, types)),
+        let open: Vec<SystemicFailure> = failures.into_iter().filter(SystemicFailure::is_open).collect();
+        let types = if open.is_empty() { Some(Vec::new()) } else { counter.waiting_by_type(waiting).await? };
+        let routes = open.into_iter().map(|failure| Stuck {
+            waiting: types.as_ref().map(|types| waiting_on_route(&failure.scope, types)),
             way: route_name(&failure.scope),
             since: failure.since,
             paused: failure.paused.is_some(),
             reason: failure.reason,
         });
-        Ok(stuck.collect())
+        Ok(routes.collect())
     }
 
     /// Counts this outbox's fenced settles without a join, for ids that the log stores in another form.
-    async fn count_fenced(
+    async fn count_fenced_by_id(
         &self,
         prepared: &Prepared,
         counter: &mut Counter<'_>,
@@ -183,15 +199,16 @@ impl<D: Backend> Outbox<D> {
     }
 }
 
-/// Runs a counting query. A search for a status that an enum lacks returns no row, which counts as zero.
+/// Runs a counting query. If the status column is an SQL enum without the requested value, the query returns no
+/// row, which counts as zero.
 async fn run_count(session: &mut Session<'_>, select: Query) -> Result<u64, UnitError> {
     Ok(select.fetch_optional(session).await?.map_or(Ok(0), |row| row.get(0).map(count))?)
 }
 
 /// Returns the age of the oldest pending event among the first SENDING and NEW rows.
-async fn oldest(session: &mut Session<'_>, text: Sql) -> Result<Option<Duration>, UnitError> {
+async fn read_oldest_age(session: &mut Session<'_>, statement: Sql) -> Result<Option<Duration>, UnitError> {
     let mut oldest = None;
-    for row in query(&text).set("limit", PENDING_MAX).fetch_all(session).await? {
+    for row in query(&statement).set("limit", PENDING_MAX).fetch_all(session).await? {
         if row.get("pending")? {
             oldest = oldest.max(row.get::<Option<i64>>("age_micros")?);
         }
@@ -200,50 +217,55 @@ async fn oldest(session: &mut Session<'_>, text: Sql) -> Result<Option<Duration>
 }
 
 /// Runs `outbox_waiting.sql`, and returns each event type with its number of waiting events.
-pub(crate) async fn waiting_types(
+pub(crate) async fn count_waiting_by_type(
     session: &mut Session<'_>,
-    text: Sql,
+    statement: Sql,
 ) -> Result<Vec<(String, u64)>, UnitError> {
-    let rows = query(&text).fetch_all(session).await?;
-    let typed = |row: &Row| Ok((row.get("event_type")?, count(row.get("waiting")?)));
-    Ok(rows.iter().map(typed).collect::<Result<_, sqlx::Error>>()?)
+    let rows = query(&statement).fetch_all(session).await?;
+    let decode = |row: &Row| Ok((row.get("event_type")?, count(row.get("waiting")?)));
+    Ok(rows.iter().map(decode).collect::<Result<_, sqlx::Error>>()?)
 }
 
 /// Counts the waiting events of a route, whose name is `DESTINATION EVENT_TYPE ROUTE_KEY`. `types` has the
 /// number for each event type.
-pub(crate) fn waiting_for(route: &str, types: &[(String, u64)]) -> u64 {
-    let rest = route.split_once(' ').map_or("", |(_, rest)| rest);
-    let takes = |event_type: &str| rest.strip_prefix(event_type).is_some_and(|key| key.starts_with(' '));
-    types.iter().filter(|(event_type, _)| takes(event_type)).map(|(_, waiting)| waiting).sum()
+pub(crate) fn waiting_on_route(route: &str, types: &[(String, u64)]) -> u64 {
+    let type_and_key = route.split_once(' ').map_or("", |(_, type_and_key)| type_and_key);
+    let is_on_route =
+        |event_type: &str| type_and_key.strip_prefix(event_type).is_some_and(|key| key.starts_with(' '));
+    types.iter().filter(|(event_type, _)| is_on_route(event_type)).map(|(_, waiting)| waiting).sum()
 }
 
-/// Runs counting queries. One that times out returns `None`, and its name is added to `gave_up`, so that the
+/// Runs counting queries. One that times out returns `None`, and its name is added to `timed_out`, so that the
 /// other counts can still be shown.
 pub(crate) struct Counter<'a> {
     database: &'a Database,
-    pub(crate) gave_up: Vec<&'static str>,
+    pub(crate) timed_out: Vec<&'static str>,
 }
 
 impl<'a> Counter<'a> {
     pub(crate) fn new(database: &'a Database) -> Self {
-        Self { database, gave_up: Vec::new() }
+        Self { database, timed_out: Vec::new() }
     }
 
-    pub(crate) async fn number(&mut self, name: &'static str, text: &Sql) -> Result<Option<u64>, StoreError> {
-        self.rows(name, query(text)).await
-    }
-
-    async fn rows(&mut self, name: &'static str, select: Query) -> Result<Option<u64>, StoreError> {
+    pub(crate) async fn count(
+        &mut self,
+        name: &'static str,
+        select: Query,
+    ) -> Result<Option<u64>, StoreError> {
         self.run(name, move |session| run_count(session, select).boxed()).await
     }
 
-    async fn oldest(&mut self, name: &'static str, text: Sql) -> Result<Option<Duration>, StoreError> {
-        Ok(self.run(name, move |session| oldest(session, text).boxed()).await?.flatten())
+    async fn oldest_age(
+        &mut self,
+        name: &'static str,
+        statement: Sql,
+    ) -> Result<Option<Duration>, StoreError> {
+        Ok(self.run(name, move |session| read_oldest_age(session, statement).boxed()).await?.flatten())
     }
 
-    async fn types(&mut self, text: &Sql) -> Result<Option<Vec<(String, u64)>>, StoreError> {
-        let text = text.clone();
-        self.run("waiting", move |session| waiting_types(session, text).boxed()).await
+    async fn waiting_by_type(&mut self, statement: &Sql) -> Result<Option<Vec<(String, u64)>>, StoreError> {
+        let statement = statement.clone();
+        self.run("waiting", move |session| count_waiting_by_type(session, statement).boxed()).await
     }
 
     async fn find_unclaimable_rows(
@@ -268,7 +290,7 @@ impl<'a> Counter<'a> {
             Ok(answer) => Ok(Some(answer)),
             // These queries take no row locks, so this is a timeout or a table lock.
             Err(StoreError::Contended(_)) => {
-                self.gave_up.push(name);
+                self.timed_out.push(name);
                 Ok(None)
             }
             Err(error) => Err(error),

@@ -20,7 +20,7 @@ use crate::driver::session::{Bind, Row, Session, query};
 use crate::driver::unit::UnitError;
 use crate::operators::status::route_name;
 use crate::outbox::settling::{count, micros};
-use crate::outbox::status::{waiting_for, waiting_types};
+use crate::outbox::status::{count_waiting_by_type, waiting_on_route};
 use crate::sql::{
     OUTBOX_WAITING, SYSTEMIC_FAILED, SYSTEMIC_PROBE, SYSTEMIC_PURGE, SYSTEMIC_SELECT, SYSTEMIC_SUCCEEDED,
 };
@@ -123,7 +123,7 @@ pub(crate) async fn findings(
     if !known.is_empty()
         && let Some(types) = all_waiting(session, mapping, shape).await?
     {
-        known.retain(|failure| waiting_for(&failure.scope, &types) > 0);
+        known.retain(|failure| waiting_on_route(&failure.scope, &types) > 0);
     }
     Ok(known.iter().map(finding).collect())
 }
@@ -139,7 +139,7 @@ async fn all_waiting(
     const LIMIT: u64 = 10_000;
     let flags = [(Flag::SENDING, true)];
     let text = Sql::with_flags(session.dialect(), OUTBOX_WAITING, mapping.names(), shape, flags);
-    match waiting_types(session, text).await {
+    match count_waiting_by_type(session, text).await {
         Ok(types) => Ok((types.iter().map(|(_, waiting)| waiting).sum::<u64>() < LIMIT).then_some(types)),
         Err(error) if matches!(error.meaning(), StoreError::Contended(_)) => Ok(None),
         Err(error) => Err(error),

@@ -23,8 +23,8 @@ use crate::table::mapping::STATUSES;
 impl<D: Backend> Outbox<D> {
     /// Returns the event's row, whatever its status.
     pub async fn trace(&self, event_id: &EventId) -> Result<Option<TracedEvent>, StoreError> {
-        if let Some(kept) = &self.kept {
-            return kept.trace(event_id).await;
+        if let Some(source_rows) = &self.source_rows {
+            return source_rows.trace(event_id).await;
         }
         let id = event_id.as_str();
         let prepared = self.prepared().await?;
@@ -69,8 +69,8 @@ impl<D: Backend> Outbox<D> {
     /// Returns the newest `limit` events of an aggregate or business key. Without an index, only the newest
     /// `depth` rows of each status are searched.
     pub async fn search(&self, sought: Sought<'_>, depth: u32, limit: u32) -> Result<Searched, StoreError> {
-        if let Some(kept) = &self.kept {
-            return kept.search(sought, depth, limit).await;
+        if let Some(source_rows) = &self.source_rows {
+            return source_rows.search(sought, depth, limit).await;
         }
         let prepared = self.prepared().await?;
         let (column, value, by_key) = match sought {

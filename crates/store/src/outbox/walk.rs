@@ -1,4 +1,9 @@
 //! Scans all events of an outbox for `consign reconcile`, and appends events that are missing.
+//!
+//! `walk` reads the table page by page in the order of its ids, and `revisit` reads single events again.
+//!
+//! An outbox may hold only the retries of an application's own table, its *source table*. If that table keeps its sent
+//! rows, `self.source_rows` reads both tables.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -27,55 +32,53 @@ use crate::table::append::AppendError;
 use crate::table::headers;
 
 impl<D: Backend> Outbox<D> {
-    /// Reads up to `rows` events after a position and maps each with `keep`. Only one payload is in memory at
-    /// a time. Rows that no relay can publish are skipped.
+    /// Reads up to `limit` events after a position, and collects what `filter_map` returns for them. Only one
+    /// payload is in memory at a time. Rows that no relay can publish are skipped.
     pub async fn walk<T: Send + 'static>(
         &self,
-        behind: &Position,
-        rows: u32,
-        keep: impl Fn(WalkedEvent) -> Option<T> + Send + Sync + 'static,
+        after: &Position,
+        limit: u32,
+        filter_map: impl Fn(WalkedEvent) -> Option<T> + Send + Sync + 'static,
     ) -> Result<Page<T>, StoreError> {
-        self.walk_rows(behind, rows, move |row| into_publishable(row).and_then(&keep)).await
+        self.walk_rows(after, limit, move |row| into_publishable(row).and_then(&filter_map)).await
     }
 
     /// Like [`Outbox::walk`], but includes unpublishable rows.
     pub async fn walk_rows<T: Send + 'static>(
         &self,
-        behind: &Position,
-        rows: u32,
-        keep: impl Fn(OutboxRow) -> Option<T> + Send + Sync + 'static,
+        after: &Position,
+        limit: u32,
+        filter_map: impl Fn(OutboxRow) -> Option<T> + Send + Sync + 'static,
     ) -> Result<Page<T>, StoreError> {
-        match &self.kept {
-            Some(kept) => kept.walk_rows(behind, rows, Arc::new(keep)).await,
-            None => self.walk_own_rows(behind, rows, Arc::new(keep)).await,
+        match &self.source_rows {
+            Some(source_rows) => source_rows.walk_rows(after, limit, Arc::new(filter_map)).await,
+            None => self.walk_own_rows(after, limit, Arc::new(filter_map)).await,
         }
     }
 
-    /// Like `walk_rows`, without the rows of a source table. The position `behind` holds the id of the last
+    /// Like `walk_rows`, without the rows of a source table. The position `after` holds the id of the last
     /// row read, and is empty for the first page.
     pub(super) async fn walk_own_rows<T: Send + 'static>(
         &self,
-        behind: &Position,
-        rows: u32,
-        keep: Arc<impl Fn(OutboxRow) -> Option<T> + Send + Sync + 'static>,
+        after: &Position,
+        limit: u32,
+        filter_map: Arc<impl Fn(OutboxRow) -> Option<T> + Send + Sync + 'static>,
     ) -> Result<Page<T>, StoreError> {
         let prepared = self.prepared().await?;
-        let behind = behind.first().map(|id| String::from_utf8_lossy(id));
-        let flags = [(Flag::BEHIND, behind.is_some())];
-        let text = Sql::with_flags(self.dialect(), EVENT_WALK, &prepared.names, &prepared.shape, flags);
+        let after = after.first().map(|id| String::from_utf8_lossy(id));
+        let flags = [(Flag::BEHIND, after.is_some())];
+        let statement = Sql::with_flags(self.dialect(), EVENT_WALK, &prepared.names, &prepared.shape, flags);
         let select =
-            query(&text).set("id", behind.as_deref().map(|id| prepared.ids.bind(id))).set("limit", rows);
+            query(&statement).set("id", after.as_deref().map(|id| prepared.ids.bind(id))).set("limit", limit);
         let reading = self.store().read(move |session| {
             async move {
                 let mut page = Page::default();
-                let mut take = |row: Row| {
-                    page.add(
-                        vec![prepared.ids.read(&row, "event_id")?.into()],
-                        keep(decode_outbox_row(&row, &prepared)?),
-                    );
+                let mut add_row = |row: Row| {
+                    let position: Position = vec![prepared.ids.read(&row, "event_id")?.into()];
+                    page.add(position, filter_map(decode_outbox_row(&row, &prepared)?));
                     Ok(())
                 };
-                select.each(session, &mut take).await?;
+                select.each(session, &mut add_row).await?;
                 Ok(page)
             }
             .boxed()
@@ -90,8 +93,8 @@ impl<D: Backend> Outbox<D> {
 
     /// Like [`Outbox::revisit`], but includes unpublishable rows.
     pub async fn revisit_rows(&self, event_ids: &[&str]) -> Result<Vec<OutboxRow>, StoreError> {
-        if let Some(kept) = &self.kept {
-            return kept.revisit_rows(event_ids).await;
+        if let Some(source_rows) = &self.source_rows {
+            return source_rows.revisit_rows(event_ids).await;
         }
         let prepared = self.prepared().await?;
         let select = query(&Sql::new(self.dialect(), EVENT_REVISIT, &prepared.names, &prepared.shape));
@@ -107,56 +110,58 @@ impl<D: Backend> Outbox<D> {
     pub async fn append_lacking(
         &self,
         table: &TableWalk,
-        lacking: LackingEvent,
+        missing: LackingEvent,
         audit: &Audit,
     ) -> Result<EventId, StoreError> {
-        let digest = Sha256::digest([lacking.event_type.as_str(), &lacking.aggregate_id].join("\0"));
+        let digest = Sha256::digest([missing.event_type.as_str(), &missing.aggregate_id].join("\0"));
         let bytes = *digest.first_chunk().expect("a digest has 32 bytes");
         let uuid = uuid::Builder::from_custom_bytes(bytes).into_uuid();
         let id = EventId::stored(format!("{}{uuid}", self.prepared().await?.ids.prefix()));
         let draft = AuditDraft::new(audit, "event_append", id.as_str());
         let outbox = self.clone();
         let table = table.clone();
-        let unit = self.store().transact(Purpose::General, move |session| {
+        let transaction = self.store().transact(Purpose::General, move |session| {
             async move {
-                let payload = table.payload(session, &lacking).await?;
+                let payload = table.payload(session, &missing).await?;
                 let event =
-                    NewEvent::new(lacking.event_type, lacking.aggregate_id, payload).with_id(id.clone());
+                    NewEvent::new(missing.event_type, missing.aggregate_id, payload).with_id(id.clone());
                 outbox.append_in(session, vec![event]).await.map_err(|error| match error {
                     AppendError::Store(error) => error,
-                    unfit => StoreError::Data(unfit.to_string()),
+                    invalid => StoreError::Data(invalid.to_string()),
                 })?;
                 audit::insert(session, &draft).await?;
                 Ok(id)
             }
             .boxed()
         });
-        unit.await
+        transaction.await
     }
 }
 
+/// Decodes a row. If no relay could publish it, the result has the reason and the readable part of the event.
 pub(super) fn decode_outbox_row(row: &Row, prepared: &Prepared) -> Result<OutboxRow, sqlx::Error> {
     let stored = decode_row(row, prepared)?;
-    let created = stored.age_micros.map(|micros| Duration::from_micros(count(micros)));
-    let sent = if prepared.shape.has("sent_at") { age(row, "sent_seconds")? } else { None };
+    let since_created = stored.age_micros.map(|micros| Duration::from_micros(count(micros)));
+    let since_sent = if prepared.shape.has("sent_at") { age(row, "sent_seconds")? } else { None };
     let is_sent = prepared.statuses.read(row.get("status")?) == "SENT";
-    let mut garbled = Vec::new();
+    let mut non_utf8_columns = Vec::new();
     let (mut event, problem) = match stored.clone().event() {
         Ok(event) => (event, None),
-        Err(problem) => (salvage_event(stored, &mut garbled), Some(problem)),
+        Err(problem) => (salvage_event(stored, &mut non_utf8_columns), Some(problem)),
     };
     if prepared.optional.delay {
         set_due_time(&mut event, Duration::from_micros(count(row.get("delay_micros")?)));
     }
-    let walked = WalkedEvent { event, is_sent, age: created, rest: sent.or(created) };
-    Ok(OutboxRow { walked, problem, garbled })
+    let since_last_change = since_sent.or(since_created);
+    let walked = WalkedEvent { event, is_sent, age: since_created, rest: since_last_change };
+    Ok(OutboxRow { walked, problem, garbled: non_utf8_columns })
 }
 
-/// Reads as much as possible of an unpublishable row. Adds the columns that are not UTF-8 to `garbled`.
-fn salvage_event(row: StoredRow, garbled: &mut Vec<&'static str>) -> Event {
+/// Reads as much as possible of an unpublishable row. Adds the columns that are not UTF-8 to `non_utf8_columns`.
+fn salvage_event(row: StoredRow, non_utf8_columns: &mut Vec<&'static str>) -> Event {
     let mut text = |column, bytes: Option<Vec<u8>>| {
         Some(String::from_utf8(bytes?).unwrap_or_else(|error| {
-            garbled.push(column);
+            non_utf8_columns.push(column);
             String::from_utf8_lossy(error.as_bytes()).into_owned()
         }))
     };

@@ -24,8 +24,8 @@ impl<D: Backend> OrderedOutbox<D> {
         let partitions = self.settings().partitions;
         let table = self.outbox.mapping().table().as_str().to_owned();
         let typed = shape.has("aggregate_type");
-        let kept = self.outbox.kept.as_deref();
-        let flags = [(Flag::KEPT, kept.is_some())];
+        let source_rows = self.outbox.source_rows.as_deref();
+        let flags = [(Flag::KEPT, source_rows.is_some())];
         let blocked = Sql::with_flags(
             self.outbox.dialect(),
             BLOCKED_SELECT,
@@ -33,7 +33,7 @@ impl<D: Backend> OrderedOutbox<D> {
             &shape,
             flags,
         );
-        let limit = if kept.is_some() { DEAD_AGGREGATES_MAX } else { BLOCKED_MAX };
+        let limit = if source_rows.is_some() { DEAD_AGGREGATES_MAX } else { BLOCKED_MAX };
         let reading = self.outbox.store().read(move |session| {
             async move {
                 let mut status = OrderStatus::default();
@@ -53,8 +53,8 @@ impl<D: Backend> OrderedOutbox<D> {
             .boxed()
         });
         let mut status = self.outbox.reset_if_stale(reading.await)?;
-        if let Some(kept) = kept {
-            kept.add_waiting_rows(&mut status.blocked).await?;
+        if let Some(source_rows) = source_rows {
+            source_rows.add_waiting_rows(&mut status.blocked).await?;
             status.blocked.retain(|aggregate| aggregate.waiting > 0);
             status.blocked.truncate(BLOCKED_MAX as usize);
         }

@@ -78,7 +78,7 @@ impl<D: Backend> Outbox<D> {
                 self.shared.keeping,
                 Some(source.clone()),
             );
-            self.kept = Some(Arc::new(KeptRows { source, view }));
+            self.source_rows = Some(Arc::new(KeptRows { source, view }));
         }
         self
     }
