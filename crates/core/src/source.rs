@@ -90,10 +90,20 @@ pub struct Table {
     pub has_unique_id: bool,
     /// Whether rows have a due time.
     pub has_schedule: bool,
+    /// Whether the table has an index that can find the pending rows.
+    pub has_pending_index: bool,
     /// Whether deleting is so slow that sent rows are first named in a *receipt*, and deleted between two passes.
     pub takes_receipts: bool,
     /// Whether events get the header [`PUBLICATION`](crate::event::PUBLICATION).
     pub labels_publications: bool,
+}
+
+impl Table {
+    /// Returns whether a slow read without a result has probably scanned the sent rows. In an indexed table with due
+    /// times, it has stepped over the rows that are not due yet.
+    const fn may_scan_sent_rows(self) -> bool {
+        self.keeps_rows && !(self.has_schedule && self.has_pending_index)
+    }
 }
 
 /// The state of one relay for a source table, whether it is the leader or a standby.

@@ -62,7 +62,7 @@ impl Scan<'_> {
     /// Takes the result of a read. In ordered mode, next asks the retry table for earlier events of its aggregates.
     pub(super) fn on_page(self, page: Page) -> Step {
         let read = &self.page.read;
-        let may_lack_index = self.table.keeps_rows && read.excludes_nothing();
+        let may_lack_index = self.table.may_scan_sent_rows() && read.excludes_nothing();
         self.term.pacing.record(self.now, read, &page, may_lack_index);
         self.page.is_full = read.is_filled_by(&page);
         self.page.rows_read = page.rows.len();

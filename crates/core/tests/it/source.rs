@@ -50,6 +50,7 @@ struct Source {
     /// What a search for earlier rows finds.
     listed: Vec<&'static str>,
     reads: Vec<Arc<Read>>,
+    read_time: Duration,
     transferred: Vec<String>,
 }
 
@@ -63,6 +64,7 @@ impl Source {
             pending: rows.split(' ').collect(),
             listed: Vec::new(),
             reads: Vec::new(),
+            read_time: Duration::ZERO,
             transferred: Vec::new(),
         }
     }
@@ -129,7 +131,7 @@ impl Source {
             self.pending.iter().filter(is_next).take(read.limit as usize).map(to_row).collect();
         self.reads.push(read);
         let last = rows.last().map(|row| Cursor { id: Arc::clone(&row.key.id), sequence: None });
-        Page { rows, last, ..Page::default() }
+        Page { rows, last, took: self.read_time, ..Page::default() }
     }
 
     fn settle(&mut self) {
@@ -269,6 +271,20 @@ fn the_first_waiting_row_is_the_probe_of_its_paused_route() {
     source.relay.feed(Input::Claimed(claimed));
 
     assert_eq!(source.confirm_all(), "1a 2b");
+}
+
+#[test]
+fn delayed_rows_do_not_cause_the_long_pauses_of_a_table_without_an_index() {
+    let polls_in_ten_seconds = |has_pending_index| {
+        let mut source = Source::new(RelaySettings::default(), Sequence::Serial, "1a");
+        source.pending.clear();
+        source.table = Table { keeps_rows: true, has_pending_index, ..source.table };
+        source.read_time = millis(100);
+        (0..10).for_each(|_| source.work());
+        source.reads.len()
+    };
+    assert!(polls_in_ten_seconds(true) >= 15);
+    assert!(polls_in_ten_seconds(false) <= 8);
 }
 
 #[test]

@@ -69,3 +69,8 @@ pub(super) fn pending_index<'i>(table: &SourceTable, indexes: &'i [Index]) -> Op
     let usable = indexes.iter().filter(|index| !index.partial && !index.fulltext && rank(index).0 > 0);
     usable.max_by_key(|index| rank(index))
 }
+
+/// Returns whether an index can find the pending rows. The answer only paces the polls, so any partial index counts.
+pub(super) fn has_pending_index(table: &SourceTable, indexes: &[Index]) -> bool {
+    pending_index(table, indexes).is_some() || indexes.iter().any(|index| index.partial)
+}

@@ -57,6 +57,7 @@ pub(super) struct Layout {
     pub(super) key: KeyFormat,
     /// False if the table's key has more columns than the id, as that of a partitioned table has.
     pub(super) has_unique_id: bool,
+    has_pending_index: bool,
     /// The column in whose order sent rows are read, to verify that they reached their consumers.
     pub(super) verification_column: Option<Identifier>,
     /// The parts of an event that a read returns as text, such as its type, and where each comes from.
@@ -96,6 +97,7 @@ impl Layout {
 
         let mut layout = Self {
             has_unique_id: indexes::has_unique_id(dialect, &table, &columns, &indexes),
+            has_pending_index: indexes::has_pending_index(&table, &indexes),
             verification_column: position_column(&table, &columns, &indexes),
             text_fields: text_fields(&table),
             expression_inputs: expression::input_columns(&table, &all_columns, &auto_updated),
@@ -179,6 +181,7 @@ impl Layout {
             has_failed_marker: self.has_failed_marker(),
             has_unique_id: self.has_unique_id,
             has_schedule: self.table.has_due_times(),
+            has_pending_index: self.has_pending_index,
             // Where deleting is slow, sent rows are listed in a *receipt* and deleted later.
             takes_receipts: self.has_flag(Flag::RECEIPTS),
             labels_publications,
