@@ -1,8 +1,8 @@
-//! The task runner of this repository: `cargo xtask services|test|tidy|model|explore|mutants|fuzz|torture|cost|compare|dump|dist`.
+//! The task runner of this repository: `cargo xtask services|test|tidy|docs|model|explore|mutants|fuzz|torture|cost|compare|dump|dist`.
 //!
 //! - [`services`] runs real servers for the tests, from privately unpacked Debian packages.
 //! - [`test`] runs the tests that need servers, and linters such as [`tidy`] (layout and style) and [`dependencies`] (`deny.toml`).
-//! - [`api`] lists the public surface.
+//! - [`api`] lists the public surface, and [`docs`] builds the manual as a site.
 //! - [`model`], [`simulate`], [`fuzz`] and [`torture`] start the model checker, the simulator, the fuzz
 //!   targets and the crash test.
 //! - [`cost`] counts the relay's work per event, and [`compare`] measures consign against Debezium, a poller and River.
@@ -19,6 +19,7 @@ mod compare;
 mod cost;
 mod dependencies;
 mod dist;
+mod docs;
 mod dump;
 mod fuzz;
 mod model;
@@ -57,7 +58,7 @@ usage: cargo xtask <command>
   test [--full [--fresh]] [--strict] [--only STEP]... [--skip STEP]... [--jobs N] [--keep]
         run the checks; if they pass, run the tests that `cargo test` ignores on one server of each product
         STEP: checks (which are fmt tidy deny clippy api) alerts lint test clients torture promises,
-              and with --full: features semver sim fuzz examples frameworks browser
+              and with --full: docs features semver sim fuzz examples frameworks browser
         --full adds further servers, table layouts and sizes, and the tests of advice; it resumes, and so
                omits what has passed with --full on exactly these files, unless you add --fresh
         --jobs sets how many tests run at once (1-64, default 6); --keep leaves the servers running
@@ -68,6 +69,7 @@ usage: cargo xtask <command>
   flags                        print the arguments with which `cargo test` shares the build of `test`
   in-memory COMMAND...         run a command with its temporary files in memory, which speeds up SQLite
   api                          rewrite the lists in api/, and the generated parts of the reference pages
+  docs                         build the manual in target/docs/site with mdBook, and check its links
   kafka-toolchain              check for the packages that the feature `kafka` needs; install them as root
   model [--ci | --full] [--json] [--trace GUARD]
         check every state of the protocol models, then check that disabling each guard causes a violation
@@ -120,6 +122,9 @@ usage: cargo xtask <command>
         build the binary, or take FILE; write a tarball, a .deb and the client packages to dist/; lint, install
         and run them and the image, which needs root and the tools of packaging/install-tools.sh
         --no-check only writes the tarball and the .deb, and needs neither
+  dist --vm [--binary FILE] [--earlier FILE]
+        write the tarball and the .deb; run the .deb under systemd and the image under Docker in a Debian VM, and
+        upgrade both from the last release, which is built unless --earlier names its binary; needs root and QEMU
   dist --crates                run `cargo package` on every crate that can be published
 ";
 
@@ -131,6 +136,7 @@ fn main() -> ExitCode {
             api::rustdoc::stand_in(&words, output)
         }
         ["api"] => api::write(),
+        ["docs"] => docs::run(),
         ["services", rest @ ..] => services::run(rest),
         ["test", rest @ ..] if !rest.contains(&"--help") => test::run(rest),
         ["flags"] => {

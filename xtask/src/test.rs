@@ -31,7 +31,7 @@ use crate::services::archive::Unavailable;
 use crate::services::catalog::Service;
 use crate::services::site::{FLUSH, Site};
 use crate::services::{self, host, program};
-use crate::{api, dependencies, fuzz, simulate, tidy, torture, workspace};
+use crate::{api, dependencies, docs, fuzz, simulate, tidy, torture, workspace};
 use build::Build;
 use history::{History, Verdict};
 use options::{Options, Step};
@@ -142,6 +142,7 @@ impl Run {
     }
 
     fn test_without_servers(&mut self) -> Result<()> {
+        self.step_with_warnings(Step::Docs, docs::check);
         if self.options.includes_any(&[Step::Semver, Step::Features]) {
             host::kafka_toolchain()?;
         }

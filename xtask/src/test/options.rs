@@ -15,6 +15,7 @@ pub enum Step {
     Deny,
     Clippy,
     Api,
+    Docs,
     Features,
     Semver,
     Simulate,
@@ -33,12 +34,13 @@ pub enum Step {
 }
 
 impl Step {
-    pub const ALL: [Self; 18] = [
+    pub const ALL: [Self; 19] = [
         Self::Format,
         Self::Tidy,
         Self::Deny,
         Self::Clippy,
         Self::Api,
+        Self::Docs,
         Self::Features,
         Self::Semver,
         Self::Simulate,
@@ -53,7 +55,8 @@ impl Step {
         Self::Torture,
         Self::Promises,
     ];
-    const FULL_ONLY: [Self; 7] = [
+    const FULL_ONLY: [Self; 8] = [
+        Self::Docs,
         Self::Features,
         Self::Semver,
         Self::Simulate,
@@ -75,6 +78,7 @@ impl Step {
             Self::Deny => "deny",
             Self::Clippy => "clippy",
             Self::Api => "api",
+            Self::Docs => "docs",
             Self::Features => "features",
             Self::Semver => "semver",
             Self::Simulate => "sim",
