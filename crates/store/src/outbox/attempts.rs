@@ -34,14 +34,14 @@ pub(super) fn has_inline_columns(shape: &TableShape) -> bool {
 
 /// The attempt log of one outbox: its settings and rendered statements.
 #[derive(Debug)]
-pub(crate) struct AttemptTexts {
+pub(crate) struct AttemptLogger {
     /// The name of this relay, which is stored with each attempt.
     relay: String,
     ids: Ids,
     /// Which attempts the config asks to log.
     log: AttemptLog,
     /// `None` if the log table does not exist.
-    texts: Option<Texts>,
+    statements: Option<Statements>,
     /// The lease duration in microseconds, used to derive an attempt's start from its lease expiry.
     lease: i64,
     /// Whether settles record successes inline.
@@ -49,15 +49,15 @@ pub(crate) struct AttemptTexts {
 }
 
 #[derive(Debug)]
-struct Texts {
+struct Statements {
     insert: Sql,
     settle: Sql,
     sweep: Sql,
     /// Moves inline successes into the log; `None` if the outbox has no inline columns.
-    moving: Option<Sql>,
+    move_inline: Option<Sql>,
 }
 
-impl AttemptTexts {
+impl AttemptLogger {
     /// Checks whether the log table exists and which columns it has, and renders the statements.
     pub(crate) async fn read(
         session: &mut Session<'_>,
@@ -78,11 +78,11 @@ impl AttemptTexts {
             relay: cut(relay, RELAY_BYTES_MAX).to_owned(),
             ids: ids.clone(),
             log: keeping.attempts,
-            texts: columns.is_some().then(|| Texts {
+            statements: columns.is_some().then(|| Statements {
                 insert: session.own(ATTEMPT_INSERT),
                 settle: text(ATTEMPT_SETTLE),
                 sweep: text(ATTEMPT_SWEEP),
-                moving: has_inline.then(|| text(ATTEMPT_MOVE)),
+                move_inline: has_inline.then(|| text(ATTEMPT_MOVE)),
             }),
             lease: micros(keeping.lease),
             inline: has_inline && prefers_inline && keeping.on_sent == OnSent::Keep,
@@ -91,7 +91,7 @@ impl AttemptTexts {
 
     /// Returns whether the table `consign_attempt` exists.
     pub(crate) const fn exists(&self) -> bool {
-        self.texts.is_some()
+        self.statements.is_some()
     }
 
     /// Returns the SQL template flag that makes a settle record its success inline.
@@ -107,7 +107,7 @@ impl AttemptTexts {
     /// Returns the SQL template flag that tells a replay that `log_before_replay` has moved the inline
     /// success.
     pub(super) fn moved_flag(&self) -> (Flag, bool) {
-        (Flag::MOVED, self.texts.as_ref().is_some_and(|texts| texts.moving.is_some()))
+        (Flag::MOVED, self.statements.as_ref().is_some_and(|statements| statements.move_inline.is_some()))
     }
 
     /// Moves inline successes into the log. Call it before a replay, whose next success would overwrite them.
@@ -116,8 +116,12 @@ impl AttemptTexts {
         session: &mut Session<'_>,
         ids: &[EventId],
     ) -> Result<(), UnitError> {
-        let Some(moving) = self.texts.as_ref().and_then(|texts| texts.moving.as_ref()) else { return Ok(()) };
-        self.copy_query(moving, ids.iter().map(EventId::as_str)).execute(session).await?;
+        let Some(move_inline) =
+            self.statements.as_ref().and_then(|statements| statements.move_inline.as_ref())
+        else {
+            return Ok(());
+        };
+        self.copy_query(move_inline, ids.iter().map(EventId::as_str)).execute(session).await?;
         Ok(())
     }
 
@@ -129,14 +133,14 @@ impl AttemptTexts {
         change: &Change,
         ids: &[&str],
     ) -> Result<(), UnitError> {
-        let Some(texts) = self.texts.as_ref().filter(|_| self.logs(change)) else { return Ok(()) };
+        let Some(statements) = self.statements.as_ref().filter(|_| self.logs(change)) else { return Ok(()) };
         let (outcome, detail) = match change {
             Change::Sent => ("confirmed", None),
             Change::Retry { why, .. } => ("retry", Some(why)),
             Change::Release { why, .. } => ("released", Some(why)),
             Change::Dead { reason } => ("dead", Some(reason)),
         };
-        let insert = self.copy_query(&texts.settle, ids.iter().copied()).set("outcome", outcome);
+        let insert = self.copy_query(&statements.settle, ids.iter().copied()).set("outcome", outcome);
         let insert = insert.set("detail", Bind::lossy(detail.map(|detail| cut(detail, DETAIL_BYTES_MAX))));
         // The row count is not checked here, because the settle itself detects missing rows.
         insert.set("token", token).execute(session).await?;
@@ -150,8 +154,10 @@ impl AttemptTexts {
         detail: &str,
         ids: &[String],
     ) -> Result<(), UnitError> {
-        let Some(texts) = self.texts.as_ref().filter(|_| self.log != AttemptLog::Off) else { return Ok(()) };
-        let insert = self.copy_query(&texts.sweep, ids.iter().map(String::as_str));
+        let Some(statements) = self.statements.as_ref().filter(|_| self.log != AttemptLog::Off) else {
+            return Ok(());
+        };
+        let insert = self.copy_query(&statements.sweep, ids.iter().map(String::as_str));
         insert.set("detail", cut(detail, DETAIL_BYTES_MAX)).execute(session).await?;
         Ok(())
     }
@@ -163,9 +169,9 @@ impl AttemptTexts {
         order: &Order,
         detail: &str,
     ) -> Result<(), UnitError> {
-        let Some(texts) = &self.texts else { return Ok(()) };
+        let Some(statements) = &self.statements else { return Ok(()) };
         let insert =
-            self.attempt_query(&texts.insert).set("event_id", Bind::lossy(cut(&order.id, ID_BYTES_MAX)));
+            self.attempt_query(&statements.insert).set("event_id", Bind::lossy(cut(&order.id, ID_BYTES_MAX)));
         insert.set("token", &order.token).set("detail", detail).execute(session).await?;
         Ok(())
     }

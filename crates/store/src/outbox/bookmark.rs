@@ -39,7 +39,7 @@ struct State {
     /// Number of claims since the last full scan.
     claims: u32,
     /// Whether the last claim found fewer rows than it requested.
-    short: bool,
+    was_partial: bool,
     /// The earliest time for the next full scan, unless there is no bookmark.
     next_scan_at: Option<Instant>,
 }
@@ -49,11 +49,11 @@ impl Bookmark {
     pub(crate) fn start(&self, now: Instant) -> Option<Place> {
         let mut state = self.state();
         state.claims += 1;
-        let wanted = state.short || state.claims >= CLAIMS_PER_FULL_SCAN;
+        let wanted = state.was_partial || state.claims >= CLAIMS_PER_FULL_SCAN;
         if wanted && state.scan_allowed(now) {
             // Reset the triggers now, so that concurrent claims do not also scan.
             state.claims = 0;
-            state.short = false;
+            state.was_partial = false;
             return None;
         }
         state.place.clone()
@@ -65,16 +65,16 @@ impl Bookmark {
     }
 
     pub(crate) fn record_scan(&self, began: Instant, ended: Instant) {
-        let rest = ended.duration_since(began).saturating_mul(PAUSE_FACTOR).min(PAUSE_MAX);
+        let pause = ended.duration_since(began).saturating_mul(PAUSE_FACTOR).min(PAUSE_MAX);
         let mut state = self.state();
         state.claims = 0;
-        state.next_scan_at = Some(ended + rest);
+        state.next_scan_at = Some(ended + pause);
     }
 
-    /// Records the last row that a claim took. `short` means that it found fewer rows than it requested.
-    pub(crate) fn record_last_row(&self, last: Option<Place>, short: bool) {
+    /// Records the last row that a claim took. `was_partial` means that it found fewer rows than it requested.
+    pub(crate) fn record_last_row(&self, last: Option<Place>, was_partial: bool) {
         let mut state = self.state();
-        state.short = short;
+        state.was_partial = was_partial;
         if last.is_some() {
             state.place = last;
         }

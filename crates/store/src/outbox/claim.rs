@@ -25,7 +25,7 @@ use crate::driver::unit::UnitError;
 use crate::outbox::bookmark::{Bookmark, Place};
 use crate::outbox::duplicate_ids;
 use crate::outbox::prepared::Prepared;
-use crate::outbox::rejected_rows::{Change, Skipped, check_count};
+use crate::outbox::rejected_rows::{RowUpdate, Skipped, check_count};
 use crate::outbox::row::{StoredRow, cut};
 use crate::outbox::settle::inspect_own_rows;
 use crate::outbox::settling::{count, micros};
@@ -235,12 +235,12 @@ struct MarkSending<'a> {
     token: &'a str,
 }
 
-impl Change for MarkSending<'_> {
+impl RowUpdate for MarkSending<'_> {
     fn name(&self) -> &'static str {
         "claim"
     }
 
-    async fn make(&self, session: &mut Session<'_>, ids: &[String]) -> Result<(), UnitError> {
+    async fn apply(&self, session: &mut Session<'_>, ids: &[String]) -> Result<(), UnitError> {
         let update = query(&self.prepared.claim_mark)
             .list("ids", self.prepared.ids.bind_all(ids.iter().map(String::as_str)));
         let update = update.set("token", self.token).set("lease", micros(self.request.length));
@@ -250,7 +250,7 @@ impl Change for MarkSending<'_> {
             let rows =
                 inspect_own_rows(session, self.prepared, ids.iter().map(String::as_str).collect()).await?;
             if let Some(row) = rows.values().find(|row| row.status != "SENDING") {
-                return Err(self.prepared.claim_read_back.undone("the claim", &row.status));
+                return Err(self.prepared.claim_read_back.record_reverted_write("the claim", &row.status));
             }
         }
         Ok(())

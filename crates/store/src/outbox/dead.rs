@@ -59,7 +59,7 @@ impl<D: Backend> Outbox<D> {
             .set("age", filter.older_than.map(micros))
             .set("limit", filter.limit);
         let select = destination::bind_destination(select, filter.destination.as_ref());
-        let mut events = self.store().list(select, |row| record(row, &prepared)).await?;
+        let mut events = self.store().list(select, |row| decode_dead_event(row, &prepared)).await?;
         for payload in events.iter_mut().filter_map(|event| event.payload.as_mut()) {
             // For a text column, the server truncated to characters, not bytes.
             payload.truncate(LIST_PAYLOAD_BYTES);
@@ -82,11 +82,11 @@ impl<D: Backend> Outbox<D> {
         let prepared = self.prepared().await?;
         let select =
             self.search_query(DEAD_EVENT_FIND, &prepared, []).set("id", prepared.ids.bind(event_id.as_str()));
-        Ok(self.store().list(select, |row| record(row, &prepared)).await?.pop())
+        Ok(self.store().list(select, |row| decode_dead_event(row, &prepared)).await?.pop())
     }
 }
 
-pub(super) fn record(row: &Row, prepared: &Prepared) -> Result<DeadEvent, sqlx::Error> {
+pub(super) fn decode_dead_event(row: &Row, prepared: &Prepared) -> Result<DeadEvent, sqlx::Error> {
     let shape = &prepared.shape;
     let text = |column: &str| row.get::<Option<String>>(column);
     let optional = |column: &str| if shape.has(column) { text(column) } else { Ok(None) };

@@ -21,7 +21,7 @@ use crate::statement::rendered::Sql;
 
 /// An operator action.
 #[derive(Clone, Copy)]
-struct Decision<'a> {
+struct OperatorAction<'a> {
     /// The flag of `events_lock.sql` that selects the statuses to which the action applies; `None` for DEAD.
     eligible: Option<Flag>,
     /// The UPDATE.
@@ -32,21 +32,21 @@ struct Decision<'a> {
     error: Option<&'a str>,
 }
 
-const REQUEUE: Decision =
-    Decision { eligible: None, file: DEAD_EVENT_REQUEUE, action: "event_requeue", error: None };
-const DISCARD: Decision = Decision {
+const REQUEUE: OperatorAction =
+    OperatorAction { eligible: None, file: DEAD_EVENT_REQUEUE, action: "event_requeue", error: None };
+const DISCARD: OperatorAction = OperatorAction {
     eligible: Some(Flag::WAITING_OR_DEAD),
     file: EVENT_DISCARD,
     action: "event_discard",
     error: None,
 };
-const RENEW: Decision = Decision { action: "event_new_effect", ..REQUEUE };
-const RESOLVE: Decision =
-    Decision { eligible: None, file: EVENT_RESOLVE, action: "event_resolve", error: None };
-const REPLAY: Decision =
-    Decision { eligible: Some(Flag::SENT), file: EVENT_REPLAY, action: "event_replay", error: None };
-const RETRY: Decision =
-    Decision { eligible: Some(Flag::WAITING), file: EVENT_RETRY, action: "event_retry", error: None };
+const RENEW: OperatorAction = OperatorAction { action: "event_new_effect", ..REQUEUE };
+const RESOLVE: OperatorAction =
+    OperatorAction { eligible: None, file: EVENT_RESOLVE, action: "event_resolve", error: None };
+const REPLAY: OperatorAction =
+    OperatorAction { eligible: Some(Flag::SENT), file: EVENT_REPLAY, action: "event_replay", error: None };
+const RETRY: OperatorAction =
+    OperatorAction { eligible: Some(Flag::WAITING), file: EVENT_RETRY, action: "event_retry", error: None };
 
 /// Marks NEW events as DEAD, with `reason` as their last error. Returns the ids that no relay had claimed.
 pub async fn skip_events(
@@ -55,13 +55,13 @@ pub async fn skip_events(
     reason: &str,
     audit: &Audit,
 ) -> Result<Vec<EventId>, StoreError> {
-    let skip = Decision {
+    let skip = OperatorAction {
         eligible: Some(Flag::WAITING),
         file: EVENT_SKIP,
         action: "event_skip",
         error: Some(reason),
     };
-    outbox.decide(ids, skip, None, audit).await
+    outbox.apply_action(ids, skip, None, audit).await
 }
 
 /// Returns the outbox without the rows of its source table, so that a search finds only rows that an action can change.
@@ -72,17 +72,17 @@ pub fn without_kept_rows<D: Backend>(outbox: &Outbox<D>) -> Outbox {
 impl<D: Backend> Outbox<D> {
     /// Makes NEW events due now, and returns their ids. Check them with [`Self::can_retry`] first.
     pub async fn retry(&self, ids: &[EventId], audit: &Audit) -> Result<Vec<EventId>, StoreError> {
-        self.decide(ids, RETRY, None, audit).await
+        self.apply_action(ids, RETRY, None, audit).await
     }
 
     /// Makes DEAD events due now and resets their attempts. Returns the ids that were requeued.
     pub async fn requeue_dead(&self, ids: &[EventId], audit: &Audit) -> Result<Vec<EventId>, StoreError> {
-        self.decide(ids, REQUEUE, None, audit).await
+        self.apply_action(ids, REQUEUE, None, audit).await
     }
 
     /// Marks NEW or DEAD events as DISCARDED. Returns the ids that were discarded.
     pub async fn discard(&self, ids: &[EventId], audit: &Audit) -> Result<Vec<EventId>, StoreError> {
-        self.decide(ids, DISCARD, Some(CallUpdate::Discarded), audit).await
+        self.apply_action(ids, DISCARD, Some(CallUpdate::Discarded), audit).await
     }
 
     /// Makes SENT events due again with the same event ids. Returns the ids that were replayed.
@@ -90,27 +90,28 @@ impl<D: Backend> Outbox<D> {
         if let Some(source_rows) = &self.source_rows {
             return source_rows.replay(ids, audit).await;
         }
-        self.decide(ids, REPLAY, None, audit).await
+        self.apply_action(ids, REPLAY, None, audit).await
     }
 
     /// Requeues DEAD events with new idempotency keys, ignoring earlier calls. Returns the requeued ids.
     pub async fn renew_effects(&self, ids: &[EventId], audit: &Audit) -> Result<Vec<EventId>, StoreError> {
-        self.decide(ids, RENEW, Some(CallUpdate::Renewed), audit).await
+        self.apply_action(ids, RENEW, Some(CallUpdate::Renewed), audit).await
     }
 
     /// Marks a DEAD event as SENT with a response that an operator obtained from the provider, and appends
     /// its follow-up event. Returns false if the event is not DEAD.
     pub async fn resolve_effect(&self, ending: Ending, audit: &Audit) -> Result<bool, StoreError> {
         let ids = [ending.event.id.clone()];
-        Ok(!self.decide(&ids, RESOLVE, Some(CallUpdate::Resolved(Box::new(ending))), audit).await?.is_empty())
+        let call_update = CallUpdate::Resolved(Box::new(ending));
+        Ok(!self.apply_action(&ids, RESOLVE, Some(call_update), audit).await?.is_empty())
     }
 
     /// Locks those of `ids` that are eligible, updates and audits them, and returns them. `call_update` is
     /// the matching change to the records of their HTTP calls.
-    async fn decide(
+    async fn apply_action(
         &self,
         ids: &[EventId],
-        decision: Decision<'_>,
+        operator_action: OperatorAction<'_>,
         call_update: Option<CallUpdate>,
         audit: &Audit,
     ) -> Result<Vec<EventId>, StoreError> {
@@ -118,24 +119,24 @@ impl<D: Backend> Outbox<D> {
         let names = self.mapping().names();
         let prepared = self.prepared().await?;
         let shape = &prepared.shape;
-        let eligible = decision.eligible.map(|flag| (flag, true));
+        let eligible = operator_action.eligible.map(|flag| (flag, true));
         let lock_eligible = Sql::with_flags(dialect, EVENTS_LOCK, names, shape, eligible);
         let flags = prepared.table_flags().chain([prepared.log.moved_flag()]);
-        let update = Sql::with_flags(dialect, decision.file, names, shape, flags);
-        let action = decision.action;
-        let error = decision.error.and_then(|text| prepared.last_error(text));
+        let update = Sql::with_flags(dialect, operator_action.file, names, shape, flags);
+        let action = operator_action.action;
+        let error = operator_action.error.and_then(|text| prepared.last_error(text));
         let audit = audit.clone();
         let mut ids = ids.to_vec();
         // Change rows in key order to avoid deadlocks.
         ids.sort_unstable_by(|one, other| one.as_str().cmp(other.as_str()));
         ids.dedup();
-        let unit = self.store().transact(Purpose::General, move |session| {
+        let transaction = self.store().transact(Purpose::General, move |session| {
             async move {
-                let listed = |text, ids: &[EventId]| {
+                let with_ids = |text, ids: &[EventId]| {
                     query(text).list("ids", prepared.ids.bind_all(ids.iter().map(EventId::as_str)))
                 };
                 let mut found = Vec::with_capacity(ids.len());
-                for row in listed(&lock_eligible, &ids).fetch_all(session).await? {
+                for row in with_ids(&lock_eligible, &ids).fetch_all(session).await? {
                     found.push(EventId::stored(prepared.ids.read(&row, "event_id")?));
                 }
                 if found.is_empty() {
@@ -144,7 +145,7 @@ impl<D: Backend> Outbox<D> {
                 if action == REPLAY.action {
                     prepared.log.log_before_replay(session, &found).await?;
                 }
-                let changed = listed(&update, &found).set("error", error).execute(session).await?;
+                let changed = with_ids(&update, &found).set("error", error).execute(session).await?;
                 let wanted = found.len();
                 if changed != wanted as u64 {
                     let text = format!("the operator action changed {changed} rows instead of {wanted}");
@@ -159,6 +160,6 @@ impl<D: Backend> Outbox<D> {
             }
             .boxed()
         });
-        unit.await
+        transaction.await
     }
 }

@@ -10,7 +10,7 @@ use std::time::Duration;
 use crate::driver::session::{Session, query};
 use crate::driver::unit::UnitError;
 use crate::outbox::prepared::Prepared;
-use crate::outbox::rejected_rows::Change;
+use crate::outbox::rejected_rows::RowUpdate;
 use crate::outbox::settling::micros;
 use crate::statement::rendered::Sql;
 
@@ -35,16 +35,16 @@ pub(crate) async fn postpone<'i>(
     ids: impl Iterator<Item = &'i String>,
 ) -> Result<BTreeSet<String>, UnitError> {
     let mut repeated = BTreeSet::new();
-    let Some(texts) = &prepared.repeated_ids else { return Ok(repeated) };
+    let Some(statements) = &prepared.repeated_ids else { return Ok(repeated) };
     let ids: BTreeSet<&str> = ids.map(String::as_str).collect();
     let add = &mut |row| {
         repeated.extend(prepared.ids.find(&row, "event_id")?);
         Ok(())
     };
-    query(&texts.select).list("ids", prepared.ids.bind_all(ids)).each(session, add).await?;
+    query(&statements.select).list("ids", prepared.ids.bind_all(ids)).each(session, add).await?;
     let all: Vec<String> = repeated.iter().cloned().collect();
     if !all.is_empty() {
-        prepared.rejected_rows.change(&Postponing { prepared, texts }, session, &all).await?;
+        prepared.rejected_rows.change(&PostponeUpdate { prepared, statements }, session, &all).await?;
         let count = all.len();
         let event_ids = &all[..all.len().min(NAMED_MAX)];
         tracing::error!(count, ?event_ids, "{REASON}");
@@ -52,18 +52,18 @@ pub(crate) async fn postpone<'i>(
     Ok(repeated)
 }
 
-struct Postponing<'a> {
+struct PostponeUpdate<'a> {
     prepared: &'a Prepared,
-    texts: &'a RepeatedIds,
+    statements: &'a RepeatedIds,
 }
 
-impl Change for Postponing<'_> {
+impl RowUpdate for PostponeUpdate<'_> {
     fn name(&self) -> &'static str {
         "postpone"
     }
 
-    async fn make(&self, session: &mut Session<'_>, ids: &[String]) -> Result<(), UnitError> {
-        let update = query(&self.texts.postpone)
+    async fn apply(&self, session: &mut Session<'_>, ids: &[String]) -> Result<(), UnitError> {
+        let update = query(&self.statements.postpone)
             .list("ids", self.prepared.ids.bind_all(ids.iter().map(String::as_str)));
         let update = update.set("delay", micros(POSTPONEMENT)).set("error", self.prepared.last_error(REASON));
         update.execute(session).await?;

@@ -67,14 +67,14 @@ impl<D: Backend> Outbox<D> {
         let mut edge = Vec::new();
         if criteria.reads_rows() {
             let select = select(EVENT_EDGE, false).set("depth", EXAMINED_MAX - 1);
-            edge = self.store().list(select, |row| position(row, &prepared)).await?;
+            edge = self.store().list(select, |row| decode_position(row, &prepared)).await?;
         }
         let beyond = edge.get(1).and_then(Option::as_ref);
         let select = select(EVENT_FIND, beyond.is_some())
             .set("edge_due_at", beyond.map(|beyond| &beyond.due_at))
             .set("edge_id", beyond.map(|beyond| prepared.ids.bind(&beyond.event_id)))
             .set("limit", limit.saturating_add(1));
-        let found = self.store().list(select, |row| event(row, &prepared)).await?;
+        let found = self.store().list(select, |row| decode_event(row, &prepared)).await?;
         // If the page is not full and rows lie beyond the edge, the next page starts at the edge.
         let last_examined = beyond.and(edge.first()).cloned().flatten();
         Ok(Page::new(found, limit, last_examined, |last| last.position.clone()))
@@ -140,7 +140,7 @@ impl<D: Backend> Outbox<D> {
             .search_query(EVENT_FIND, &prepared, [(Flag::BY_ID, true), (Flag::NEWEST, true)])
             .list("ids", prepared.ids.bind_all(ids.iter().map(String::as_str)))
             .set("limit", EXAMINED_MAX);
-        self.store().list(select, |row| event(row, &prepared)).await
+        self.store().list(select, |row| decode_event(row, &prepared)).await
     }
 
     /// Renders `file` with the operator's filter and the further template `flags`.
@@ -158,16 +158,16 @@ impl<D: Backend> Outbox<D> {
 }
 
 /// Returns the row's position for paging; `None` if it has no due time or no usable id.
-fn position(row: &Row, prepared: &Prepared) -> Result<Option<Position>, sqlx::Error> {
+fn decode_position(row: &Row, prepared: &Prepared) -> Result<Option<Position>, sqlx::Error> {
     let both = row.get::<Option<String>>("due_cursor")?.zip(prepared.ids.find(row, "event_id")?);
     Ok(both.map(|(due_at, event_id)| Position { due_at, event_id }))
 }
 
-fn event(row: &Row, prepared: &Prepared) -> Result<FoundEvent, sqlx::Error> {
+fn decode_event(row: &Row, prepared: &Prepared) -> Result<FoundEvent, sqlx::Error> {
     Ok(FoundEvent {
-        event: super::dead::record(row, prepared)?,
+        event: super::dead::decode_dead_event(row, prepared)?,
         due_at: row.get("due_at")?,
         age: age(row, "age_seconds")?,
-        position: position(row, prepared)?,
+        position: decode_position(row, prepared)?,
     })
 }

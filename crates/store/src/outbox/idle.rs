@@ -23,12 +23,12 @@ use crate::statement::rendered::Sql;
 /// The most outboxes in one query, which holds a lock on each of their tables and indexes.
 const TABLES_PER_QUERY: usize = 100;
 /// A query that has not returned after this time counts as failed.
-const PATIENCE: Duration = Duration::from_secs(1);
+const QUERY_TIMEOUT: Duration = Duration::from_secs(1);
 /// A query that takes longer in [`SLOW_ROUNDS`] rounds in a row probably reads a whole table.
 const SLOW_QUERY: Duration = Duration::from_millis(250);
 const SLOW_ROUNDS: u8 = 3;
 /// The longest time for the query of one suspect.
-const SLOW_ALONE: Duration = Duration::from_millis(50);
+const SINGLE_TABLE_QUERY_MAX: Duration = Duration::from_millis(50);
 const SUSPECT_INTERVAL: Duration = Duration::from_secs(5);
 /// The shortest pause between two rounds, however many notifications arrive.
 const PAUSE_MIN: Duration = Duration::from_millis(5);
@@ -152,7 +152,7 @@ pub async fn watch_idle_tables<F: Future<Output = ()>>(
     };
     tokio::select! {
         never = rounds => never,
-        never = clear_suspects(tables) => never,
+        never = recheck_suspects(tables) => never,
     }
 }
 
@@ -173,7 +173,7 @@ async fn run_round(tables: &[WatchedTable], interval: Duration, slow_rounds: &mu
     for (place, (table, _)) in included.iter().enumerate() {
         match &busy {
             Some(busy) if busy.contains(&(place as u64)) => table.wake(),
-            Some(_) => table.outbox.shared.activity.record_quiet(2 * (interval + PATIENCE)),
+            Some(_) => table.outbox.shared.activity.record_quiet(2 * (interval + QUERY_TIMEOUT)),
             None => {
                 table.is_suspect.store(true, Ordering::Relaxed);
                 table.wake();
@@ -183,19 +183,22 @@ async fn run_round(tables: &[WatchedTable], interval: Duration, slow_rounds: &mu
 }
 
 /// Queries each suspect alone, again and again.
-async fn clear_suspects(tables: &[WatchedTable]) -> Infallible {
+async fn recheck_suspects(tables: &[WatchedTable]) -> Infallible {
     loop {
         sleep(SUSPECT_INTERVAL).await;
         for table in tables.iter().filter(|table| table.is_suspect.load(Ordering::Relaxed)) {
             let Some(polls) = table.polls() else { continue };
-            if find_work(table.outbox.store(), &[&polls]).await.is_some_and(|(_, took)| took <= SLOW_ALONE) {
+            if find_work(table.outbox.store(), &[&polls])
+                .await
+                .is_some_and(|(_, took)| took <= SINGLE_TABLE_QUERY_MAX)
+            {
                 table.is_suspect.store(false, Ordering::Relaxed);
             }
         }
     }
 }
 
-/// Returns the places in `tables` at which a poll has found a row, and the query's duration. `None` after a failure.
+/// Returns the indexes in `tables` at which a poll has found a row, and the query's duration. `None` after a failure.
 async fn find_work(database: &Database, tables: &[&[String]]) -> Option<(Vec<u64>, Duration)> {
     let branches = tables.iter().enumerate().flat_map(|(place, polls)| {
         polls.iter().map(move |poll| {
@@ -205,11 +208,14 @@ async fn find_work(database: &Database, tables: &[&[String]]) -> Option<(Vec<u64
     let select = Sql::written(database.dialect(), branches.collect::<Vec<_>>().join("\nUNION ALL\n"));
     // A single table needs no transaction, and so only one statement.
     let answer = if tables.len() == 1 {
-        timeout(PATIENCE, database.transact(Purpose::Autocommit, |session| run_query(session, select, "")))
-            .await
+        timeout(
+            QUERY_TIMEOUT,
+            database.transact(Purpose::Autocommit, |session| run_query(session, select, "")),
+        )
+        .await
     } else {
         let setting = database.dialect().template(BRIEF_LOCK_WAIT);
-        timeout(PATIENCE, database.read(move |session| run_query(session, select, setting))).await
+        timeout(QUERY_TIMEOUT, database.read(move |session| run_query(session, select, setting))).await
     };
     answer.ok()?.inspect_err(|error| tracing::debug!(%error, "cannot query idle outboxes together")).ok()
 }

@@ -22,7 +22,7 @@ pub(super) struct LeaderLease {
     /// The table's name as the server spells it.
     pub(super) outbox: String,
     /// The table's name as the config spells it.
-    spelled: String,
+    configured_name: String,
     select: Sql,
 }
 
@@ -50,7 +50,11 @@ impl LeaderLease {
             return Ok(None);
         }
         let outbox = catalog::server_name(session, mapping.table()).await?.to_string();
-        Ok(Some(Self { outbox, spelled: mapping.table().to_string(), select: session.own(OWNER_SELECT) }))
+        Ok(Some(Self {
+            outbox,
+            configured_name: mapping.table().to_string(),
+            select: session.own(OWNER_SELECT),
+        }))
     }
 
     /// Reads the current lease. The row under the configured name counts only if it alone is live.
@@ -59,7 +63,7 @@ impl LeaderLease {
         let mut copy = Lease::default();
         for row in query(&self.select)
             .set("outbox", &self.outbox)
-            .set("spelled", &self.spelled)
+            .set("spelled", &self.configured_name)
             .fetch_all(session)
             .await?
         {
@@ -93,15 +97,15 @@ impl LeaderLease {
     }
 
     /// Gives the lease to the relay name and token in `to` for `length`, or clears it. This is a
-    /// compare-and-set: it returns false if the row no longer matches `known`.
+    /// compare-and-set: it returns false if the row no longer matches `expected`.
     pub(super) async fn change(
         &self,
         session: &mut Session<'_>,
-        known: &Lease,
+        expected: &Lease,
         to: Option<(&str, u128)>,
         length: Duration,
     ) -> Result<bool, UnitError> {
-        if known.token.is_none() {
+        if expected.token.is_none() {
             insert(session, &self.outbox).await?;
         }
         let (relay, token) = to.unzip();
@@ -110,14 +114,17 @@ impl LeaderLease {
             .set("lease", micros(length))
             .set("relay", relay)
             .set("token", token.map(hex));
-        let changed =
-            update.set("known_token", &known.token).set("known_live", known.live).execute(session).await?
-                == 1;
-        if changed && self.spelled != self.outbox {
-            insert(session, &self.spelled).await?;
+        let changed = update
+            .set("known_token", &expected.token)
+            .set("known_live", expected.live)
+            .execute(session)
+            .await?
+            == 1;
+        if changed && self.configured_name != self.outbox {
+            insert(session, &self.configured_name).await?;
             query(&session.own(OWNER_COPY))
                 .set("outbox", &self.outbox)
-                .set("spelled", &self.spelled)
+                .set("spelled", &self.configured_name)
                 .execute(session)
                 .await?;
         }

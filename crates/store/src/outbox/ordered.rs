@@ -37,7 +37,7 @@ mod partition;
 pub(crate) mod scheduled;
 mod status;
 
-use followers::{FollowerTexts, Scan, can_mark};
+use followers::{FollowerStatements, Scan, can_mark};
 
 /// From this payload size, measuring the spare rows of a page is a large part of a claim's cost.
 const LARGE_ROW_BYTES: usize = 128 << 10;
@@ -56,7 +56,7 @@ pub struct OrderedOutbox<D = Database> {
 #[derive(Debug)]
 struct Shared {
     settings: OrderSettings,
-    texts: Cached<Texts>,
+    statements: Cached<Statements>,
     held: Mutex<Held>,
     scan: Mutex<Scan>,
     /// Whether every row of the last claim had at least [`LARGE_ROW_BYTES`].
@@ -77,12 +77,12 @@ struct Held {
 
 /// The statements of an ordered claim.
 #[derive(Debug)]
-struct Texts {
+struct Statements {
     /// Reads a page of due rows.
     page: Sql,
     /// Like `page`, but only from the relay's own partitions.
     page_shared: Sql,
-    chains: ChainTexts,
+    chains: ChainStatements,
     /// Locks and reads the rows to claim.
     lock: Sql,
     /// Locks rows, and returns only their ids.
@@ -90,12 +90,12 @@ struct Texts {
     /// Postpones blocked rows.
     defer: Sql,
     /// `None` if the table allows only short postponements.
-    followers: Option<FollowerTexts>,
+    followers: Option<FollowerStatements>,
 }
 
 /// The statement that reads *chains*: the earliest NEW rows of some aggregates, in order.
 #[derive(Debug)]
-enum ChainTexts {
+enum ChainStatements {
     /// With the aggregate index and LATERAL: one statement reads all chains of similar length.
     Together(Sql),
     /// With the aggregate index but no LATERAL: one statement reads a few chains, one subquery each.
@@ -111,7 +111,7 @@ impl<D: Backend> Outbox<D> {
         let settings = OrderSettings { partitions, ..settings };
         let shared = Shared {
             settings,
-            texts: Cached::default(),
+            statements: Cached::default(),
             held: Mutex::default(),
             scan: Mutex::default(),
             has_large_rows: false.into(),
@@ -129,7 +129,7 @@ impl<D: Backend> OrderedOutbox<D> {
     /// Invalidates the cached table definition, like [`Outbox::look_again`].
     pub fn look_again(&self) {
         self.outbox.look_again();
-        self.shared.texts.clear();
+        self.shared.statements.clear();
     }
 
     /// Returns the settings in effect.
@@ -152,28 +152,29 @@ impl<D: Backend> OrderedOutbox<D> {
         }
         let prepared = self.outbox.prepared().await?;
         let poll = prepared.idle_poll.clone();
-        let texts = self.texts().await?;
+        let statements = self.statements().await?;
         let has_large_rows = self.shared.has_large_rows.load(Ordering::Relaxed);
-        let claiming = claim::Claiming { prepared, texts, settings, fence, leader_token, has_large_rows };
+        let claiming =
+            claim::OrderedClaim { prepared, statements, settings, fence, leader_token, has_large_rows };
         let result = self.outbox.unless_idle(&poll, claiming.run(self.outbox.store(), request)).await;
         let claims = result.iter().flat_map(|claimed| &claimed.claims);
         let smallest = claims.map(|claim| claim.event().payload.as_ref().map_or(0, Bytes::len)).min();
         self.shared.has_large_rows.store(smallest >= Some(LARGE_ROW_BYTES), Ordering::Relaxed);
-        self.shared.texts.reset_if_stale(self.outbox.reset_if_stale(result))
+        self.shared.statements.reset_if_stale(self.outbox.reset_if_stale(result))
     }
 
     fn held(&self) -> Held {
         self.shared.held.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    async fn texts(&self) -> Result<Arc<Texts>, StoreError> {
+    async fn statements(&self) -> Result<Arc<Statements>, StoreError> {
         let prepared = self.outbox.prepared().await?;
         let mapping = self.outbox.mapping().clone();
         let settings = self.shared.settings;
         let reading = self.outbox.store().read(move |session| {
-            async move { Texts::read(session, &mapping, &prepared, settings).await }.boxed()
+            async move { Statements::read(session, &mapping, &prepared, settings).await }.boxed()
         });
-        self.shared.texts.get(reading).await
+        self.shared.statements.get(reading).await
     }
 }
 
@@ -188,7 +189,7 @@ impl<D: Backend> OutboxStore for OrderedOutbox<D> {
 
     async fn sweep(&self, request: SweepRequest) -> Result<Swept, StoreError> {
         let swept = self.outbox.sweep(request).await?;
-        if let Err(error) = self.shared.texts.reset_if_stale(self.wake_followers().await) {
+        if let Err(error) = self.shared.statements.reset_if_stale(self.wake_followers().await) {
             let table = self.outbox.mapping().table();
             tracing::warn!(%table, %error, "cannot resume the events that waited for an earlier one; retrying");
         }
@@ -206,7 +207,7 @@ impl<D: Backend> OutboxStore for OrderedOutbox<D> {
     }
 }
 
-impl Texts {
+impl Statements {
     async fn read(
         session: &mut Session<'_>,
         mapping: &OutboxMapping,
@@ -233,17 +234,17 @@ impl Texts {
             page: text(page),
             page_shared: render(page, Some(Flag::SHARED)),
             chains: if !indexed {
-                ChainTexts::Scanned(text(ORDERED_SCAN_CHAINS))
+                ChainStatements::Scanned(text(ORDERED_SCAN_CHAINS))
             } else if !repeats && has_lateral(session).await? {
                 // This statement finds the rows of a chain by their ids, which must be unique.
-                ChainTexts::Together(text(ORDERED_CHAINS))
+                ChainStatements::Together(text(ORDERED_CHAINS))
             } else {
-                ChainTexts::Each(text(ORDERED_CHAIN))
+                ChainStatements::Each(text(ORDERED_CHAIN))
             },
             lock: text(ORDERED_LOCK),
             defer_lock: text(ORDERED_DEFER_LOCK),
             defer: text(ORDERED_DEFER),
-            followers: (indexed && !repeats && can_mark(shape)).then(|| FollowerTexts {
+            followers: (indexed && !repeats && can_mark(shape)).then(|| FollowerStatements {
                 defer: render(ORDERED_DEFER, Some(Flag::WAKEABLE)),
                 first_page: text(FOLLOWER_PAGE),
                 next_page: render(FOLLOWER_PAGE, Some(Flag::BEHIND)),

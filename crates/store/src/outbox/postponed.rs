@@ -120,10 +120,10 @@ impl<D: Backend> Outbox<D> {
             // Change rows in key order to avoid deadlocks.
             ids.sort_unstable();
             let update = query(&update).list("ids", prepared.ids.bind_all(ids));
-            let unit = self.store().transact(Purpose::Settle, move |session| {
+            let transaction = self.store().transact(Purpose::Settle, move |session| {
                 async move { Ok(update.execute(session).await?) }.boxed()
             });
-            unit.await?;
+            transaction.await?;
         }
         Ok((!rows.is_empty()).then(|| BuildHasherDefault::<DefaultHasher>::default().hash_one(&rows)))
     }

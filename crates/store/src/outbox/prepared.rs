@@ -12,7 +12,7 @@ use crate::driver::unit::UnitError;
 use crate::effect::tables::Layout;
 use crate::findings::{ids, missing_columns_fix, names, status_column};
 use crate::operators::retention::{Keeping, OnSent};
-use crate::outbox::attempts::AttemptTexts;
+use crate::outbox::attempts::AttemptLogger;
 use crate::outbox::duplicate_ids::RepeatedIds;
 use crate::outbox::leader_lease::LeaderLease;
 use crate::outbox::order_index::OrderIndex;
@@ -72,7 +72,7 @@ pub(crate) struct Prepared {
     /// `None` if a unique key prevents duplicate ids.
     pub(crate) repeated_ids: Option<RepeatedIds>,
     /// The statements that write the attempt log.
-    pub(crate) log: AttemptTexts,
+    pub(crate) log: AttemptLogger,
     pub(crate) rejected_rows: RejectedRows,
     pub(super) claim_read_back: ReadBack,
     pub(super) settle_read_back: ReadBack,
@@ -155,7 +155,7 @@ impl Prepared {
             return Err(StoreError::Schema(reason).into());
         }
         session.cache_indexes(mapping.table()).await?;
-        let log = AttemptTexts::read(session, names, &shape, &ids, keeping, relay).await?;
+        let log = AttemptLogger::read(session, names, &shape, &ids, keeping, relay).await?;
         let deletes_sent = keeping.on_sent == OnSent::Delete;
         let whole = if dialect.sorts_payloads {
             !options.reads_payloads_separately && reads_in_index_order(session, mapping, &shape).await?

@@ -59,7 +59,8 @@ impl<D: Backend> Outbox<D> {
         events: Vec<NewEvent>,
     ) -> Result<(), StoreError> {
         let prepared = self.prepared().await?;
-        let events: Vec<NewEvent> = events.into_iter().map(|event| self.fit(event, &prepared)).collect();
+        let events: Vec<NewEvent> =
+            events.into_iter().map(|event| self.adapt_to_table(event, &prepared)).collect();
         // Without `sequence`, ordered mode sorts by `created_at`, which is equal for the rows of one INSERT.
         let rows = if prepared.shape.has("sequence") { events.len().max(1) } else { 1 };
         for events in events.chunks(rows) {
@@ -75,7 +76,7 @@ impl<D: Backend> Outbox<D> {
     }
 
     /// Adapts an event to the table's columns.
-    fn fit(&self, mut event: NewEvent, prepared: &Prepared) -> NewEvent {
+    fn adapt_to_table(&self, mut event: NewEvent, prepared: &Prepared) -> NewEvent {
         event.id = event.id.and_then(|uuid| prepared.ids.of_uuid(&uuid));
         // The id comes from another service's table, and the request does not need it.
         event.aggregate.id.take_if(|id| {

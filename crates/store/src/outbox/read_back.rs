@@ -51,7 +51,7 @@ impl ReadBack {
     }
 
     /// Records a fault, and returns the error for a row that has the status `found` after `write`.
-    pub(crate) fn undone(&self, write: &str, found: &str) -> UnitError {
+    pub(crate) fn record_reverted_write(&self, write: &str, found: &str) -> UnitError {
         self.record_fault();
         let text = format!(
             "{write} succeeded, but the row is {found} afterwards: check the table's triggers and rules"

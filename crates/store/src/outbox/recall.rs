@@ -1,5 +1,13 @@
-//! Makes events due early that a relay has postponed for an HTTP destination: the *surplus* of a slow one, and the
-//! events that *wait* for the end of an outage.
+//! Makes events due now that a relay has postponed for an HTTP destination. This is called a *recall*.
+//!
+//! | [`RecallKind`] | The events were postponed because | The recall makes due |
+//! |---|---|---|
+//! | `Surplus` | the destination was too slow for them | up to a given number |
+//! | `Probe` | the destination was down | one event, to test the destination |
+//! | `Recovery` | the destination was down | all of them, oldest first |
+//!
+//! A recall finds its events by their `last_error`. After an outage, that text ends with a suffix, the *mark*. To
+//! *wake* an event is to make it due now.
 
 use consign_core::internal::{EventTypes, POSTPONEMENT_MAX, RecallKind};
 use consign_core::ports::StoreError;
@@ -22,6 +30,7 @@ const PAGE_ROWS: u32 = 5_000;
 /// Bounds the memory of one recall. The relay repeats a recall that has found rows.
 const WOKEN_MAX: usize = 100_000;
 
+/// Runs the recalls of one outbox.
 #[derive(Clone, Debug)]
 pub struct Recaller {
     outbox: Outbox,
@@ -30,7 +39,7 @@ pub struct Recaller {
 
 /// Selects waiting events.
 #[derive(Clone, Copy)]
-struct Waiting<'a> {
+struct WaitingFilter<'a> {
     mark: &'a str,
     types: &'a EventTypes,
     /// Also selects the events behind an earlier one of their aggregate. A claim postpones them again if it must.
@@ -39,7 +48,7 @@ struct Waiting<'a> {
 
 struct WaitingRow {
     /// The position in the order of insertion.
-    place: Option<i64>,
+    insert_position: Option<i64>,
     id: String,
     due_at: String,
 }
@@ -59,6 +68,7 @@ impl Recaller {
         self.error_length() >= ERROR_LENGTH_MIN
     }
 
+    /// Returns the capacity of `last_error`; zero if the column is missing or the table has not been inspected yet.
     fn error_length(&self) -> u64 {
         let Some(prepared) = self.outbox.shared.prepared.peek() else { return 0 };
         prepared.shape.column("last_error").map_or(0, |column| column.length.unwrap_or(u64::MAX))
@@ -66,7 +76,7 @@ impl Recaller {
 
     /// Makes the events due that were postponed for `reason`, and returns their number.
     pub async fn recall(&self, reason: &str, kind: &RecallKind) -> Result<u32, StoreError> {
-        let waiting = |types| Waiting { mark: reason, types, with_followers: false };
+        let waiting = |types| WaitingFilter { mark: reason, types, with_followers: false };
         let rows = match kind {
             RecallKind::Surplus(limit) => self.recall_surplus(reason, *limit).await,
             RecallKind::Probe(types) => self.wake_one(waiting(types)).await,
@@ -91,22 +101,23 @@ impl Recaller {
         recalling.await
     }
 
-    async fn wake_one(&self, waiting: Waiting<'_>) -> Result<u64, StoreError> {
+    async fn wake_one(&self, waiting: WaitingFilter<'_>) -> Result<u64, StoreError> {
         let ids: Vec<_> = self.read_page(waiting, None, 1).await?.into_iter().map(|row| row.id).collect();
         self.wake(waiting, &ids).await
     }
 
-    async fn wake_all(&self, waiting: Waiting<'_>) -> Result<u64, StoreError> {
+    /// Reads all waiting events, and wakes the oldest [`WOKEN_MAX`].
+    async fn wake_all(&self, waiting: WaitingFilter<'_>) -> Result<u64, StoreError> {
         let with_followers = self.order != Order::Competing;
         if with_followers && self.read_page(waiting, None, 1).await?.is_empty() {
             return Ok(0);
         }
-        let waiting = Waiting { with_followers, ..waiting };
+        let waiting = WaitingFilter { with_followers, ..waiting };
         let mut rows = Vec::new();
         let mut last = None;
         loop {
             let mut page = self.read_page(waiting, last.as_ref(), PAGE_ROWS).await?;
-            rows.extend(page.iter().map(|row| (row.place, row.id.clone())));
+            rows.extend(page.iter().map(|row| (row.insert_position, row.id.clone())));
             let has_ended = page.len() < PAGE_ROWS as usize;
             if has_ended || rows.len() >= 2 * WOKEN_MAX {
                 rows.sort_unstable();
@@ -123,7 +134,7 @@ impl Recaller {
 
     async fn read_page(
         &self,
-        waiting: Waiting<'_>,
+        waiting: WaitingFilter<'_>,
         after: Option<&WaitingRow>,
         limit: u32,
     ) -> Result<Vec<WaitingRow>, StoreError> {
@@ -147,7 +158,7 @@ impl Recaller {
         }
         let read = |row: &Row| {
             Ok(WaitingRow {
-                place: row.get("place")?,
+                insert_position: row.get("place")?,
                 id: prepared.ids.read(row, 0)?,
                 due_at: row.get("due_at")?,
             })
@@ -156,15 +167,17 @@ impl Recaller {
     }
 
     /// Makes the events due in this order. Claims can take the first ones while the others are still being written.
-    async fn wake(&self, waiting: Waiting<'_>, ids: &[String]) -> Result<u64, StoreError> {
+    async fn wake(&self, waiting: WaitingFilter<'_>, ids: &[String]) -> Result<u64, StoreError> {
         let prepared = self.outbox.prepared().await?;
         let mut woken = 0;
         for ids in lists(ids) {
-            let leads = (0..ids.len()).rev().map(|lead| i64::try_from(lead).unwrap_or_default());
+            // Claims go by due time, so each event becomes due a microsecond before the next one.
+            let micros_before_now =
+                (0..ids.len()).rev().map(|offset| i64::try_from(offset).unwrap_or_default());
             let update = self
                 .waiting_query(&prepared, WAITING_WAKE, waiting, &[])
                 .list("ids", ids.iter().map(|id| prepared.ids.bind(id)))
-                .list("leads", leads);
+                .list("leads", micros_before_now);
             let waking = self.outbox.store().transact(Purpose::Settle, move |session| {
                 async move { Ok(update.execute(session).await?) }.boxed()
             });
@@ -177,7 +190,7 @@ impl Recaller {
         &self,
         prepared: &Prepared,
         file: File,
-        waiting: Waiting<'_>,
+        waiting: WaitingFilter<'_>,
         flags: &[(Flag, bool)],
     ) -> Query {
         let flags = [flags, &[(Flag::FOLLOWERS, waiting.with_followers)]].concat();

@@ -50,12 +50,12 @@ const SAVEPOINT: &str = "SAVEPOINT consign_try";
 const UNDO: &str = "ROLLBACK TO SAVEPOINT consign_try; RELEASE SAVEPOINT consign_try";
 
 /// An UPDATE of a list of rows.
-pub(crate) trait Change: Sync {
+pub(crate) trait RowUpdate: Sync {
     /// Names the update in the log, such as "claim".
     fn name(&self) -> &'static str;
 
     /// Updates all of `ids`, or fails.
-    fn make(
+    fn apply(
         &self,
         session: &mut Session<'_>,
         ids: &[String],
@@ -66,14 +66,14 @@ impl RejectedRows {
     /// Runs a transaction, and retries it after a deadlock, or without any rows that the database rejects.
     pub(crate) async fn run_without_rejected<T, F>(
         &self,
-        unit: impl Fn(Skipped) -> F,
+        transaction: impl Fn(Skipped) -> F,
     ) -> Result<T, StoreError>
     where
         F: Future<Output = Result<T, StoreError>>,
     {
         let mut before = self.snapshot();
         for _ in 1..TRIES {
-            let result = unit(Arc::clone(&before.0)).await;
+            let result = transaction(Arc::clone(&before.0)).await;
             let after = self.snapshot();
             // Another run can succeed if this one found rejected rows or turned savepoints on.
             let may_succeed = |error| is_deadlock(error) || may_concern_rows(error) && after != before;
@@ -82,11 +82,11 @@ impl RejectedRows {
             }
             before = after;
         }
-        unit(before.0).await
+        transaction(before.0).await
     }
 
     /// Updates rows. If some are rejected, records them and fails; the caller must roll back.
-    pub(crate) async fn change<C: Change>(
+    pub(crate) async fn change<C: RowUpdate>(
         &self,
         change: &C,
         session: &mut Session<'_>,
@@ -97,14 +97,14 @@ impl RejectedRows {
         }
         // The usual case: no savepoint. A failure turns savepoints on for the next run.
         if self.state().savepoints_until.is_none_or(|until| until <= Instant::now()) {
-            return change.make(session, ids).await.inspect_err(|error| {
+            return change.apply(session, ids).await.inspect_err(|error| {
                 if may_concern_rows(&error.meaning()) {
                     self.state().savepoints_until = Some(Instant::now() + SAVEPOINTS_FOR);
                 }
             });
         }
         session.run(SAVEPOINT).await?;
-        let error = match change.make(session, ids).await {
+        let error = match change.apply(session, ids).await {
             Err(error) if may_concern_rows(&error.meaning()) => error,
             result => return result,
         };
@@ -168,7 +168,7 @@ impl RejectedRows {
 }
 
 /// Bisects a rejected list to find the rows that the database rejects individually.
-async fn find_rejected<C: Change>(
+async fn find_rejected<C: RowUpdate>(
     change: &C,
     session: &mut Session<'_>,
     list: &[String],
@@ -192,9 +192,13 @@ async fn find_rejected<C: Change>(
 
 /// Runs an update and undoes it, only to learn its result. This also works if the update ends the
 /// transaction, as a trigger's ROLLBACK does in SQLite.
-async fn dry_run<C: Change>(change: &C, session: &mut Session<'_>, ids: &[String]) -> Result<(), UnitError> {
+async fn dry_run<C: RowUpdate>(
+    change: &C,
+    session: &mut Session<'_>,
+    ids: &[String],
+) -> Result<(), UnitError> {
     session.run(SAVEPOINT).await?;
-    let result = change.make(session, ids).await;
+    let result = change.apply(session, ids).await;
     // If the transaction has ended, the savepoint and the changes are already gone.
     let _ = session.run(UNDO).await;
     result

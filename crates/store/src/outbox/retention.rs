@@ -54,14 +54,14 @@ impl<D: Backend> Retention for Outbox<D> {
             query(&Sql::with_flags(self.dialect(), SENT_PURGE, names, shape, prepared.table_flags()))
                 .list("ids", prepared.ids.bind_all(ids.iter().map(String::as_str)))
                 .set("before", before);
-        let unit = self.store().transact(Purpose::General, move |session| {
+        let transaction = self.store().transact(Purpose::General, move |session| {
             async move {
                 let started = Instant::now();
                 Ok((delete.execute(session).await?, started.elapsed()))
             }
             .boxed()
         });
-        (step.purged, step.took) = unit.await?;
+        (step.purged, step.took) = transaction.await?;
         self.then_purge_call_results(step, before, after).await
     }
 
@@ -71,10 +71,10 @@ impl<D: Backend> Retention for Outbox<D> {
             return Ok(PurgeStep::default());
         }
         let before = before.to_owned();
-        let unit = self.store().transact(Purpose::General, move |session| {
+        let transaction = self.store().transact(Purpose::General, move |session| {
             async move { purge_attempts(session, &before, rows).await }.boxed()
         });
-        unit.await
+        transaction.await
     }
 }
 

@@ -54,7 +54,7 @@ impl<D: Backend> Outbox<D> {
         let flags = part.map(|part| (part, true)).into_iter().chain([prepared.order_index.flag()]);
         let text = Sql::with_flags(self.dialect(), OUTBOX_SAMPLE, &prepared.names, &prepared.shape, flags);
         let select = query(&text).set("limit", limit);
-        self.reset_if_stale(self.store().list(select, |row| event(row, prepared)).await)
+        self.reset_if_stale(self.store().list(select, |row| decode_event(row, prepared)).await)
     }
 
     /// Fills in `last_error` from the attempt log, for a table without that column.
@@ -74,7 +74,7 @@ impl<D: Backend> Outbox<D> {
 }
 
 /// Returns `None` for a row without an id or a due time, which `findings::unclaimable` reports.
-fn event(row: &Row, prepared: &Prepared) -> Result<Option<WaitingEvent>, sqlx::Error> {
+fn decode_event(row: &Row, prepared: &Prepared) -> Result<Option<WaitingEvent>, sqlx::Error> {
     // A producer may have written bytes that are not UTF-8, and one such row must not hide all others.
     let text = |column: &str| {
         let bytes: Option<Vec<u8>> = if row.has(column) { row.get(column)? } else { None };

@@ -47,14 +47,14 @@ pub(crate) fn settle<'a>(
         {
             for detail in Detail::REDUCED {
                 match attempt(detail).await {
-                    Ok(answers) => {
+                    Ok(results) => {
                         let event_id = only.id().as_str();
                         let omitted = detail.describe_omitted();
                         tracing::warn!(
                             event_id, omitted, %error,
                             "the database rejected the provider's full response, so only part of it was recorded"
                         );
-                        return Ok(answers);
+                        return Ok(results);
                     }
                     Err(other) if !is_rejection(&other) => return Err(other),
                     Err(_) => {}
@@ -78,12 +78,12 @@ async fn settle_with(
         return Ok(Vec::new());
     }
     let orders = Arc::new(batch.orders());
-    let endings = Endings::of(batch, detail);
+    let call_results = Endings::of(batch, detail);
     let repeat = batch.repeat;
     if !repeat {
         let prepared = Arc::clone(&prepared);
         let orders = Arc::clone(&orders);
-        let endings = Endings::of(batch, detail);
+        let call_results = Endings::of(batch, detail);
         let unclaimed = unclaimed.clone();
         let fast_result = database
             .transact(Purpose::Settle, move |session| {
@@ -92,8 +92,9 @@ async fn settle_with(
                         Some(unclaimed) => unclaimed.settle(session, &orders).await?,
                         None => orders.iter().collect(),
                     };
-                    change_all(session, &prepared, &groups(claimed), false).await?;
-                    finish(session, &prepared, &orders, &endings, vec![Settled::Applied; orders.len()]).await
+                    update_groups(session, &prepared, &groups(claimed), false).await?;
+                    finish(session, &prepared, &orders, &call_results, vec![Settled::Applied; orders.len()])
+                        .await
                 }
                 .boxed()
             })
@@ -115,8 +116,8 @@ async fn settle_with(
                             .await?;
                     }
                 }
-                let answers = settle_row_by_row(session, &prepared, &orders, repeat).await?;
-                finish(session, &prepared, &orders, &endings, answers).await
+                let results = settle_row_by_row(session, &prepared, &orders, repeat).await?;
+                finish(session, &prepared, &orders, &call_results, results).await
             }
             .boxed()
         })
@@ -128,13 +129,13 @@ async fn finish(
     session: &mut Session<'_>,
     prepared: &Prepared,
     orders: &[Order],
-    endings: &Endings,
-    answers: Vec<Settled>,
+    call_results: &Endings,
+    results: Vec<Settled>,
 ) -> Result<Vec<Settled>, UnitError> {
-    read_back(session, prepared, orders, &answers).await?;
-    endings.record_responses(session, prepared, &answers).await?;
+    read_back(session, prepared, orders, &results).await?;
+    call_results.record_responses(session, prepared, &results).await?;
     failpoint::pass("settle.after_update_before_commit");
-    Ok(answers)
+    Ok(results)
 }
 
 /// Fails if a row that was marked SENT or DEAD is still pending.
@@ -142,12 +143,12 @@ async fn read_back(
     session: &mut Session<'_>,
     prepared: &Prepared,
     orders: &[Order],
-    answers: &[Settled],
+    results: &[Settled],
 ) -> Result<(), UnitError> {
-    let is_final = |(order, answer): &(&Order, &Settled)| {
-        **answer == Settled::Applied && matches!(order.change, Change::Sent | Change::Dead { .. })
+    let is_final = |(order, result): &(&Order, &Settled)| {
+        **result == Settled::Applied && matches!(order.change, Change::Sent | Change::Dead { .. })
     };
-    let finished = || orders.iter().zip(answers).filter(is_final).map(|(order, _)| order.id.as_str());
+    let finished = || orders.iter().zip(results).filter(is_final).map(|(order, _)| order.id.as_str());
     // Without a unique key, a pending row may be another event with the same id.
     if prepared.repeated_ids.is_some()
         || finished().next().is_none()
@@ -157,14 +158,16 @@ async fn read_back(
     }
     let rows = inspect_own_rows(session, prepared, finished().collect()).await?;
     match rows.values().find(|row| matches!(row.status.as_str(), "NEW" | "SENDING")) {
-        Some(row) => Err(prepared.settle_read_back.undone("recording the publish result", &row.status)),
+        Some(row) => {
+            Err(prepared.settle_read_back.record_reverted_write("recording the publish result", &row.status))
+        }
         None => Ok(()),
     }
 }
 
 /// Runs one update per group, which must change exactly its rows. With `probe`, each update first runs without
 /// rows, to tell a real schema error from one that a row causes.
-async fn change_all(
+async fn update_groups(
     session: &mut Session<'_>,
     prepared: &Prepared,
     groups: &Groups<'_>,
@@ -217,11 +220,11 @@ async fn settle_row_by_row(
 ) -> Result<Vec<Settled>, UnitError> {
     let mut locked =
         lock_rows(session, prepared, orders.iter().map(|order| order.id.as_str()).collect()).await?;
-    let mut answers = Vec::with_capacity(orders.len());
+    let mut results = Vec::with_capacity(orders.len());
     let mut owned = Vec::new();
     let mut settled: HashSet<&str> = HashSet::new();
     for order in orders {
-        let answer = match locked.get(&order.id) {
+        let result = match locked.get(&order.id) {
             Some(row) if row.status == "SENDING" && row.token.as_deref() == Some(order.token.as_bytes()) => {
                 owned.push(order);
                 Settled::Applied
@@ -237,15 +240,15 @@ async fn settle_row_by_row(
                 Settled::Fenced
             }
         };
-        if answer == Settled::Applied {
+        if result == Settled::Applied {
             // A second settlement for the same row must find it already settled.
             locked.remove(&order.id);
             settled.insert(&order.id);
         }
-        answers.push(answer);
+        results.push(result);
     }
-    change_all(session, prepared, &groups(owned), true).await?;
-    Ok(answers)
+    update_groups(session, prepared, &groups(owned), true).await?;
+    Ok(results)
 }
 
 /// Locks the rows with these ids, and returns their state.

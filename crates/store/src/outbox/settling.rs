@@ -1,4 +1,7 @@
 //! Groups settlements into as few statements as possible, in a fixed order.
+//!
+//! A *settlement* is the result of one publish. An [`Order`] is the instruction to write that result to its row, and
+//! has nothing to do with the order of events.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -60,6 +63,7 @@ pub fn orders(batch: &SettleBatch) -> Vec<Order> {
 /// Some or all of the settlements of a [`SettleBatch`].
 pub(crate) struct Selection<'b> {
     pub(crate) settlements: Vec<&'b Settlement>,
+    /// Whether an earlier try to write this batch may have committed.
     pub(crate) repeat: bool,
 }
 

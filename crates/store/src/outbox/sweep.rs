@@ -17,7 +17,7 @@ use crate::driver::database::{Database, Purpose};
 use crate::driver::session::{Session, query};
 use crate::driver::unit::UnitError;
 use crate::outbox::prepared::Prepared;
-use crate::outbox::rejected_rows::{Change, Skipped, check_count};
+use crate::outbox::rejected_rows::{RowUpdate, Skipped, check_count};
 use crate::outbox::settling::{Expired, micros};
 use crate::statement::rendered::Sql;
 
@@ -31,13 +31,13 @@ pub(crate) fn sweep(
     request: SweepRequest,
 ) -> BoxFuture<'_, Result<Swept, StoreError>> {
     Box::pin(async move {
-        let unit = |skipped: Skipped| {
+        let transaction = |skipped: Skipped| {
             let prepared = Arc::clone(&prepared);
             database.transact(Purpose::Settle, move |session| {
                 async move { sweep_in(session, &prepared, &skipped, request).await }.boxed()
             })
         };
-        prepared.rejected_rows.run_without_rejected(unit).await
+        prepared.rejected_rows.run_without_rejected(transaction).await
     })
 }
 
@@ -90,12 +90,12 @@ struct SweepUpdate<'a> {
     error: &'a str,
 }
 
-impl Change for SweepUpdate<'_> {
+impl RowUpdate for SweepUpdate<'_> {
     fn name(&self) -> &'static str {
         "sweep"
     }
 
-    async fn make(&self, session: &mut Session<'_>, ids: &[String]) -> Result<(), UnitError> {
+    async fn apply(&self, session: &mut Session<'_>, ids: &[String]) -> Result<(), UnitError> {
         let Self { prepared, text, delay, error } = *self;
         prepared.log.log_swept(session, error, ids).await?;
         // A crash here must roll back the log entries too, because the rows are not updated yet.

@@ -29,7 +29,7 @@ impl<D: Backend> Outbox<D> {
         let id = event_id.as_str();
         let prepared = self.prepared().await?;
         let select = self.search_query(EVENT_TRACE, &prepared, []).set("id", prepared.ids.bind(id));
-        let traced = self.store().list(select, |row| event(row, &prepared)).await?;
+        let traced = self.store().list(select, |row| decode_event(row, &prepared)).await?;
         // The column's collation may treat different ids as equal, so compare them exactly.
         Ok(traced.into_iter().find(|traced| traced.event_id == id))
     }
@@ -47,9 +47,9 @@ impl<D: Backend> Outbox<D> {
             has_inline_columns(&prepared.shape).then(|| self.search_query(ATTEMPT_INLINE, &prepared, []));
         let reading = self.store().read(move |session| {
             async move {
-                let logged = attempts(session, &id, limit).await?;
+                let logged = read_logged_attempts(session, &id, limit).await?;
                 let Some(select) = inline else { return Ok(logged) };
-                let Some(success) = success(session, select, &prepared, &id).await? else {
+                let Some(success) = read_inline_success(session, select, &prepared, &id).await? else {
                     return Ok(logged);
                 };
                 let mut all = logged.unwrap_or_default();
@@ -105,7 +105,7 @@ impl<D: Backend> Outbox<D> {
     }
 }
 
-fn event(row: &Row, prepared: &Prepared) -> Result<TracedEvent, sqlx::Error> {
+fn decode_event(row: &Row, prepared: &Prepared) -> Result<TracedEvent, sqlx::Error> {
     let text = |column: &str| row.get::<Option<String>>(column);
     let optional = |column: &str| if prepared.shape.has(column) { text(column) } else { Ok(None) };
     // The possible-duplicate header belongs to the next publish, not to the stored event.
@@ -125,7 +125,7 @@ fn event(row: &Row, prepared: &Prepared) -> Result<TracedEvent, sqlx::Error> {
 }
 
 /// Reads the event's entries in the attempt log; `None` if that table does not exist.
-async fn attempts(
+async fn read_logged_attempts(
     session: &mut Session<'_>,
     event_id: &EventId,
     limit: u32,
@@ -148,7 +148,7 @@ async fn attempts(
 }
 
 /// Returns the success that is recorded inline in the event's row.
-async fn success(
+async fn read_inline_success(
     session: &mut Session<'_>,
     select: Query,
     prepared: &Prepared,

@@ -14,7 +14,7 @@ use futures_util::future::BoxFuture;
 
 use super::followers::SHORT_DELAY_MAX;
 use super::partition::Fence;
-use super::{ChainTexts, Texts};
+use super::{ChainStatements, Statements};
 use crate::driver::database::{Database, Purpose};
 use crate::driver::session::{Row, Session, query};
 use crate::driver::unit::UnitError;
@@ -32,9 +32,9 @@ use crate::outbox::settling::micros;
 const CHAINS_MAX: usize = 32;
 
 /// Everything that one ordered claim needs.
-pub(super) struct Claiming {
+pub(super) struct OrderedClaim {
     pub(super) prepared: Arc<Prepared>,
-    pub(super) texts: Arc<Texts>,
+    pub(super) statements: Arc<Statements>,
     pub(super) settings: OrderSettings,
     /// The relay's partitions; `None` if partitions are not used.
     pub(super) fence: Option<Fence>,
@@ -44,7 +44,7 @@ pub(super) struct Claiming {
     pub(super) has_large_rows: bool,
 }
 
-impl Claiming {
+impl OrderedClaim {
     /// Runs the claim in one transaction, and returns its rows only after COMMIT.
     pub(super) fn run(
         self,
@@ -150,7 +150,7 @@ impl Claiming {
         partitions: Option<&str>,
         limit: usize,
     ) -> Result<Vec<Waiting>, UnitError> {
-        let text = if partitions.is_some() { &self.texts.page_shared } else { &self.texts.page };
+        let text = if partitions.is_some() { &self.statements.page_shared } else { &self.statements.page };
         let select =
             query(text).set("partition_count", self.settings.partitions).set("partitions", partitions);
         let limit = i64::try_from(limit).unwrap_or(i64::MAX);
@@ -169,8 +169,8 @@ impl Claiming {
     ) -> Result<BTreeMap<String, Vec<Waiting>>, UnitError> {
         let head = |(head, _): &(String, u32)| self.prepared.ids.bind(head).into_owned();
         let mut selects = Vec::new();
-        match &self.texts.chains {
-            ChainTexts::Together(text) => {
+        match &self.statements.chains {
+            ChainStatements::Together(text) => {
                 // Chains of similar length share one LIMIT, which reads at most twice the rows needed.
                 let mut by_length: BTreeMap<u32, Vec<_>> = BTreeMap::new();
                 for chain in wanted {
@@ -180,12 +180,12 @@ impl Claiming {
                     selects.push(query(text).list("heads", heads).set("length", length));
                 }
             }
-            ChainTexts::Each(text) => selects.extend(wanted.chunks(CHAINS_MAX).map(|part| {
+            ChainStatements::Each(text) => selects.extend(wanted.chunks(CHAINS_MAX).map(|part| {
                 query(text)
                     .list("heads", part.iter().map(head))
                     .list("lengths", part.iter().map(|(_, length)| *length))
             })),
-            ChainTexts::Scanned(text) => {
+            ChainStatements::Scanned(text) => {
                 let longest = wanted.iter().map(|(_, length)| *length).max();
                 selects.push(query(text).list("heads", wanted.iter().map(head)).set("length", longest));
             }
@@ -212,13 +212,13 @@ impl Claiming {
         let (long, short): (Vec<_>, Vec<_>) = planned.iter().partition(|row| row.payload_bytes > bytes_max);
         let ids = &self.prepared.ids;
         // Oversized rows will become DEAD, so lock them without reading their payloads.
-        let select = query(&self.texts.defer_lock).list("ids", long.iter().map(|row| ids.bind(&row.id)));
+        let select = query(&self.statements.defer_lock).list("ids", long.iter().map(|row| ids.bind(&row.id)));
         for row in select.fetch_all(session).await? {
             let id = ids.read(&row, 0)?;
             let bytes = long.iter().find(|row| row.id == id).map_or(0, |row| row.payload_bytes);
             rows.insert(id.clone(), StoredRow::too_long(id, bytes, bytes_max));
         }
-        let select = query(&self.texts.lock).list("ids", short.iter().map(|row| ids.bind(&row.id)));
+        let select = query(&self.statements.lock).list("ids", short.iter().map(|row| ids.bind(&row.id)));
         let add = &mut |row| {
             let history = History::read(&row, &self.prepared)?;
             let row = decode_row(&row, &self.prepared)?;
@@ -240,12 +240,12 @@ impl Claiming {
         ids: &[String],
     ) -> Result<usize, UnitError> {
         let id_column = &self.prepared.ids;
-        let select = query(&self.texts.defer_lock).list("ids", ids.iter().map(|id| id_column.bind(id)));
+        let select = query(&self.statements.defer_lock).list("ids", ids.iter().map(|id| id_column.bind(id)));
         let rows = select.fetch_all(session).await?;
         let free: Vec<String> = rows.iter().map(|row| id_column.read(row, 0)).collect::<Result<_, _>>()?;
-        let (text, delay_micros) = match &self.texts.followers {
+        let (text, delay_micros) = match &self.statements.followers {
             Some(followers) if delay_micros > micros(SHORT_DELAY_MAX) => (&followers.defer, delay_micros),
-            Some(_) | None => (&self.texts.defer, delay_micros.min(micros(DEAD_DELAY))),
+            Some(_) | None => (&self.statements.defer, delay_micros.min(micros(DEAD_DELAY))),
         };
         let update = query(text).list("ids", free.iter().map(|id| id_column.bind(id)));
         update.set("delay", delay_micros).execute(session).await?;

@@ -27,7 +27,7 @@ const PAGE_ROWS: u32 = 2_000;
 
 /// The statements for marked postponements.
 #[derive(Debug)]
-pub(super) struct FollowerTexts {
+pub(super) struct FollowerStatements {
     pub(super) defer: Sql,
     pub(super) first_page: Sql,
     pub(super) next_page: Sql,
@@ -67,8 +67,8 @@ impl<D: Backend> OrderedOutbox<D> {
         // A failed read ends the scan too.
         *self.scan() = Scan::Ended(Instant::now());
         let prepared = self.outbox.prepared().await?;
-        let texts = self.texts().await?;
-        let Some(followers) = &texts.followers else { return Ok(()) };
+        let statements = self.statements().await?;
+        let Some(followers) = &statements.followers else { return Ok(()) };
         let ids = &prepared.ids;
         let select = match &scan {
             Scan::After { due_at, id } => {
@@ -99,7 +99,7 @@ impl<D: Backend> OrderedOutbox<D> {
         if free.is_empty() {
             return Ok(());
         }
-        let lock = query(&texts.defer_lock).list("ids", free.iter().map(|id| ids.bind(id)));
+        let lock = query(&statements.defer_lock).list("ids", free.iter().map(|id| ids.bind(id)));
         let wake = query(&followers.wake);
         let waking = store.transact(Purpose::Settle, move |session| {
             async move {

@@ -47,7 +47,7 @@ use crate::table::mapping::{OutboxMapping, Statuses};
 /// Marks a paging position as one in the view, so that the next page skips the retry table.
 const IN_VIEW: &str = "row:";
 
-type Answer<'a, T> = BoxFuture<'a, Result<T, StoreError>>;
+type StoreFuture<'a, T> = BoxFuture<'a, Result<T, StoreError>>;
 
 #[derive(Debug)]
 pub(crate) struct KeptRows {
@@ -87,7 +87,7 @@ impl<D: Backend> Outbox<D> {
 impl Intake {
     /// Returns the definition of the view: that of the retry table, with the view's names, columns and ids.
     /// The view is only read, so the statements for claims and settles in it are never used.
-    pub(in crate::outbox) fn read_view_definition(&self) -> Answer<'_, Prepared> {
+    pub(in crate::outbox) fn read_view_definition(&self) -> StoreFuture<'_, Prepared> {
         Box::pin(async move {
             let layout = self.layout().await?;
             let retries = self.outbox.shared.read_definition().await?;
@@ -163,7 +163,7 @@ fn view_shape(layout: &Layout) -> TableShape {
 }
 
 /// Turns a timeout into `None`, and adds `name` to `gave_up`. Counting the sent rows reads the whole table.
-fn unless_slow<T>(
+fn none_on_timeout<T>(
     result: Result<T, StoreError>,
     name: &'static str,
     gave_up: &mut Vec<&'static str>,
@@ -194,10 +194,13 @@ impl KeptRows {
         for (name, total) in [("new", &mut status.new), ("sent", &mut status.sent)] {
             let Some(own) = *total else { continue };
             let rows = self.count_rows(name == "sent").await;
-            *total = unless_slow(rows, name, &mut status.gave_up)?.map(|rows| rows + own);
+            *total = none_on_timeout(rows, name, &mut status.gave_up)?.map(|rows| rows + own);
         }
-        let oldest =
-            unless_slow(self.source.oldest_pending().await, "oldest_pending_seconds", &mut status.gave_up)?;
+        let oldest = none_on_timeout(
+            self.source.oldest_pending().await,
+            "oldest_pending_seconds",
+            &mut status.gave_up,
+        )?;
         status.oldest_pending = status.oldest_pending.max(oldest.flatten());
         Ok(())
     }
@@ -223,13 +226,13 @@ impl KeptRows {
         Ok(())
     }
 
-    pub(crate) fn oldest_pending(&self) -> Answer<'_, Option<Duration>> {
+    pub(crate) fn oldest_pending(&self) -> StoreFuture<'_, Option<Duration>> {
         Box::pin(async {
             Ok(self.retries().oldest_pending().await?.max(self.source.oldest_pending().await?))
         })
     }
 
-    pub(crate) fn trace<'a>(&'a self, id: &'a EventId) -> Answer<'a, Option<TracedEvent>> {
+    pub(crate) fn trace<'a>(&'a self, id: &'a EventId) -> StoreFuture<'a, Option<TracedEvent>> {
         Box::pin(async move {
             if let Some(traced) = self.retries().trace(id).await? {
                 return Ok(Some(traced));
@@ -242,7 +245,12 @@ impl KeptRows {
         })
     }
 
-    pub(crate) fn search<'a>(&'a self, sought: Sought<'a>, depth: u32, limit: u32) -> Answer<'a, Searched> {
+    pub(crate) fn search<'a>(
+        &'a self,
+        sought: Sought<'a>,
+        depth: u32,
+        limit: u32,
+    ) -> StoreFuture<'a, Searched> {
         Box::pin(async move {
             let mut found = self.retries().search(sought, depth, limit).await?;
             let column = if matches!(sought, Sought::Key(_)) { "business_key" } else { "aggregate_id" };
@@ -257,7 +265,7 @@ impl KeptRows {
         })
     }
 
-    pub(crate) fn count<'a>(&'a self, criteria: &'a Criteria, newest_first: bool) -> Answer<'a, Count> {
+    pub(crate) fn count<'a>(&'a self, criteria: &'a Criteria, newest_first: bool) -> StoreFuture<'a, Count> {
         Box::pin(async move {
             let own = self.retries().count(criteria, newest_first).await?;
             let kept = match self.view.count(criteria, newest_first).await {
@@ -276,7 +284,7 @@ impl KeptRows {
         newest_first: bool,
         after: Option<&'a criteria::Position>,
         limit: u32,
-    ) -> Answer<'a, criteria::Page<FoundEvent, criteria::Position>> {
+    ) -> StoreFuture<'a, criteria::Page<FoundEvent, criteria::Position>> {
         Box::pin(async move {
             let in_view = after.and_then(|after| {
                 let due_at = after.due_at.strip_prefix(IN_VIEW)?.into();
@@ -305,7 +313,7 @@ impl KeptRows {
         prefix: &'a str,
         after: Option<&'a str>,
         limit: u32,
-    ) -> Answer<'a, criteria::Page<FoundEvent, String>> {
+    ) -> StoreFuture<'a, criteria::Page<FoundEvent, String>> {
         Box::pin(async move {
             let mut page = self.view.find_by_prefix(prefix, after, limit).await?;
             if after.is_none() {
@@ -317,7 +325,7 @@ impl KeptRows {
         })
     }
 
-    pub(crate) fn find_by_ids<'a>(&'a self, ids: &'a [String]) -> Answer<'a, Vec<FoundEvent>> {
+    pub(crate) fn find_by_ids<'a>(&'a self, ids: &'a [String]) -> StoreFuture<'a, Vec<FoundEvent>> {
         Box::pin(async move {
             let mut found = self.retries().find_by_ids(ids).await?;
             found.extend(self.view.find_by_ids(ids).await?);
@@ -325,7 +333,7 @@ impl KeptRows {
         })
     }
 
-    pub(crate) fn revisit_rows<'a>(&'a self, ids: &'a [&'a str]) -> Answer<'a, Vec<OutboxRow>> {
+    pub(crate) fn revisit_rows<'a>(&'a self, ids: &'a [&'a str]) -> StoreFuture<'a, Vec<OutboxRow>> {
         Box::pin(async move {
             let mut rows = self.retries().revisit_rows(ids).await?;
             let is_new = |id: &&str| rows.iter().all(|row| row.walked.event.id.as_str() != *id);
@@ -366,23 +374,23 @@ impl KeptRows {
     /// `IN_VIEW` once the scan has reached the view.
     pub(crate) async fn walk_rows<T: Send + 'static>(
         &self,
-        behind: &walk::Position,
+        position: &walk::Position,
         rows: u32,
-        keep: Arc<impl Fn(OutboxRow) -> Option<T> + Send + Sync + 'static>,
+        filter_map: Arc<impl Fn(OutboxRow) -> Option<T> + Send + Sync + 'static>,
     ) -> Result<walk::Page<T>, StoreError> {
         let mut page = walk::Page::default();
-        let mut in_view = behind.clone();
-        if behind.len() < 2 {
-            page = self.retries().walk_own_rows(behind, rows, Arc::clone(&keep)).await?;
+        let mut in_view = position.clone();
+        if position.len() < 2 {
+            page = self.retries().walk_own_rows(position, rows, Arc::clone(&filter_map)).await?;
             if page.rows == rows {
                 return Ok(page);
             }
             in_view.clear();
         }
-        let rest = self.view.walk_own_rows(&in_view, rows - page.rows, keep).await?;
-        page.kept.extend(rest.kept);
-        page.rows += rest.rows;
-        page.end = rest.end;
+        let of_view = self.view.walk_own_rows(&in_view, rows - page.rows, filter_map).await?;
+        page.kept.extend(of_view.kept);
+        page.rows += of_view.rows;
+        page.end = of_view.end;
         page.end.push(IN_VIEW.into());
         Ok(page)
     }
@@ -393,7 +401,7 @@ impl KeptRows {
         filter: &'a ReplayFilter,
         after: Option<&'a str>,
         rows: u32,
-    ) -> Answer<'a, ReplayPage> {
+    ) -> StoreFuture<'a, ReplayPage> {
         Box::pin(async move {
             let in_view = after.and_then(|after| after.strip_prefix(IN_VIEW));
             let mut chosen = Vec::new();
@@ -429,7 +437,11 @@ impl KeptRows {
         })
     }
 
-    pub(crate) fn replay<'a>(&'a self, ids: &'a [EventId], audit: &'a Audit) -> Answer<'a, Vec<EventId>> {
+    pub(crate) fn replay<'a>(
+        &'a self,
+        ids: &'a [EventId],
+        audit: &'a Audit,
+    ) -> StoreFuture<'a, Vec<EventId>> {
         Box::pin(async move {
             let mut replayed = self.retries().replay(ids, audit).await?;
             replayed.extend(self.source.replay(ids, audit).await?);
