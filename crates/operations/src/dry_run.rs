@@ -8,11 +8,11 @@ use anyhow::Context;
 use consign_config::ConsumerConfig;
 use consign_core::declared::{DeclaredChange, ExpectRows};
 use consign_core::delivery::Message;
+use consign_core::finding::counted;
 use consign_core::guard::{Guard, Verdict};
 use consign_core::inbox::Handler;
 use consign_core::operation::{Operation, StoredMarker};
 use consign_core::ports::{InboxStore, InboxTransaction, Mark, StoreError};
-use consign_store::diagnostic::counted;
 use consign_store::{Inbox, Transaction};
 
 /// The result that the message would have.

@@ -6,8 +6,8 @@ use std::time::Duration;
 use anyhow::{Context, ensure};
 use consign_config::Config;
 use consign_core::event::EventId;
+use consign_core::finding::counted;
 use consign_store::Outbox;
-use consign_store::diagnostic::counted;
 use consign_store::record::Audit;
 
 const DAY: u64 = 86_400;

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use consign_config::internal::for_each_outbox;
 use consign_config::parts::Store;
 use consign_config::{Config, ConsumerConfig, OutboxConfig, unhandled_name};
+use consign_core::finding::counted;
 use consign_core::internal::verification::Progress;
-use consign_store::diagnostic::counted;
 use consign_store::internal::{count_due_rows, find_unreadable_rows};
 use consign_store::status::{Due, WaitingEvent, WaitingEvents};
 

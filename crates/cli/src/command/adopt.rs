@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use anyhow::ensure;
 use consign_config::{ConfigArguments, parts};
+use consign_core::finding::counted;
 use consign_operations::output::{self, Exit, Progress};
 use consign_store::ExistingRows;
-use consign_store::diagnostic::counted;
 use serde_json::json;
 use tokio::time::{Instant, timeout};
 

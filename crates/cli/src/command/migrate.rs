@@ -5,11 +5,10 @@ use std::io::{IsTerminal, stderr, stdin};
 use anyhow::{anyhow, ensure};
 use consign_config::internal::{MigrationPlan, load_for_databases, open_store_for_outboxes};
 use consign_config::{Config, ConfigArguments, parts};
-use consign_core::finding::Finding;
+use consign_core::finding::{Finding, counted};
 use consign_core::ports::StoreError;
 use consign_operations::internal::{StoredPauses, unfilled_marker_columns};
 use consign_operations::output::{self, Exit, Progress};
-use consign_store::diagnostic::counted;
 use consign_store::{Migration, Rebuilds};
 
 use super::doctor;

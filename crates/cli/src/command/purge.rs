@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use consign::shutdown::shutdown;
 use consign_config::{Config, ConfigArguments, parts};
+use consign_core::finding::counted;
 use consign_operations::age;
 use consign_operations::output::{self, Exit, Progress};
-use consign_store::diagnostic::counted;
 use consign_store::internal::LocalTimes;
 use consign_store::record::{PurgeMarkers, PurgePlan, PurgeReport};
 use futures_util::FutureExt;

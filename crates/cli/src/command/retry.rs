@@ -3,6 +3,7 @@
 use anyhow::ensure;
 use consign_config::ConfigArguments;
 use consign_config::internal::{open_store_for_outboxes, use_stored_names};
+use consign_core::finding::counted;
 use consign_core::route::DestinationName;
 use consign_operations::dead::{LetterId, letter};
 use consign_operations::internal::{push_outboxes, select_pushes};
@@ -10,7 +11,6 @@ use consign_operations::output::{Decisions, Exit, Form};
 use consign_operations::retry;
 use consign_store::criteria::Criteria;
 use consign_store::destination::DestinationFilter;
-use consign_store::diagnostic::counted;
 use serde_json::Map;
 
 use crate::actor::ActorArguments;

@@ -1,9 +1,8 @@
 //! `consign topology check|apply`: compares the broker with the config, or creates the missing objects.
 
 use consign_config::{ConfigArguments, topology};
-use consign_core::finding::Severity;
+use consign_core::finding::{Severity, counted};
 use consign_operations::output::Exit;
-use consign_store::diagnostic::counted;
 
 use crate::command::doctor;
 

@@ -3,9 +3,8 @@
 use consign_config::Config;
 use consign_config::internal::{for_each_outbox, has_shards};
 use consign_config::parts::Store;
-use consign_core::finding::Finding;
+use consign_core::finding::{Finding, counted};
 use consign_store::Database;
-use consign_store::diagnostic::counted;
 use consign_store::internal::is_missing;
 
 use super::{Pausable, Pause};

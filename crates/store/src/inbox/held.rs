@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use consign_core::finding::Finding;
+use consign_core::finding::{Finding, counted};
 use consign_core::inbox::cutoff;
 use consign_core::internal::shell_option;
 use consign_core::ports::{ParkReason, StoreError};
@@ -18,7 +18,6 @@ use crate::operators::status::{HeldDeliveries, ParkedMessage};
 use crate::outbox::settling::count;
 use crate::sql::{DEAD_DELIVERY_SAMPLE, PARKED_CONSUMERS, PARKED_HELD, PARKED_SAMPLE};
 use crate::statement::rendered::Sql;
-use crate::table::diagnostic::counted;
 
 impl<D: Backend> Inbox<D> {
     /// Returns up to `limit` parked messages per consumer, earliest due first.

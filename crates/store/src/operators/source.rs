@@ -5,7 +5,7 @@
 //! sees a row that the producer deletes in the same transaction. For such producers, `copy_trigger`
 //! writes a trigger that copies each new row into the outbox.
 
-use consign_core::finding::Finding;
+use consign_core::finding::{Finding, counted};
 use consign_core::ports::StoreError;
 use futures_util::FutureExt;
 
@@ -15,7 +15,6 @@ use crate::driver::zone_literal;
 use crate::sql::COPY_TRIGGER;
 use crate::statement::flag::{Flag, enabled_flags};
 use crate::statement::rendered::Sql;
-use crate::table::diagnostic::counted;
 use crate::table::headers;
 use crate::table::ids::UuidBytes;
 use crate::table::introspection::{ColumnKind, catalog};

@@ -8,9 +8,9 @@ use consign_config::internal::use_stored_names;
 use consign_config::parts;
 use consign_config::{Config, ConsumerConfig};
 use consign_core::delivery::Message;
+use consign_core::finding::counted;
 use consign_operations::dry_run::{Report, try_message};
 use consign_operations::output::{self, Exit};
-use consign_store::diagnostic::counted;
 use serde_json::{Value, json};
 
 /// The message properties that the payload file does not contain.

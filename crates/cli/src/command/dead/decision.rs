@@ -2,11 +2,11 @@
 
 use std::collections::HashSet;
 
+use consign_core::finding::counted;
 use consign_core::ports::StoreError;
 use consign_operations::dead::{COUNTED_MAX, Decider, Filters, Letter, LetterId, Verb, batches};
 use consign_operations::internal::list_letters;
 use consign_operations::output::{self, Decisions, Exit, Form, Progress};
-use consign_store::diagnostic::counted;
 use serde_json::{Map, Value};
 
 use crate::pace::Pace;

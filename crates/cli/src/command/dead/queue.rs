@@ -2,11 +2,11 @@
 //!
 //! A queue is counted, not listed: reading a message counts as a delivery, and may make the broker drop it.
 
+use consign_core::finding::counted;
 use consign_operations::dead::Decider;
 use consign_operations::external::DeadQueue;
 use consign_operations::internal::is_failed_query;
 use consign_operations::output::{self, Exit, Table};
-use consign_store::diagnostic::counted;
 use futures_util::future::join_all;
 use serde_json::{Value, json};
 

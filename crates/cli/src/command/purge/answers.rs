@@ -5,8 +5,8 @@
 
 use consign::once::{Forgotten, Once};
 use consign_config::{Config, parts};
+use consign_core::finding::counted;
 use consign_operations::output::{self, Exit, Progress};
-use consign_store::diagnostic::counted;
 use serde_json::json;
 
 use super::Arguments;

@@ -2,11 +2,11 @@
 
 use anyhow::Context;
 use consign_config::Config;
+use consign_core::finding::counted;
 use consign_core::internal::shell_option;
 use consign_operations::internal::PushSelector;
 use consign_operations::output::{self, Exit};
 use consign_store::Inbox;
-use consign_store::diagnostic::counted;
 use consign_store::internal::{ErrorFilter, Matches, Skipped};
 use consign_store::record::Audit;
 use serde_json::json;

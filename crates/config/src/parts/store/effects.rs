@@ -5,9 +5,8 @@
 use std::time::Duration;
 
 use consign::once::{Once, OnceSettings};
-use consign_core::finding::Finding;
+use consign_core::finding::{Finding, counted};
 use consign_core::ports::StoreError;
-use consign_store::diagnostic::counted;
 use consign_store::{Database, Outbox};
 
 use crate::Config;

@@ -1,10 +1,9 @@
 //! The `doctor` findings for a config's databases and tables.
 
-use consign_core::finding::{Finding, Severity};
+use consign_core::finding::{Finding, Severity, counted};
 use consign_core::problem::Problem;
 use consign_core::relay::DeadHead;
 use consign_core::transaction::marker::MarkerStore;
-use consign_store::diagnostic::counted;
 use consign_store::mapping::Identifier;
 use consign_store::order::OrderStatus;
 use futures_util::future::join_all;

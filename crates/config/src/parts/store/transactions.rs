@@ -2,10 +2,9 @@
 
 use std::time::Duration;
 
-use consign_core::finding::Finding;
+use consign_core::finding::{Finding, counted};
 use consign_core::ports::StoreError;
 use consign_core::transaction::marker::Standing;
-use consign_store::diagnostic::counted;
 
 use crate::TransactionConfig;
 

@@ -1,11 +1,10 @@
 //! The `doctor` checks for the *sent marker* of a source table: the columns of the application's own table
 //! that show whether a row is pending, sent or failed.
 
-use consign_core::finding::Finding;
+use consign_core::finding::{Finding, counted};
 use consign_core::ports::StoreError;
 
 use crate::driver::database::Database;
-use crate::table::diagnostic::counted;
 use crate::{Intake, SourceTable, StrandedRows};
 
 /// Reports values that the table would reject, a missing index on pending rows, and rows in a state that no
