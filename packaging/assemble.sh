@@ -30,6 +30,7 @@ put() {
 
 # The files of both packages.
 install -D "$binary" $root/usr/bin/consign
+install "$packaging/consignctl" $root/usr/bin
 put $root/usr/lib/systemd/system/consign.service <"$packaging/consign.service"
 put $root/usr/lib/sysusers.d/consign.conf <"$packaging/consign.sysusers"
 "$binary" completions bash | put $share/bash-completion/completions/consign
@@ -39,10 +40,11 @@ put $root/usr/lib/sysusers.d/consign.conf <"$packaging/consign.sysusers"
 install -m 644 "$repository"/monitoring/{alerts.yml,grafana.json} $share/consign
 mkdir -p $share/man/man1
 "$binary" man $share/man/man1 >/dev/null
+put $share/man/man8/consignctl.8 <"$packaging/consignctl.8"
 put $doc/THIRD-PARTY-LICENSES <"$licences"
 put $doc/changelog <"$repository/CHANGELOG.md"
 install -m 644 "$repository"/{README.md,LICENSE-APACHE,LICENSE-MIT} $doc
-gzip -9n $share/man/man1/* $doc/changelog
+gzip -9n $share/man/man?/* $doc/changelog
 
 # The tarball has the layout of /usr/local.
 name=consign-$version-$(uname -m)-linux

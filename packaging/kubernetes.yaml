@@ -52,7 +52,8 @@ kind: Job
 metadata:
   name: consign-migrate
 spec:
-  backoffLimit: 3
+  # Kubernetes retries for about five minutes, and then deletes the pod with its log.
+  backoffLimit: 6
   ttlSecondsAfterFinished: 86400
   template:
     metadata:
@@ -60,7 +61,8 @@ spec:
       labels:
         app.kubernetes.io/name: consign-migrate
     spec:
-      restartPolicy: Never
+      # Restarts only the container, so that a database proxy or a mesh in a sidecar has time to start.
+      restartPolicy: OnFailure
       automountServiceAccountToken: false
       enableServiceLinks: false
       securityContext:
