@@ -38,21 +38,22 @@ check() {
     fi
 }
 
-# check_isolated NAME COMMAND... also ends the command's mounts and processes, even after Ctrl-C.
+# check_isolated NAME COMMAND...
 check_isolated() {
-    check "$1" unshare --mount --pid --fork --kill-child --mount-proc "${@:2}"
+    check "$1" "${isolated[@]}" "${@:2}"
 }
 
 check checksums env --chdir "$packages" sha256sum --check SHA256SUMS
+check 'release files' "$packaging/release-files.sh" release "$packages"
 check 'tarball binary' cmp tarball/bin/consign "$consign"
 check versions "$packaging/checks/versions.sh" "$version"
 check 'Debian package' lintian --fail-on error,warning "$packages"/consign_*.deb
-check 'shell scripts' env --chdir "$repository" shellcheck --external-sources "$packaging"/{,checks/}*.sh \
-    "$packaging"/debian/{postinst,prerm,postrm} .ci/* .github/setup.sh
+check 'shell scripts' env --chdir "$repository" shellcheck --external-sources "$packaging"/{,checks/,vm/}*.sh \
+    "$packaging"/consignctl "$packaging"/debian/{postinst,prerm,postrm} .ci/* .github/setup.sh
 check workflows env --chdir "$repository" actionlint
 
 # systemd-analyze requires the program to exist. The threshold is an exposure of 1.5 out of 10.
-sed "s,^ExecStart=consign,ExecStart=$consign," deb/usr/lib/systemd/system/consign.service >consign.service
+sed "/^Exec/s,=consign,=$consign," deb/usr/lib/systemd/system/consign.service >consign.service
 check 'systemd unit' systemd-analyze verify --man=no --recursive-errors=no ./consign.service
 check 'systemd sandbox' systemd-analyze security --offline=yes --threshold=15 ./consign.service
 

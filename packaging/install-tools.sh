@@ -1,6 +1,8 @@
 #!/usr/bin/env bash
+# Usage: install-tools.sh [--vm]
 # Installs the tools of `cargo xtask dist` on Debian 12. Run it as root. Linters that Debian lacks go to a
 # folder in the user's cache. It needs Node with npm, and micromamba for two linters from conda-forge.
+# --vm adds the tools of `cargo xtask dist --vm`.
 set -euo pipefail
 # shellcheck source=packaging/tools.sh
 . "$(dirname "${BASH_SOURCE[0]}")/tools.sh"
@@ -13,6 +15,7 @@ for installer in micromamba npm; do
 done
 
 packages=(buildah curl debootstrap dpkg-dev iproute2 jq lintian shellcheck sqlite3 systemd)
+[ "${1:-}" != --vm ] || packages+=(e2fsprogs openssh-client postgresql-client qemu-system-x86 socat yq)
 command -v javac >/dev/null || packages+=(default-jdk-headless)
 command -v mvn >/dev/null || packages+=(maven)
 python3 -c 'import ensurepip' 2>/dev/null || packages+=(python3-venv)

@@ -10,19 +10,34 @@ if ! command -v docker-compose >/dev/null && docker compose version >/dev/null 2
     compose=(docker compose)
 fi
 
-# Fails with a list of everything that the checks need and this machine lacks.
+# Runs a command so that its mounts and processes end with it, even after Ctrl-C.
+isolated=(unshare --mount --pid --fork --kill-child --mount-proc)
+
 require_tools() {
+    require actionlint buildah curl debootstrap "${compose[0]}" dockerfile-utils dpkg-shlibdeps go ip javac jq \
+        kubernetes-validate lintian mvn npm pyproject-build shellcheck sqlite3 systemd-analyze
+}
+
+require_vm_tools() {
+    if [ "$(uname -m)" != x86_64 ]; then
+        echo "The VM runs only the packages for x86-64. Use a host of that architecture." >&2
+        return 1
+    fi
+    require buildah debootstrap dpkg-shlibdeps jq mke2fs psql qemu-system-x86_64 socat ssh yq
+}
+
+# require TOOL... fails with a list of everything that the checks need and this machine lacks.
+require() {
     local tool missing=() status=0
-    for tool in actionlint buildah curl debootstrap "${compose[0]}" dockerfile-utils dpkg-shlibdeps go ip javac \
-        jq kubernetes-validate lintian mvn npm pyproject-build shellcheck sqlite3 systemd-analyze; do
+    for tool in "$@"; do
         command -v "$tool" >/dev/null || missing+=("$tool")
     done
     if ((${#missing[@]})); then
         echo "missing tools: ${missing[*]}" >&2
-        echo "Install Go, Node and micromamba, and then run packaging/install-tools.sh as root." >&2
+        echo "Install Go, Node and micromamba, and then run packaging/install-tools.sh [--vm] as root." >&2
         status=1
     fi
-    if ! unshare --mount --net --pid --fork true 2>/dev/null; then
+    if ! "${isolated[@]}" --net true 2>/dev/null; then
         echo "The checks cannot create namespaces. Run them as root, and in a container with --privileged." >&2
         status=1
     fi

@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
-# Usage: image-build.sh DIRECTORY
+# Usage: image-build.sh DIRECTORY [DESTINATION]
 # Builds the runtime stage of the Containerfile into the image store `images`, without an engine or a registry.
 # The folder `base` replaces Debian's image, and the unpacked package in DIRECTORY replaces the build stage.
+# DESTINATION, in the syntax of `buildah push`, receives a copy of the image.
 set -euxo pipefail
 
 containerfile=$(dirname "${BASH_SOURCE[0]}")/../Containerfile
@@ -17,3 +18,4 @@ cp --archive "$1" stage/package
 # The default format, OCI, has no health check.
 "${buildah[@]}" build --isolation chroot --pull-never --format docker --build-context "build=$PWD/stage" \
     --file "$containerfile" --tag localhost/consign context
+[ $# = 1 ] || "${buildah[@]}" push --quiet localhost/consign "$2"

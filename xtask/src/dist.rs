@@ -2,12 +2,13 @@
 //! scripts that assemble and check them, are in `packaging/`.
 
 mod notices;
+mod vm;
 
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result};
 use serde_json::Value;
 
 use crate::services::archive;
@@ -17,21 +18,54 @@ use crate::{dependencies, workspace};
 /// The cargo arguments that select the packaged binary.
 const SELECTION: [&str; 5] = ["--locked", "--package", "consign-cli", "--features", "aws,kafka,otel"];
 
+const USAGE: &str = "usage: cargo xtask dist [--binary FILE] [--no-check | --vm [--earlier FILE]], \
+                     or cargo xtask dist --crates";
+
+#[derive(Debug, PartialEq)]
+enum Task<'a> {
+    Package { binary: Option<&'a str> },
+    Check { binary: Option<&'a str> },
+    CheckInVm { binary: Option<&'a str>, earlier: Option<&'a str> },
+    VerifyCrates,
+}
+
 pub fn run(arguments: &[&str]) -> Result<ExitCode> {
+    let task = parse(arguments).context(USAGE)?;
     let metadata = dependencies::metadata()?;
     let target = Path::new(metadata["target_directory"].as_str().context("cargo names no target directory")?);
     let packages = metadata["packages"].as_array().context("cargo metadata lists no packages")?;
-    match arguments {
-        [] => package_and_check(None, packages, target)?,
-        ["--binary", file] => package_and_check(Some(file), packages, target)?,
-        ["--no-check"] => package(None, packages, target)?,
-        ["--binary", file, "--no-check"] | ["--no-check", "--binary", file] => {
-            package(Some(file), packages, target)?;
+    match task {
+        Task::Package { binary } => package(binary, packages, target)?,
+        Task::Check { binary } => package_and_check(binary, packages, target)?,
+        Task::CheckInVm { binary, earlier } => {
+            vm::require_inputs(earlier)?;
+            package(binary, packages, target)?;
+            vm::check(earlier, target)?;
         }
-        ["--crates"] => verify_crates(packages, target)?,
-        _ => bail!("usage: cargo xtask dist [--binary FILE] [--no-check], or cargo xtask dist --crates"),
+        Task::VerifyCrates => verify_crates(packages, target)?,
     }
     Ok(ExitCode::SUCCESS)
+}
+
+fn parse<'a>(arguments: &[&'a str]) -> Option<Task<'a>> {
+    let mut binary = None;
+    let mut earlier = None;
+    let mut flags = Vec::new();
+    let mut words = arguments.iter().copied();
+    while let Some(word) = words.next() {
+        match word {
+            "--binary" => binary = Some(words.next()?),
+            "--earlier" => earlier = Some(words.next()?),
+            flag => flags.push(flag),
+        }
+    }
+    match (flags.as_slice(), binary, earlier) {
+        ([], _, None) => Some(Task::Check { binary }),
+        (["--no-check"], _, None) => Some(Task::Package { binary }),
+        (["--vm"], _, _) => Some(Task::CheckInVm { binary, earlier }),
+        (["--crates"], None, None) => Some(Task::VerifyCrates),
+        _ => None,
+    }
 }
 
 /// Builds the binary of the packages, and returns its path.
@@ -93,4 +127,24 @@ fn verify_crates(packages: &[Value], target: &Path) -> Result<()> {
     }
     let outcome = succeeds(&mut cargo).context("cargo package failed");
     outcome.and(fs::remove_dir_all(&directory).context("cannot remove the build directory"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_vm_check_takes_both_binaries_in_any_order() {
+        let expected = Some(Task::CheckInVm { binary: Some("new"), earlier: Some("old") });
+        assert_eq!(parse(&["--vm", "--binary", "new", "--earlier", "old"]), expected);
+        assert_eq!(parse(&["--earlier", "old", "--binary", "new", "--vm"]), expected);
+    }
+
+    #[test]
+    fn options_that_would_be_ignored_are_refused() {
+        for line in ["--vm --no-check", "--earlier old", "--crates --binary new", "--vm --binary"] {
+            let words: Vec<_> = line.split(' ').collect();
+            assert_eq!(parse(&words), None, "{line}");
+        }
+    }
 }

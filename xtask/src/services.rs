@@ -65,8 +65,9 @@ pub fn run(words: &[&str]) -> Result<ExitCode> {
         }),
         "down" => {
             let services = or(parse(names)?, &Service::ALL);
-            // Also stop the further sets of servers, which a killed test run or comparison may have left behind.
-            for other in [site.isolated(), site.for_comparison()].iter().filter(|it| it.folder.exists()) {
+            // Also stop the further sets of servers, which a killed run may have left behind.
+            let others = [site.isolated(), site.for_comparison(), site.for_vm()];
+            for other in others.iter().filter(|it| it.folder.exists()) {
                 down(other, &services)?;
             }
             down(&site, &services)?

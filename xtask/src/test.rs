@@ -15,7 +15,7 @@ mod pytest;
 mod runner;
 pub mod scratch;
 mod selection;
-mod semver;
+pub mod semver;
 mod servers;
 mod summary;
 mod tree;

@@ -51,9 +51,9 @@ impl Site {
     pub fn from_environment() -> Result<Self> {
         let port_base = number("CONSIGN_SERVICES_PORT_BASE", PORT_BASE)?;
         ensure!(
-            (1024..=u16::MAX - 2 * PORT_SPAN).contains(&port_base),
+            (1024..=u16::MAX - 4 * PORT_SPAN).contains(&port_base),
             "CONSIGN_SERVICES_PORT_BASE={port_base} must be between 1024 and {}",
-            u16::MAX - 2 * PORT_SPAN
+            u16::MAX - 4 * PORT_SPAN
         );
         let start_timeout = Duration::from_secs(number("CONSIGN_SERVICES_TIMEOUT", 180)?);
         let flushes = match std::env::var(FLUSH).as_deref() {
@@ -86,6 +86,11 @@ impl Site {
             port_base: self.port_base + 2 * PORT_SPAN,
             ..self.clone()
         }
+    }
+
+    /// Returns the site for the servers of `xtask dist --vm`, which stops and wipes them.
+    pub fn for_vm(&self) -> Self {
+        Self { folder: self.folder.join("vm"), port_base: self.port_base + 3 * PORT_SPAN, ..self.clone() }
     }
 
     /// Returns the environment variables that make a child xtask use this site.
