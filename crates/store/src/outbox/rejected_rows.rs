@@ -12,11 +12,11 @@ use std::future::Future;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-use consign_core::finding::counted;
 use consign_core::ports::StoreError;
 
 use crate::driver::session::Session;
 use crate::driver::unit::UnitError;
+use crate::table::diagnostic::counted;
 
 const SKIP_FOR: Duration = Duration::from_mins(1);
 /// Maximum number of skipped rows, because every claim still reads each of them.
