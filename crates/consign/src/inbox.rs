@@ -49,6 +49,18 @@
 //! - Any other database error, even one whose code suggests an outage, counts as a failed attempt once later
 //!   messages of the same type succeed.
 //!
+//! `?` cannot convert an `anyhow::Error` or a `Box<dyn Error + Send + Sync>`. Use [`HandlerError::from_dyn`], to which
+//! the same rules apply:
+//!
+//! ```
+//! # use consign::HandlerError;
+//! # async fn add_points() -> anyhow::Result<()> { Ok(()) }
+//! # async fn award() -> Result<(), HandlerError> {
+//! add_points().await.map_err(HandlerError::from_dyn)?;
+//! # Ok(())
+//! # }
+//! ```
+//!
 //! # Handlers that capture state
 //!
 //! [`Keyed::handle`] takes a closure that receives the whole message and returns a boxed future. It gets

@@ -21,6 +21,9 @@
 //! [`Consign`] starts the relay as a background task. Several instances of a service can run it at once.
 //! The examples use a `MySqlPool`; a `PgPool` or a `SqlitePool` works the same way.
 //!
+//! **By default, events are published in no particular order.** This example keeps the order with
+//! [`exclusive`](Consign::exclusive). On SQLite, use [`RelaySettings::ordered`](relay::RelaySettings::ordered) instead.
+//!
 //! ```no_run
 //! # #[cfg(all(feature = "mysql", feature = "rabbitmq"))]
 //! # async fn example() -> Result<(), Box<dyn std::error::Error>> {
@@ -89,6 +92,7 @@
 //! let consign = Consign::new(&pool)
 //!     .rabbitmq("amqp://guest:guest@localhost", "orders")
 //!     .consumer("points", "OrderPaid", |paid: &OrderPaid| format!("order:{}:paid", paid.order), award)
+//!     .exclusive() // this service runs a relay too
 //!     .create_tables()
 //!     .declare_queues()
 //!     .start()
@@ -100,16 +104,18 @@
 //!
 //! # Cargo features
 //!
-//! All of these are on by default. For fewer dependencies, set `default-features = false` and enable one
-//! database and one broker.
+//! All of these are on by default, except `kafka` and `aws`. For fewer dependencies, set `default-features = false`
+//! and enable one database and one broker. [`Consign`] needs `rabbitmq`, `rocketmq`, `kafka` or `embedded`.
 //!
 //! | Feature | Enables |
 //! |---|---|
 //! | `postgres` | PostgreSQL 14 or later |
 //! | `mysql` | MySQL 8.0.17 or later, and MariaDB 10.6 or later |
 //! | `sqlite` | SQLite |
-//! | `rabbitmq`, `rocketmq` | The RabbitMQ and RocketMQ brokers |
-//! | `kafka` | Kafka. Not a default, because it compiles librdkafka and links OpenSSL |
+//! | `rabbitmq` | RabbitMQ |
+//! | `rocketmq` | RocketMQ |
+//! | `kafka` | Kafka, and the module `kafka`. It compiles librdkafka and links OpenSSL |
+//! | `aws` | Amazon SQS and SNS: pass an `aws::AwsBroker` to [`Consign::custom_broker`]. It compiles the AWS SDK |
 //! | `embedded` | A queue in a SQLite file, instead of a broker |
 //! | `http` | Delivering events as HTTP calls |
 //! | `api` | The tower layer for idempotent HTTP APIs |
@@ -124,6 +130,7 @@
 //! | Run a relay and consumers with defaults | [`service`] |
 //! | Append events, and wake the relay | [`outbox`], [`wakeup`] |
 //! | Write consumers, or deduplicate in your own consumer loop | [`inbox`] |
+//! | Name and match errors | [`error`] |
 //! | Test your consumers without a broker | [`testing`] |
 //! | Make your HTTP API idempotent | [`idempotency`] |
 //! | Call webhooks and payment APIs | [`effects`] |
@@ -147,6 +154,7 @@ mod dialect;
 pub mod draw;
 #[cfg(feature = "http")]
 pub mod effects;
+pub mod error;
 #[doc(hidden)]
 pub mod faults;
 mod group;
@@ -195,6 +203,7 @@ pub use sqlx;
 pub use {consign_broker, consign_core, consign_store};
 
 pub use dialect::{Change, Dialect, Supported};
+pub use error::StoreError;
 pub use inbox::HandlerError;
 pub use outbox::NewEvent;
 #[cfg(any(feature = "embedded", feature = "kafka", feature = "rabbitmq", feature = "rocketmq"))]

@@ -47,6 +47,9 @@ use subscription::{Subscriptions, check, readers};
 use tables::Tables;
 
 /// Builds a relay and its consumers: choose a broker, add consumers, then call [`start`](Self::start).
+///
+/// **By default, events are published in no particular order.** To keep the order of each aggregate, call
+/// [`exclusive`](Self::exclusive), or pass [`RelaySettings::ordered`] to [`relay_settings`](Self::relay_settings).
 #[must_use = "nothing runs before `start`"]
 pub struct Consign<DB: Supported> {
     pool: Pool<DB>,

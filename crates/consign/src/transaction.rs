@@ -69,9 +69,12 @@ pub use consign_broker::rocketmq::{
     Admin as RocketMqAdmin, AdminOptions as RocketMqAdminOptions, Options as RocketMqOptions, RocketMqHalves,
     RocketMqLedger,
 };
-pub use consign_core::transaction::half::{HalfError, HalfMessages};
+pub use consign_core::transaction::half::{EndLost, HalfError, HalfMessages};
 pub use consign_core::transaction::local::MarkError;
-pub use consign_core::transaction::message::{InvalidMessage, StoreName, TransactionKey, TransactionMessage};
+pub use consign_core::transaction::message::{
+    InvalidMessage, InvalidStoreName, StoreName, TransactionKey, TransactionMessage,
+};
+pub use consign_core::transaction::repair::LedgerError;
 pub use consign_core::transaction::{InvalidSpans, Spans};
 #[cfg(feature = "mysql")]
 pub use consign_store::mysql::{

@@ -11,6 +11,7 @@
 //! Deliveries may share a transaction ([`Inbox::process_all`]). Each gets the result that it would get alone.
 
 use std::error::Error;
+use std::fmt;
 use std::future::Future;
 use std::sync::Arc;
 use std::time::Duration;
@@ -120,8 +121,9 @@ impl From<ProcessError> for Failure {
 
 /// A handler's failure. The whole transaction is rolled back.
 ///
-/// `?` converts any error into this type. The store searches the error's sources for a database error, so a
-/// lock timeout or a lost connection does not count as a failed attempt of the message.
+/// `?` converts every type that implements [`Error`]. Convert a boxed or `anyhow` error with
+/// [`from_dyn`](Self::from_dyn). In both cases the store searches the error and its sources for a database error, so a
+/// deadlock, a lock timeout or a lost connection does not count as a failed attempt of the message.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum HandlerError {
     /// The message cannot be applied, for example because of invalid content or a wrong row count.
@@ -132,24 +134,43 @@ pub enum HandlerError {
     Met(Met),
 }
 
-impl<E: Error + Send + Sync + 'static> From<E> for HandlerError {
-    fn from(error: E) -> Self {
-        let error: Box<dyn Error + Send + Sync> = Box::new(error);
-        match error.downcast::<StoreError>() {
-            Ok(error) => Self::Store(*error),
-            Err(error) => Self::Met(Met(error.into())),
+impl HandlerError {
+    /// Wraps a `Box<dyn Error + Send + Sync>` or an `anyhow::Error`, as in `result.map_err(HandlerError::from_dyn)`.
+    ///
+    /// Those types do not implement [`Error`], so `?` cannot convert them. The error keeps its sources, and is
+    /// classified as if the handler had returned it directly.
+    // The usual bound, `Into<Box<dyn Error>>`, would hide the outermost error in an `anyhow::Error` from downcasts.
+    pub fn from_dyn(error: impl AsRef<dyn Error + Send + Sync> + Send + Sync + 'static) -> Self {
+        let met = Met(Arc::new(error));
+        match met.error().downcast_ref::<StoreError>() {
+            Some(error) => Self::Store(error.clone()),
+            None => Self::Met(met),
         }
     }
 }
 
+impl<E: Error + Send + Sync + 'static> From<E> for HandlerError {
+    fn from(error: E) -> Self {
+        let error: Box<dyn Error + Send + Sync> = Box::new(error);
+        Self::from_dyn(error)
+    }
+}
+
 /// A type-erased handler error. It compares equal only to its own clones.
-#[derive(Clone, Debug)]
-pub struct Met(Arc<dyn Error + Send + Sync>);
+#[derive(Clone)]
+pub struct Met(Arc<dyn AsRef<dyn Error + Send + Sync> + Send + Sync>);
 
 impl Met {
     /// Returns the wrapped error.
     pub fn error(&self) -> &(dyn Error + 'static) {
-        &*self.0
+        let error: &(dyn Error + Send + Sync + 'static) = (*self.0).as_ref();
+        error
+    }
+}
+
+impl fmt::Debug for Met {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.debug_tuple("Met").field(&self.error()).finish()
     }
 }
 

@@ -1,6 +1,7 @@
 //! - `consumer`: duplicate, conflicting, early and failing deliveries, on a real database and queue
 //! - `outages`: restarts, outages and locks on real servers
 //! - `database_errors`: errors caused by one message, and outages that look the same
+//! - `handler_errors`: boxed and `anyhow` errors; `documentation`: the front page and the guide
 //! - `broker_retries`: brokers that redeliver failed messages themselves
 //! - `transaction`: a local transaction and its message in one call
 //! - `publish_timeout`: a destination that never responds
@@ -15,7 +16,9 @@ mod broker_retries;
 mod consumer;
 mod custom_broker;
 mod database_errors;
+mod documentation;
 mod first_release_api;
+mod handler_errors;
 mod order_api;
 mod outages;
 mod outbox_kinds;

@@ -6,6 +6,7 @@ use consign_core::ports::StoreError;
 use sqlx::error::DatabaseError;
 
 use crate::driver::failure;
+use crate::table::append::AppendError;
 
 /// Classifies the first database error in the source chain. Any other error counts against the message.
 pub(crate) fn meaning(
@@ -15,6 +16,10 @@ pub(crate) fn meaning(
     let mut source = Some(error);
     while let Some(error) = source {
         if let Some(store) = error.downcast_ref::<StoreError>() {
+            return store.clone();
+        }
+        // This variant is transparent, so its `StoreError` is not among the sources.
+        if let Some(AppendError::Store(store)) = error.downcast_ref::<AppendError>() {
             return store.clone();
         }
         if let Some(driver) = error.downcast_ref::<sqlx::Error>() {

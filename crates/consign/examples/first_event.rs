@@ -1,0 +1,47 @@
+//! The first program of `docs/guides/rust.md`. It creates `shop.db` and `queue.db` in the current directory.
+
+use std::time::Duration;
+
+use consign::{Consign, HandlerError, NewEvent};
+use sqlx::{Sqlite, SqlitePool, Transaction};
+
+#[derive(serde::Deserialize)]
+struct OrderPaid {
+    order: i64,
+}
+
+async fn award(tx: &mut Transaction<'_, Sqlite>, paid: &OrderPaid) -> Result<(), HandlerError> {
+    sqlx::query("INSERT INTO award VALUES (?)").bind(paid.order).execute(&mut **tx).await?;
+    Ok(())
+}
+
+#[tokio::main]
+async fn main() -> anyhow::Result<()> {
+    let pool = SqlitePool::connect("sqlite:shop.db?mode=rwc").await?;
+    sqlx::query("CREATE TABLE IF NOT EXISTS payment (order_id INTEGER)").execute(&pool).await?;
+    sqlx::query("CREATE TABLE IF NOT EXISTS award (order_id INTEGER)").execute(&pool).await?;
+
+    // By default, events are published in no particular order.
+    let consign = Consign::new(&pool)
+        .embedded("queue.db")
+        .consumer("points", "OrderPaid", |paid: &OrderPaid| format!("order:{}:paid", paid.order), award)
+        .create_tables()
+        .declare_queues()
+        .start()
+        .await?;
+
+    let mut tx = pool.begin().await?;
+    sqlx::query("INSERT INTO payment VALUES (42)").execute(&mut *tx).await?;
+    // The event's type, the id of the order that it is about (its aggregate), and its payload.
+    consign.outbox().append(&mut tx, NewEvent::new("OrderPaid", 42, r#"{"order":42}"#)).await?;
+    tx.commit().await?;
+    consign.wakeup().wake(); // optional: publish now instead of at the next poll
+
+    let awards = || sqlx::query_scalar::<_, i64>("SELECT COUNT(*) FROM award").fetch_one(&pool);
+    while awards().await? == 0 {
+        tokio::time::sleep(Duration::from_millis(50)).await;
+    }
+    consign.drain().await; // finishes the work in progress
+    println!("awards: {}", awards().await?);
+    Ok(())
+}
