@@ -4,7 +4,7 @@ use consign_store::record::Audit;
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct ActorArguments {
-    /// Name to record in the audit log [default: USER or LOGNAME].
+    /// Name to record in the audit log [default: USER, LOGNAME, or the name of the account].
     #[arg(long, value_name = "NAME", value_parser = clap::builder::NonEmptyStringValueParser::new())]
     actor: Option<String>,
     /// Reason to record in the audit log.
@@ -22,7 +22,24 @@ impl ActorArguments {
 fn choose_actor(given: Option<String>, environment: impl Fn(&str) -> Option<String>) -> String {
     let known =
         || ["USER", "LOGNAME"].into_iter().find_map(|name| environment(name).filter(|name| !name.is_empty()));
-    given.or_else(known).unwrap_or_else(|| "unknown".into())
+    given.or_else(known).unwrap_or_else(current_account)
+}
+
+/// Containers and some service managers set neither variable.
+fn current_account() -> String {
+    let accounts = std::fs::read_to_string("/etc/passwd").unwrap_or_default();
+    account_name(&accounts, rustix::process::getuid().as_raw())
+}
+
+/// Finds `uid` in lines of the form `name:password:uid:…`. A container's user may have no such line.
+fn account_name(accounts: &str, uid: u32) -> String {
+    let uid = uid.to_string();
+    let name = accounts.lines().find_map(|line| {
+        let mut fields = line.split(':');
+        let name = fields.next()?;
+        (fields.nth(1)? == uid).then_some(name)
+    });
+    name.map_or_else(|| format!("uid {uid}"), str::to_owned)
 }
 
 #[cfg(test)]
@@ -30,7 +47,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_actor_is_the_given_one_or_the_environments_or_unknown() {
+    fn the_actor_is_the_given_one_or_the_environments_or_the_account() {
         let none = |_: &str| None;
         let logname = |name: &str| match name {
             "USER" => Some(String::new()),
@@ -40,6 +57,14 @@ mod tests {
 
         assert_eq!(choose_actor(Some("ana".into()), logname), "ana");
         assert_eq!(choose_actor(None, logname), "mei");
-        assert_eq!(choose_actor(None, none), "unknown");
+        assert_eq!(choose_actor(None, none), current_account());
+    }
+
+    #[test]
+    fn an_account_is_recorded_by_name_or_else_by_id() {
+        let accounts = "# local\nroot:x:0:0::/root:/bin/sh\nconsign:x:998:10001::/:/bin/false\n";
+
+        assert_eq!(account_name(accounts, 998), "consign");
+        assert_eq!(account_name(accounts, 10001), "uid 10001");
     }
 }

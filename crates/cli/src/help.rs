@@ -6,8 +6,11 @@ use clap::Command;
 
 /// The subcommands under each heading. Those that are missing from this build are skipped.
 pub const GROUPS: [(&str, &[&str]); 5] = [
-    ("Run", &["run", "relay", "consume", "dashboard", "init", "migrate", "adopt", "topology", "purge"]),
-    ("Inspect", &["status", "doctor", "health", "preview", "trace", "sql"]),
+    (
+        "Run",
+        &["run", "relay", "consume", "dashboard", "reload", "init", "migrate", "adopt", "topology", "purge"],
+    ),
+    ("Inspect", &["status", "doctor", "health", "preview", "trace", "sql", "version"]),
     (
         "Repair",
         &["pause", "resume", "retry", "dead", "conflicts", "calls", "reconcile", "replay", "skip", "confirm"],

@@ -1,5 +1,7 @@
 //! Logging to stderr, with one line per entry even if a field contains line breaks.
 
+mod journal;
+
 use std::fmt;
 use std::io::{self, Write};
 
@@ -28,6 +30,19 @@ impl Format {
         if self == Self::Json {
             log.json().flatten_event(true).with_writer(|| JsonLines).init();
             std::panic::set_hook(Box::new(move |panic| self.report_fatal(panic)));
+        } else if journal::receives_stderr() {
+            // The journal adds its own timestamp.
+            log.fmt_fields(PrintableFields)
+                .with_ansi(false)
+                .without_time()
+                .with_writer(journal::Journal)
+                .init();
+            // The default hook prints the backtrace, but without a priority.
+            let default_hook = std::panic::take_hook();
+            std::panic::set_hook(Box::new(move |panic| {
+                self.report_fatal(panic);
+                default_hook(panic);
+            }));
         } else {
             let colour = output::shows_colour(&io::stderr());
             log.fmt_fields(PrintableFields).with_ansi(colour).with_writer(io::stderr).init();
@@ -37,6 +52,11 @@ impl Format {
     /// Reports the error that ends the process, whatever the filter is.
     pub fn report_fatal(self, error: impl fmt::Display) {
         match self {
+            Self::Text if journal::receives_stderr() => {
+                for line in error.to_string().lines() {
+                    tracing::error!(target: "consign::fatal", "{line}");
+                }
+            }
             Self::Text => output::print_error(error),
             Self::Json => tracing::error!(target: "consign::fatal", "{error}"),
         }

@@ -1,8 +1,9 @@
 //! The `consign` binary.
 //!
 //! - `command`: one file per subcommand. `demo`: the crash demo. `lab` and `bench` have their own crates.
-//! - `signals`: graceful shutdown. `reload`: SIGHUP. `supervisor`: systemd. `retention`: background purges.
+//! - `signals`: graceful shutdown. `reload`: config reloads. `supervisor`: systemd.
 //! - `help`: `--help`. `logging`: logs. `actor`: flags for the audit log. `pace`: rate limits for bulk commands.
+//! - `config_flag`: `--config` in printed commands.
 
 // Unlike the standard macros, these do not panic if the reader of a pipe has exited, as `head` does.
 #[macro_use(eprint, eprintln)]
@@ -10,6 +11,7 @@ extern crate anstream;
 
 mod actor;
 mod command;
+mod config_flag;
 mod demo;
 #[cfg(test)]
 mod fuzz;
@@ -78,6 +80,8 @@ enum Command {
     Relay(command::run::Arguments),
     /// Run only the consumers, check their setup, or dry-run one message.
     Consume(command::consume::Arguments),
+    /// Reload the config of a running process, and report whether it was accepted.
+    Reload(command::reload::Arguments),
     /// Inspect a database and a broker, and write a config for them.
     Init(Box<command::init::Arguments>),
     /// Show the messages that the relay would publish, or compare them with those of your poller.
@@ -123,6 +127,8 @@ enum Command {
     Confirm(command::confirm::Arguments),
     /// Delete old sent events and deduplication records in small batches.
     Purge(command::purge::Arguments),
+    /// Print the version, commit, features and data format of this build.
+    Version(command::version::Arguments),
     /// Print a completion script for a shell.
     Completions(command::generate::Completions),
     /// Print the JSON Schema of the config file, for editors.
@@ -166,6 +172,7 @@ impl Command {
 
 fn main() -> ExitCode {
     let matches = help::group_subcommands(Cli::command()).try_get_matches();
+    let matches = matches.inspect(config_flag::repeat_in_advice);
     let cli = match matches.and_then(|matches| Cli::from_arg_matches(&matches)) {
         Ok(cli) => cli,
         Err(error) => {
@@ -214,6 +221,7 @@ async fn dispatch(command: Command) -> anyhow::Result<Exit> {
         Command::Run(arguments) => command::run::run_both(arguments).await,
         Command::Relay(arguments) => command::run::run(arguments, Role::Relay).await,
         Command::Consume(arguments) => command::consume::run(arguments).await,
+        Command::Reload(arguments) => command::reload::run(arguments).await,
         Command::Init(arguments) => Box::pin(command::init::run(*arguments)).await,
         Command::Preview(arguments) => command::preview::run(arguments).await,
         Command::Migrate(arguments) => command::migrate::run(arguments).await,
@@ -236,6 +244,7 @@ async fn dispatch(command: Command) -> anyhow::Result<Exit> {
         Command::Replay(arguments) => command::replay::run(arguments).await,
         Command::Skip(arguments) => command::skip::run(arguments).await,
         Command::Purge(arguments) => command::purge::run(arguments).await,
+        Command::Version(arguments) => command::version::run(&arguments),
         Command::Completions(arguments) => command::generate::completions(&arguments),
         Command::Schema => Ok(output::print_json(&consign_config::json_schema()).map(|()| Exit::Fine)?),
         Command::Man(arguments) => command::generate::man(&arguments),
@@ -252,9 +261,11 @@ async fn dispatch(command: Command) -> anyhow::Result<Exit> {
     }
 }
 
-/// Returns the exit code for an error. An invalid config is a usage error anywhere in the chain of causes.
+/// Returns the exit code for an error. An invalid or rejected config is a usage error anywhere in the chain of causes.
 fn exit_of(error: &anyhow::Error) -> Exit {
-    if error.chain().any(<dyn std::error::Error>::is::<ConfigError>) { Exit::Usage } else { Exit::Failed }
+    let is_usage =
+        error.chain().any(|cause| cause.is::<ConfigError>() || cause.is::<reload::socket::Rejected>());
+    if is_usage { Exit::Usage } else { Exit::Failed }
 }
 
 #[cfg(test)]

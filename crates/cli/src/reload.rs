@@ -1,5 +1,7 @@
-//! Reloads outboxes, routes, retry policies, relay limits and table schemas on SIGHUP, and the credentials of
-//! HTTP providers also when their files change.
+//! Reloads outboxes, routes, retry policies, relay limits and table schemas on SIGHUP or `consign reload`, and the
+//! credentials of HTTP providers also when their files change.
+
+pub mod socket;
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -13,6 +15,7 @@ use crate::supervisor;
 use consign_config::parts::Providers;
 use consign_config::{Config, ConfigArguments, Difference, Written};
 use consign_dashboard::Dashboard;
+use socket::{Listener, Rejected, Verdict};
 
 const SECRET_CHECK_INTERVAL: Duration = Duration::from_secs(2);
 
@@ -36,48 +39,78 @@ pub async fn reconfigure_dashboard(dashboard: Arc<Dashboard>, mut reloads: Reloa
     }
 }
 
-/// Spawns a task that reloads the config on SIGHUP.
-pub fn reload_on_sighup(arguments: ConfigArguments, running: &Config) -> anyhow::Result<Reloads> {
+/// Spawns a task that reloads the config on SIGHUP, and on each request at the reload socket.
+pub fn reload_on_request(arguments: ConfigArguments, running: &Config) -> anyhow::Result<Reloads> {
     let (reloaded, reloads) = watch::channel(None);
     let mut hangup = signal(SignalKind::hangup()).context("cannot watch for SIGHUP")?;
-    let mut running = running.written.clone();
-    let mut secrets = SecretFiles::read(&arguments.config, &running);
+    let listener = Listener::from_environment()?;
+    let secrets = SecretFiles::read(&arguments.config, &running.written);
+    let mut reloader = Reloader { arguments, running: running.written.clone(), secrets, reloaded };
     tokio::spawn(async move {
         loop {
+            let next_client = async { Some(listener.as_ref()?.accept().await) };
             tokio::select! {
-                Some(()) = hangup.recv() => {}
-                () = secrets.changed() => {
-                    if let Some(config) = with_new_secrets(&arguments, &running) {
-                        reloaded.send_replace(Some(config));
+                Some(()) = hangup.recv() => {
+                    supervisor::report_reloading();
+                    // A signal has no answer, so only the log and the unit's status show the verdict.
+                    let _ = reloader.reload();
+                    supervisor::report_reloaded();
+                }
+                // systemd gets no notification here, because the exit code of `consign reload` ends its reload job.
+                Some(mut client) = next_client => {
+                    if client.requests_reload().await {
+                        let verdict = reloader.reload();
+                        client.answer(&verdict).await;
                     }
-                    continue;
+                }
+                () = reloader.secrets.changed() => {
+                    if let Some(config) = with_new_secrets(&reloader.arguments, &reloader.running) {
+                        reloader.reloaded.send_replace(Some(config));
+                    }
                 }
             }
-            supervisor::report_reloading();
-            match reload(&arguments, &running) {
-                Ok((config, changes)) => {
-                    if changes.is_empty() {
-                        tracing::info!("reloaded: nothing changed");
-                    } else {
-                        tracing::info!("reloaded: {}", changes.join(", "));
-                    }
-                    running = config.written.clone();
-                    secrets = SecretFiles::read(&arguments.config, &running);
-                    reloaded.send_replace(Some(config));
-                }
-                Err(error) => {
-                    // Keep the config, but notify the receivers, so that they read the table schemas again.
-                    reloaded.send_modify(|_| ());
-                    tracing::error!(
-                        error = %format_args!("{error:#}"),
-                        "reload rejected; keeping the old config"
-                    );
-                }
-            }
-            supervisor::report_reloaded();
         }
     });
     Ok(reloads)
+}
+
+struct Reloader {
+    arguments: ConfigArguments,
+    /// The last accepted config.
+    running: Written,
+    secrets: SecretFiles,
+    reloaded: watch::Sender<Option<Config>>,
+}
+
+impl Reloader {
+    /// Reloads the config, and reports the verdict in the log and in the unit's status.
+    fn reload(&mut self) -> Verdict {
+        match self.replace_config() {
+            Ok(changes) => {
+                let changes =
+                    if changes.is_empty() { "nothing changed".to_owned() } else { changes.join(", ") };
+                tracing::info!("reloaded: {changes}");
+                supervisor::show_reload_rejection(None);
+                Ok(changes)
+            }
+            Err(error) => {
+                // Keep the config, but notify the receivers, so that they read the table schemas again.
+                self.reloaded.send_modify(|_| ());
+                let reason = format!("{error:#}");
+                tracing::error!(error = %reason, "reload rejected; keeping the old config");
+                supervisor::show_reload_rejection(Some(reason.clone()));
+                Err(Rejected { reason })
+            }
+        }
+    }
+
+    fn replace_config(&mut self) -> anyhow::Result<Vec<String>> {
+        let (config, changes) = load_changes(&self.arguments, &self.running)?;
+        self.secrets = SecretFiles::read(&self.arguments.config, &config.written);
+        self.running = config.written.clone();
+        self.reloaded.send_replace(Some(config));
+        Ok(changes)
+    }
 }
 
 /// The secret files of HTTP providers, each with its content if it is readable.
@@ -115,7 +148,7 @@ impl SecretFiles {
 
 /// Loads the config again, unless it has edits that no operator has asked to apply.
 fn with_new_secrets(arguments: &ConfigArguments, running: &Written) -> Option<Config> {
-    let reason = match reload(arguments, running) {
+    let reason = match load_changes(arguments, running) {
         Ok((config, changes)) if changes.is_empty() => return Some(config),
         Ok(_) => "the config has changed too; send SIGHUP to apply both".to_owned(),
         Err(error) => format!("{error:#}"),
@@ -128,7 +161,7 @@ fn with_new_secrets(arguments: &ConfigArguments, running: &Written) -> Option<Co
 }
 
 /// Loads the config, and lists its changes. Fails if one of them needs a restart.
-fn reload(arguments: &ConfigArguments, running: &Written) -> anyhow::Result<(Config, Vec<String>)> {
+fn load_changes(arguments: &ConfigArguments, running: &Written) -> anyhow::Result<(Config, Vec<String>)> {
     let config = arguments.load()?;
     match running.difference(&config.written) {
         Difference::Changeable(changes) => Ok((config, changes)),

@@ -32,6 +32,7 @@ use consign_config::{Config, ConfigArguments, TransactionConfig};
 use consign_dashboard::health::Health;
 use consign_dashboard::{Dashboard, Part, sampler};
 use consign_operations::age;
+use consign_operations::internal::record_baselines;
 use consign_operations::output::Exit;
 use opening::Opened;
 use relays::Relays;
@@ -120,7 +121,7 @@ fn load(arguments: Arguments, role: Role) -> anyhow::Result<(Arc<Config>, Contro
     log_findings(&config.findings);
     let (trigger, shutdown) = shutdown();
     signals::watch(trigger)?;
-    let reloads = crate::reload::reload_on_sighup(arguments.config, &config)?;
+    let reloads = crate::reload::reload_on_request(arguments.config, &config)?;
     Ok((config, Controls { shutdown, reloads }))
 }
 
@@ -153,6 +154,9 @@ async fn run_parts(
     let store = opened.store.clone();
     store.warn_of_exposure();
     before_start(&store).await;
+    if opened.outbox.is_some() {
+        record_baselines(config, &store).await;
+    }
     Box::pin(changes::watch(config, &store, role, &controls, &mut monitoring)).await?;
     monitoring.spawn(rotate_credentials(broker.providers().clone(), controls.reloads.clone()));
     if opened.outbox.is_none() {

@@ -9,7 +9,7 @@
 //! - Existing systems and data: `init`, `source_rows`, `pollers`, `preview`, `interop`, `upgrade`, `migrate`, `languages`,
 //!   `old_servers`
 //! - Operator tools: `commands`, `operations`, `replaying`, `browser`, `metrics`, `telemetry`, `security`,
-//!   `rotation`, `lab`
+//!   `rotation`, `lab`, `systemd`, `version`
 //! - PostgreSQL: `postgres` (poolers, TLS and notifications)
 //! - Brokers: `brokers` (the fixes of topology findings), `aws`, `kafka`, `rocketmq`
 //! - Documentation: `manual` (the README and the tutorial), `classic_example`, `order_setup`
@@ -76,7 +76,9 @@ mod source_rows;
 mod source_sequence;
 mod source_table;
 mod statement_checks;
+mod systemd;
 mod telemetry;
 mod tenants;
 mod upgrade;
+mod version;
 mod web;
