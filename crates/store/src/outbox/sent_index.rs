@@ -89,6 +89,29 @@ impl SentIndex {
         Ok(outbox.store().list(select, |row| position(row, &prepared)).await?.pop())
     }
 
+    /// Returns the position of the last sent event of a range.
+    pub async fn last_sent(&self, range: &Range) -> Result<Option<Position>, StoreError> {
+        let outbox = match &self.table {
+            Table::Own(outbox) => outbox,
+            Table::Source(source) => return source.last_sent_in(range).await,
+        };
+        let prepared = outbox.prepared().await?;
+        let select = range_query(outbox, &prepared, sql::SENT_RANGE_LAST, range);
+        Ok(outbox.store().list(select, |row| position(row, &prepared)).await?.pop())
+    }
+
+    /// Returns the position of the last event of a range that is yet to be sent, and the number of such events.
+    pub async fn last_unsent(&self, range: &Range) -> Result<Option<(Position, u64)>, StoreError> {
+        let outbox = match &self.table {
+            Table::Own(outbox) => outbox,
+            Table::Source(source) => return source.last_unsent_in(range).await,
+        };
+        let prepared = outbox.prepared().await?;
+        let select = range_query(outbox, &prepared, sql::UNSENT_RANGE_LAST, range);
+        let decode = |row: &Row| Ok((position(row, &prepared)?, count(row.get("unsent")?)));
+        Ok(outbox.store().list(select, decode).await?.pop())
+    }
+
     pub async fn count(&self, range: &Range) -> Result<RangeCount, StoreError> {
         let decode =
             |row: &Row| Ok(RangeCount { sent: count(row.get("sent")?), has_unsent: row.get("has_unsent")? });

@@ -94,7 +94,11 @@ fn usual_flags(layout: &Layout, file: File, options: &[&str]) -> Option<Vec<(Fla
         sql::SOURCE_WAITING => {
             (keeps_rows && layout.options.is_ordered).then(|| vec![(Flag::STATUS_NEW, true)])
         }
-        sql::SOURCE_SENT_NEWEST | sql::SOURCE_SENT_RANGE | sql::SOURCE_SENT_RANGE_COUNT => {
+        sql::SOURCE_SENT_NEWEST
+        | sql::SOURCE_SENT_RANGE
+        | sql::SOURCE_SENT_RANGE_COUNT
+        | sql::SOURCE_SENT_RANGE_LAST
+        | sql::SOURCE_UNSENT_RANGE_LAST => {
             (keeps_rows && layout.verification_column.is_some()).then(|| vec![(Flag::AFTER, true)])
         }
         sql::SOURCE_HORIZON => (layout.sequence() == Sequence::Serial).then(Vec::new),

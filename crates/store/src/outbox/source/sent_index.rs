@@ -14,6 +14,7 @@ use super::state::Intake;
 use super::table::SourceTable;
 use crate::driver::session::{Query, Row};
 use crate::outbox::sent_index::{PAGE_BYTES, SentRow, create_index};
+use crate::outbox::settling::count;
 use crate::sql::{self, File};
 use crate::statement::LIST_MAX;
 use crate::statement::flag::Flag;
@@ -68,6 +69,24 @@ impl Intake {
     pub(in crate::outbox) async fn newest_sent(&self) -> Result<Option<Position>, StoreError> {
         let layout = self.layout().await?;
         Ok(self.list(layout.query(sql::SOURCE_SENT_NEWEST, &[]), |row| position(&layout, row)).await?.pop())
+    }
+
+    pub(in crate::outbox) async fn last_sent_in(
+        &self,
+        range: &Range,
+    ) -> Result<Option<Position>, StoreError> {
+        let layout = self.layout().await?;
+        let select = self.sent_range_query(sql::SOURCE_SENT_RANGE_LAST, range).await?;
+        Ok(self.list(select, |row| position(&layout, row)).await?.pop())
+    }
+
+    pub(in crate::outbox) async fn last_unsent_in(
+        &self,
+        range: &Range,
+    ) -> Result<Option<(Position, u64)>, StoreError> {
+        let layout = self.layout().await?;
+        let select = self.sent_range_query(sql::SOURCE_UNSENT_RANGE_LAST, range).await?;
+        Ok(self.list(select, |row| Ok((position(&layout, row)?, count(row.get("unsent")?)))).await?.pop())
     }
 
     pub(in crate::outbox) async fn sent_range_query(
