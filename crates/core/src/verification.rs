@@ -33,7 +33,7 @@ mod summary;
 mod tests;
 
 use ledger::{Ledger, Span, State};
-use matching::MatchedTypes;
+use matching::{MatchedTypes, RECORDS_KEPT, TOLERANCE};
 use progress::ProgressHistory;
 pub use progress::{PartitionOffsets, Progress};
 pub use round::Round;
@@ -65,6 +65,26 @@ pub struct RangeCount {
     pub sent: u64,
     /// Whether the range has an event that a relay has yet to send.
     pub has_unsent: bool,
+}
+
+/// The events that an outbox had sent before its relay started. A verification that begins there covers all others.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Baseline {
+    /// A time after the outbox was read, and before the relay started.
+    pub taken_at: Duration,
+    /// The last sent event.
+    pub newest: Option<Position>,
+    /// The ranges before `newest` that had only unsent events, such as delayed ones. The last range comes first.
+    pub gaps: Vec<Range>,
+    /// The number of unsent events before all `gaps`. They count as dropped.
+    pub unlisted: u64,
+}
+
+impl Baseline {
+    /// Returns whether no clean-up job can have deleted the record of an event that was sent since.
+    pub fn is_recent(&self, now: Duration) -> bool {
+        now < self.taken_at + RECORDS_KEPT
+    }
 }
 
 /// The first sent events of a [`Range`], in order.
@@ -191,6 +211,9 @@ pub struct Verification {
     /// From the first round to the furthest time that was ever verified.
     #[serde(default)]
     ever_verified: Option<std::ops::Range<Duration>>,
+    /// No round has matched an event that was created before this time. Zero if an earlier release has run a round.
+    #[serde(default)]
+    no_match_before: Duration,
 }
 
 /// A recently applied event. If its record disappears, the consumer's database has gone back in time.
@@ -219,7 +242,8 @@ pub struct Loss {
 impl Verification {
     /// Returns whether the events that were sent at this time have been verified, even if their records are gone now.
     pub fn was_verified(&self, sent_at: Duration) -> bool {
-        self.widest_period().is_some_and(|period| period.contains(&sent_at))
+        sent_at + TOLERANCE >= self.no_match_before
+            && self.widest_period().is_some_and(|period| period.contains(&sent_at))
     }
 
     fn widest_period(&self) -> Option<std::ops::Range<Duration>> {
@@ -305,12 +329,20 @@ impl Verification {
         self.closed.restart();
         for ledger in self.ledgers.values_mut() {
             let unjudged = ledger.spans.iter().filter(|span| !span.is_lost());
-            self.closed.add_dropped(unjudged.map(Span::open_events).sum(), ledger.caught_up_at);
+            self.closed.add_dropped(unjudged.map(Span::unproven_events).sum(), ledger.caught_up_at);
             ledger.restart();
         }
         self.matched.forget_matches_by_id();
         self.sentinels.clear();
         self.since = None;
+    }
+
+    /// Has the unmatched events judged again. Call it instead of [`Self::restart`] if the only change is that the config
+    /// now lists the consumer's event types.
+    pub fn declare_types(&mut self, event_types: &[String], now: Duration) {
+        self.matched.expect_from_first_event(event_types);
+        // The unmatched events that once had records were cleaned up.
+        self.spans_mut().filter(|span| !span.had_records).for_each(|span| span.reopen_unmatched(now));
     }
 
     /// Discards the evidence against waiting events. Call it if the consumer's database could not be read, because the
@@ -319,10 +351,16 @@ impl Verification {
         self.spans_mut().for_each(Span::clear_evidence);
     }
 
+    /// Returns the outboxes whose verification has begun.
+    pub fn outboxes(&self) -> impl Iterator<Item = &str> {
+        self.ledgers.keys().map(String::as_str)
+    }
+
     /// Forgets the outboxes for which `is_known` returns false.
     pub fn retain_outboxes(&mut self, is_known: impl Fn(&str) -> bool) {
         for (_, ledger) in self.ledgers.iter().filter(|(outbox, _)| !is_known(outbox)) {
-            self.closed.add_dropped(ledger.spans.iter().map(Span::open_events).sum(), ledger.caught_up_at);
+            self.closed
+                .add_dropped(ledger.spans.iter().map(Span::unproven_events).sum(), ledger.caught_up_at);
         }
         self.ledgers.retain(|outbox, _| is_known(outbox));
         self.sentinels.retain(|sentinel| is_known(&sentinel.outbox));

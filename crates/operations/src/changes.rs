@@ -14,11 +14,11 @@ use consign_core::finding::Finding;
 use consign_core::internal::shell_option;
 use consign_core::internal::verification::Progress;
 use consign_core::ports::StoreError;
-use consign_store::Inbox;
 use consign_store::diagnostic::counted;
 use consign_store::internal::{ParkedBacklog, is_missing, parked_for_others};
 use consign_store::pause::Pausable;
 use consign_store::record::Audit;
+use consign_store::{Database, Inbox};
 
 use crate::reconcile::continuous::queue::QueueReader;
 
@@ -51,6 +51,18 @@ pub async fn record_consumers(
             return Ok(());
         }
     }
+}
+
+/// Returns the name of the consumer whose queue and event types this one has taken over.
+pub(crate) async fn find_predecessor(
+    config: &Config,
+    home: &Database,
+    consumer: &str,
+) -> Result<Option<String>, StoreError> {
+    let consumers = Identity::of_consumers(config);
+    let Some(identity) = consumers.iter().find(|it| it.name == consumer) else { return Ok(None) };
+    let (_, history) = History::read(home).await?;
+    Ok(history.predecessor_of(identity, &consumers).cloned())
 }
 
 /// Ends the warnings about a consumer's changes, and returns their descriptions.

@@ -1,13 +1,14 @@
 //! Runs the production [`Verification`] beside a broker that loses messages, with shards, late commits, rows that are
-//! sent late, backlogs, a stopped consumer, failed reads, config changes and a restored consumer database.
+//! sent late or before the first round, backlogs, a stopped consumer, failed reads, config changes and a restored consumer
+//! database.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use consign_core::internal::verification::{
-    Declared, Observation, Page, PartitionOffsets, Position, Progress, Range, RangeCount, Record, Round,
-    SentEvents, Settings, Verification,
+    Baseline, Declared, Observation, Page, PartitionOffsets, Position, Progress, Range, RangeCount, Record,
+    Round, SentEvents, Settings, Verification,
 };
 use futures_util::FutureExt;
 
@@ -115,7 +116,6 @@ impl System {
     }
 
     fn run(&mut self) -> Result<(), Violation> {
-        self.verify(false)?;
         let mut lost_by_round = Vec::new();
         while self.round < FAULTY_ROUNDS + QUIET_ROUNDS {
             self.step(self.round < FAULTY_ROUNDS)?;
@@ -268,6 +268,10 @@ impl System {
             let (reads_in_time, reads_until_failure) = limits[number];
             Shard { reads_in_time, reads_until_failure, ..self.shard(number) }
         });
+        // The outboxes were empty when the relay started, an interval before the first round.
+        for name in SHARDS {
+            round.begin_outbox(name, Baseline::default());
+        }
         // A failed read ends only the work on its own outbox.
         for shard in &shards {
             let _ = round.check(SHARDS[shard.number], shard).now_or_never();

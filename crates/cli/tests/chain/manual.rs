@@ -38,12 +38,11 @@ pub fn shows(output: &str, expected: &str) -> bool {
     rest.is_some()
 }
 
-/// Returns the words of an output, without its numbers of seconds. The tutorial's number of matched events varies too,
-/// because its first event is sent while the first round of the verification runs.
+/// Returns the words of an output, without its numbers of seconds.
 fn stable_words(output: &str) -> Vec<&str> {
     let mut words = Vec::new();
     for word in output.split_whitespace() {
-        if matches!(word, "s" | "s," | "matched,") {
+        if matches!(word, "s" | "s,") {
             words.pop();
         }
         words.push(word);

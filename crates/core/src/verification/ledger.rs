@@ -4,8 +4,9 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use super::matching::RECORDS_KEPT;
 use super::progress::Evidence;
-use super::{Observation, Position, Range, RangeCount, Record};
+use super::{Baseline, Observation, Position, Range, RangeCount, Record};
 
 /// How far back events are read again after a restore. It is half of the shortest retention of markers.
 pub(super) const HISTORY: Duration = Duration::from_hours(12);
@@ -166,6 +167,19 @@ impl Span {
         }
     }
 
+    /// Returns the number of open and unmatched events.
+    pub(super) const fn unproven_events(&self) -> u64 {
+        if matches!(self.state, State::Complete { .. }) { self.unmatched } else { self.open_events() }
+    }
+
+    /// Has unmatched events judged again, unless a clean-up job may have deleted the records between them.
+    pub(super) fn reopen_unmatched(&mut self, now: Duration) {
+        let may_be_cleaned = self.may_have_matched() && self.sent_after + RECORDS_KEPT < now;
+        if matches!(self.state, State::Complete { .. }) && self.unmatched > 0 && !may_be_cleaned {
+            self.state = State::WAITING;
+        }
+    }
+
     /// Returns whether a further read can find more events applied.
     pub(super) const fn may_advance(&self) -> bool {
         self.is_waiting() || self.is_lost() || self.found.failed > 0
@@ -283,6 +297,19 @@ impl Span {
 impl Ledger {
     pub(super) const fn new(now: Duration) -> Self {
         Self { spans: Vec::new(), caught_up_at: now, is_starting: true, wasted_rows: 0 }
+    }
+
+    /// Skips the sent events of the baseline. Each gap is counted until its events are sent.
+    pub(super) fn from_baseline(Baseline { taken_at, newest, gaps, .. }: Baseline) -> Self {
+        let skipped = |end| Span::empty(end, State::Skipped, taken_at, taken_at);
+        let unsent = State::Complete { recounts: 0, has_unsent: true };
+        let mut spans = Vec::new();
+        for Range { after, through } in gaps.into_iter().rev() {
+            spans.extend(after.map(skipped));
+            spans.push(Span::empty(through, unsent, taken_at, taken_at));
+        }
+        spans.extend(newest.map(skipped));
+        Self { spans, is_starting: false, ..Self::new(taken_at) }
     }
 
     /// Returns the position after which the new events begin.

@@ -73,6 +73,15 @@ impl MatchedTypes {
         is_expected
     }
 
+    /// Expects those of the types that have matched by key also before their first match.
+    pub(super) fn expect_from_first_event(&mut self, event_types: &[String]) {
+        for event_type in event_types {
+            if let Some(Matched::ByKey(oldest)) = self.0.get_mut(event_type) {
+                *oldest = Duration::ZERO;
+            }
+        }
+    }
+
     /// Call this if the consumer's key may have changed.
     pub(super) fn forget_matches_by_id(&mut self) {
         self.0.retain(|_, matched| *matched != Matched::ByEventId);

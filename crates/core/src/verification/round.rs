@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use super::ledger::{Ledger, Span, State};
 use super::progress::Progress;
-use super::{Position, Range, SentEvents, Sentinel, Settings, Verification};
+use super::{Baseline, Position, Range, SentEvents, Sentinel, Settings, Verification};
 
 mod divide;
 mod reread;
@@ -73,8 +73,26 @@ struct Outbox<'a, S> {
 
 impl Round {
     /// Starts a round at the time `now`. `progress` must be read after that time, and before any event.
-    pub fn begin(state: Verification, settings: Settings, now: Duration, progress: Progress) -> Self {
+    pub fn begin(mut state: Verification, settings: Settings, now: Duration, progress: Progress) -> Self {
+        if state.ledgers.is_empty() && !state.progress.has_applied_any() {
+            state.no_match_before = Duration::MAX;
+        }
         Self { state, settings, now, progress, findings: Findings::default() }
+    }
+
+    /// Begins to verify an outbox at its baseline, unless that has begun already. Without a baseline, the first
+    /// [`Self::check`] skips all events that are sent by then.
+    pub fn begin_outbox(&mut self, name: &str, baseline: Baseline) {
+        if !self.state.ledgers.contains_key(name) {
+            self.state.since = self.state.since.max(Some(baseline.taken_at));
+            self.state.closed.add_dropped(baseline.unlisted, baseline.taken_at);
+            self.state.ledgers.insert(name.to_owned(), Ledger::from_baseline(baseline));
+        }
+    }
+
+    /// Returns whether an outbox with this newest event has sent any since it was last checked.
+    pub fn has_new_events(&self, name: &str, newest: Option<&Position>) -> bool {
+        self.state.ledgers.get(name).is_some_and(|ledger| ledger.cursor() != newest)
     }
 
     /// Checks one outbox.

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::Verification;
 use super::ledger::{HISTORY, Span, State};
 
-/// The result of a consumer's verification. Events for other consumers are not counted.
+/// The result of a consumer's verification.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Summary {
     /// The start of the period.
@@ -33,6 +33,8 @@ pub struct Summary {
     pub dropped: u64,
     /// Lost, dropped and unmatched events that an operator has accepted.
     pub accepted: u64,
+    /// Events that the config does not select for the consumer. They are in no class.
+    pub not_needed: u64,
     /// The missing and overdue events were sent after this time.
     pub lost_since: Option<Duration>,
 }
@@ -118,6 +120,7 @@ impl Verification {
                 State::Lost { is_certain: true } => summary.missing += span.absent,
                 State::Lost { is_certain: false } => summary.overdue += span.absent,
             }
+            summary.not_needed += span.found.not_needed;
             summary.failed += span.found.failed;
             summary.unmatched += if span.is_waiting() { 0 } else { span.unmatched };
         }

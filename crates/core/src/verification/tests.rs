@@ -20,6 +20,7 @@ struct Example {
     /// `Some` for the consumer of another program.
     declared: Option<Declared>,
     sent: BTreeMap<usize, Observation>,
+    baseline: Option<Baseline>,
     last_id: usize,
     replayed: Option<usize>,
     rows_read: AtomicUsize,
@@ -64,6 +65,9 @@ impl Example {
         for _ in 0..rounds {
             self.now += MINUTE;
             let mut round = Round::begin(self.state.clone(), settings, self.now, Progress::Accepted);
+            if let Some(baseline) = self.baseline.clone() {
+                round.begin_outbox("main", baseline);
+            }
             let Ok(()) = round.check("main", self).now_or_never().unwrap();
             let Ok(()) = round.check_for_restore("main", self).now_or_never().unwrap();
             self.state = round.finish(self.now + ROUND_TIME);
@@ -124,6 +128,65 @@ fn the_period_starts_after_the_events_that_the_first_round_skips() {
 
     assert_eq!(example.send(&[Absent]).after(5), "");
     assert_eq!(example.run(0).since, Some(MINUTE + ROUND_TIME));
+}
+
+#[test]
+fn events_that_are_sent_between_the_baseline_and_the_first_round_are_verified() {
+    let baseline = Baseline { newest: Some(position(1)), ..Baseline::default() };
+    let mut example = Example { baseline: Some(baseline), ..Example::default() };
+
+    assert_eq!(example.send(&[Absent, Applied, Absent]).after(3), "1 matched, 1 missing");
+    assert_eq!(example.run(0).since, Some(Duration::ZERO));
+}
+
+#[test]
+fn unsent_events_between_the_sent_ones_of_a_baseline_are_verified_or_counted() {
+    let gaps = [5, 3].map(|id| Range { after: Some(position(id - 1)), through: position(id) }).into();
+    let baseline = Baseline { newest: Some(position(6)), gaps, unlisted: 1, taken_at: Duration::ZERO };
+    let mut example = Example { baseline: Some(baseline), ..Example::default() };
+
+    example.send(&[Absent; 6]).event(3).record = Applied;
+
+    assert_eq!(example.after(5), "1 matched, 1 missing, 1 dropped");
+}
+
+#[test]
+fn unmatched_events_stay_unchecked_after_a_restart_or_without_their_outbox() {
+    let changes: [fn(&mut Verification); 2] =
+        [Verification::restart, |state| state.retain_outboxes(|_| false)];
+    for change in changes {
+        let mut example = Example::started(Some(Declared::Nothing));
+        assert_eq!(example.send(&[Absent, Absent]).after(5), "2 unmatched");
+
+        change(&mut example.state);
+
+        assert_eq!(example.after(1), "2 dropped");
+    }
+}
+
+#[test]
+fn losses_before_the_first_match_were_never_verified_and_are_reported_once_their_type_is_declared() {
+    let mut example = Example::started(Some(Declared::Nothing));
+    example.send(&[Absent, Absent]).run(5);
+    assert_eq!(example.send(&[Applied]).after(1), "1 matched, 2 unmatched");
+    assert!(!example.state.was_verified(MINUTE * 3 / 2) && example.state.was_verified(MINUTE * 13 / 2));
+
+    example.state.declare_types(&["OrderPaid".into()], example.now);
+
+    assert_eq!(example.after(3), "1 matched, 2 missing");
+    assert!(!example.state.losses()[0].was_verified);
+}
+
+#[test]
+fn declaring_a_type_does_not_report_the_records_that_were_cleaned_up() {
+    let mut example = Example::started(Some(Declared::Nothing));
+    example.send(&[Applied]).run(120);
+    example.event(1).record = Absent;
+    assert_eq!(example.after(5), "1 unmatched");
+
+    example.state.declare_types(&["OrderPaid".into()], example.now);
+
+    assert_eq!(example.after(5), "1 unmatched");
 }
 
 #[test]

@@ -2,7 +2,7 @@
 //!
 //! All services of a database share one history, which is an entry of `consign_process`.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::time::Duration;
 
@@ -23,6 +23,8 @@ pub struct History {
     pub changes: Vec<Change>,
     /// The consumers whose queue another one has taken over, with or without markers.
     pub replaced_names: BTreeSet<String>,
+    /// The previous name of each consumer that has taken over a queue.
+    predecessors: BTreeMap<String, String>,
 }
 
 /// The settings that decide which marker a consumer looks up for a message.
@@ -75,7 +77,7 @@ impl History {
     }
 
     pub fn to_json(&self) -> String {
-        serde_json::to_string(self).expect("a history has no maps")
+        serde_json::to_string(self).expect("all keys of a history are strings")
     }
 
     /// Returns the history after those of a config's `consumers` have started for which `starts` is true.
@@ -125,6 +127,12 @@ impl History {
         self.consumers.iter().filter(is_replaced).collect()
     }
 
+    /// Returns the consumer's previous name, whether or not it has started under its new one.
+    pub fn predecessor_of(&self, consumer: &Identity, config: &[Identity]) -> Option<&String> {
+        let replaced = self.find_replaced(consumer, config).into_iter().find(|it| it.name != consumer.name);
+        replaced.map(|it| &it.name).or_else(|| self.predecessors.get(&consumer.name))
+    }
+
     /// Returns the other queues that the consumer has read on its present kind of broker.
     pub fn earlier_queues(&self, consumer: &Identity) -> Vec<String> {
         let is_earlier = |known: &&Identity| {
@@ -139,6 +147,9 @@ impl History {
     fn retire(&mut self, before: &Identity, successor: &Identity) {
         self.consumers.remove(before);
         self.replaced_names.insert(before.name.clone());
+        if before.name != successor.name {
+            self.predecessors.insert(successor.name.clone(), before.name.clone());
+        }
         for change in self.changes.iter_mut().filter(|change| change.after.has_name_of(before)) {
             change.after = successor.clone();
         }

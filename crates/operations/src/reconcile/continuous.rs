@@ -1,6 +1,7 @@
 //! Continuous verification: runs the rounds of `consign_core`'s engine against the databases and brokers of a config.
 //!
 //! - `outbox` reads the sent events once for all consumers, and `queue` reads a consumer's progress.
+//! - `baseline` records where the verification of an outbox begins.
 //! - `stored` keeps each consumer's state in the database of `[store]`, so any process can run the next round.
 //! - `report` turns that state into a line for operators, and `problem` into what needs their attention.
 //! - `losses` lists and accepts the reported events.
@@ -9,7 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use consign_config::Config;
-use consign_config::internal::routing_digest;
+use consign_config::internal::{applied, routing_digest};
 use consign_config::parts::Store;
 use consign_core::internal::verification::{Progress, Round, Settings, Verification};
 use consign_socket::internal::lookup;
@@ -20,8 +21,10 @@ use futures_util::{StreamExt, stream};
 use tokio::time::Instant;
 
 use super::records::{Recipient, Records};
+use crate::changes::find_predecessor;
 use crate::places::{self, Places};
 
+pub mod baseline;
 pub mod losses;
 mod outbox;
 pub mod problem;
@@ -39,6 +42,8 @@ const ROUNDS_UNTIL_REOPENING: u32 = 5;
 const CONCURRENT_OUTBOXES: usize = 4;
 /// The spans of one consumer, which its outboxes share.
 const SPANS_MAX: usize = 4096;
+/// How long events stay unread for a consumer that may never write a record. Its period then begins again.
+const FIRST_RECORD_WAIT: Duration = Duration::from_hours(12);
 
 /// Verifies the consumers of one config.
 pub struct Verifier {
@@ -63,6 +68,8 @@ struct Opened {
 struct Consumer {
     recipient: Recipient,
     inputs: u64,
+    /// What `inputs` would be without `events`.
+    undeclared_inputs: u64,
     records: Option<Records>,
     queue: QueueReader,
 }
@@ -81,6 +88,8 @@ struct Running<'a> {
     recipient: Recipient,
     records: &'a Records,
     round: Round,
+    /// Whether new events stay unread, because nothing shows yet that the consumer writes records.
+    awaits_first_record: bool,
 }
 
 impl Verifier {
@@ -140,11 +149,32 @@ impl Verifier {
         if !hold_lease(&self.store.home, &name, &self.holder, self.interval * 3 / 2).await? {
             return Ok(None);
         }
-        let (entry, stored) = Stored::read(&self.store.home, &name).await?;
+        let (mut entry, mut stored) = Stored::read(&self.store.home, &name).await?;
+        if stored.checked_at.is_zero()
+            && let Some(inherited) = self.read_predecessor(&name).await?
+        {
+            if !inherited.write(entry, &self.store.home, None).await? {
+                return Ok(None);
+            }
+            (entry, stored) = Stored::read(&self.store.home, &name).await?;
+        }
         let clock = Clock::starting_at(entry.now);
         // Evidence is counted in rounds, so restarts and reloads must not add rounds.
         let is_early = entry.now.abs_diff(stored.checked_at) < self.interval * 3 / 4;
         Ok((!is_early).then_some(Turn { name, entry, stored, clock }))
+    }
+
+    /// Returns the state that a renamed consumer had under its earlier name.
+    async fn read_predecessor(&self, name: &str) -> anyhow::Result<Option<Stored>> {
+        let home = &self.store.home;
+        let (consumer, suffix) = name.strip_suffix(":pushed").map_or((name, ""), |it| (it, ":pushed"));
+        let Some(earlier) = find_predecessor(&self.config, home, consumer).await? else { return Ok(None) };
+        let (_, mut stored) = Stored::read(home, &format!("{earlier}{suffix}")).await?;
+        // Markers are found by the consumer's name, but the rows of `applied.table` are not.
+        if !stored.is_foreign || applied(&self.config, consumer).is_none_or(|it| it.table.is_none()) {
+            stored.forget_config();
+        }
+        Ok((!stored.checked_at.is_zero()).then_some(stored))
     }
 
     async fn run_turns(&self, opened: &mut Opened, turns: &mut [Turn], deadline: Instant) {
@@ -154,13 +184,16 @@ impl Verifier {
             grace: self.config.reconcile.grace,
             processing_time: Duration::ZERO,
             is_foreign: false,
-            spans_max: (SPANS_MAX / outboxes.len().max(1)).clamp(16, 256),
+            spans_max: spans_per_outbox(outboxes.len()),
         };
         let mut consumers: Vec<&mut Consumer> = consumers.iter_mut().collect();
         let mut beginning = Vec::new();
         for turn in turns {
             let index = consumers.iter().position(|it| it.recipient.name == turn.name);
             let inputs = index.map(|index| consumers[index].inputs);
+            if let Some(index) = index {
+                consumers[index].adopt_declared_types(turn);
+            }
             turn.stored.begin_round(*routing, inputs, turn.entry.now, self.interval);
             turn.stored.problem.clone_from(unread_config);
             if let Some(index) = index {
@@ -202,6 +235,10 @@ impl Verifier {
     }
 }
 
+fn spans_per_outbox(outboxes: usize) -> usize {
+    (SPANS_MAX / outboxes.max(1)).clamp(16, 256)
+}
+
 async fn hold_lease(home: &Database, name: &str, holder: &str, duration: Duration) -> anyhow::Result<bool> {
     Ok(home.hold(&format!("verifier {name}"), holder, "", duration).await?)
 }
@@ -215,6 +252,7 @@ impl Opened {
     fn new(places: &Places, routing: u64) -> Self {
         let consumer = |recipient: Recipient| Consumer {
             inputs: recipient.inputs_digest(&places.senders),
+            undeclared_inputs: recipient.without_events().inputs_digest(&places.senders),
             recipient,
             records: None,
             queue: QueueReader::default(),
@@ -233,6 +271,18 @@ impl Opened {
 }
 
 impl Consumer {
+    /// Prevents a restart if the only change is that `events` was added, because the routes and the key still apply.
+    fn adopt_declared_types(&self, Turn { stored, entry, .. }: &mut Turn) {
+        if stored.inputs == Some(self.undeclared_inputs)
+            && let Some(receiver) = self.recipient.receiver()
+            && receiver.consumer.is_external()
+            && !receiver.consumer.events.is_empty()
+        {
+            stored.verification.declare_types(&receiver.consumer.events, entry.now);
+            stored.inputs = Some(self.inputs);
+        }
+    }
+
     /// Begins the consumer's round, or else records why it cannot run.
     async fn begin<'a>(&'a mut self, turn: &'a mut Turn, settings: Settings) -> Option<Running<'a>> {
         let stored = &mut turn.stored;
@@ -246,12 +296,13 @@ impl Consumer {
             }
         };
         let records = &*self.records.insert(records);
-        let is_undeclared = self
-            .recipient
-            .receiver()
-            .is_some_and(|it| it.consumer.is_external() && it.consumer.events.is_empty());
-        if is_undeclared && records.was_empty() && !has_evidence(&stored.verification) {
-            // No event can match or be lost, so the round only sets the cursor.
+        let is_undeclared = self.recipient.applied().is_none()
+            && self
+                .recipient
+                .receiver()
+                .is_some_and(|it| it.consumer.is_external() && it.consumer.events.is_empty());
+        let awaits_first_record = is_undeclared && records.was_empty() && !has_evidence(&stored.verification);
+        if awaits_first_record && !can_catch_up(&stored.verification, turn.entry.now) {
             stored.verification = Verification::default();
         }
         let progress = read_progress(&mut self.queue, &self.recipient, stored).await?;
@@ -262,7 +313,7 @@ impl Consumer {
         };
         let round =
             Round::begin(std::mem::take(&mut stored.verification), settings, turn.entry.now, progress);
-        Some(Running { turn, recipient: self.recipient.clone(), records, round })
+        Some(Running { turn, recipient: self.recipient.clone(), records, round, awaits_first_record })
     }
 
     async fn open_records(&mut self) -> Result<Records, String> {
@@ -279,6 +330,12 @@ impl Consumer {
 fn has_evidence(verification: &Verification) -> bool {
     let summary = verification.summary();
     summary.has_matched || summary.lost_since.is_some() || summary.dropped > 0
+}
+
+/// Returns whether the unread events are recent, and no restart has ended their period.
+fn can_catch_up(verification: &Verification, now: Duration) -> bool {
+    let summary = verification.summary();
+    summary.since.is_some() && summary.verified_until.is_some_and(|until| now < until + FIRST_RECORD_WAIT)
 }
 
 /// Asks the broker if the answer matters. Returns `None` if the consumer's queue has never existed.
@@ -305,6 +362,7 @@ async fn read_progress(
         // The consumer has not been set up yet, so it cannot have missed anything.
         Err(error @ QueueError::Missing(_)) => {
             stored.verification = Verification::default();
+            stored.baselines.clear();
             stored.awaits_queue = true;
             stored.record_problem(error.to_string());
             None
@@ -326,6 +384,15 @@ impl Running<'_> {
     }
 
     async fn check(&mut self, reads: &SharedReads<'_>, until: Instant) {
+        if !self.recipient.reads_from(reads.sender) {
+            return;
+        }
+        if let Some(baseline) = self.turn.stored.baselines.remove(&reads.ledger) {
+            self.round.begin_outbox(&reads.ledger, baseline);
+        }
+        if self.awaits_first_record && self.round.has_new_events(&reads.ledger, reads.newest.as_ref()) {
+            return;
+        }
         let view = ConsumerView {
             reads,
             recipient: &self.recipient,
@@ -333,9 +400,7 @@ impl Running<'_> {
             clock: self.turn.clock,
             until,
         };
-        if self.recipient.reads_from(reads.sender)
-            && let Err(error) = Box::pin(self.round.check(&reads.ledger, &view)).await
-        {
+        if let Err(error) = Box::pin(self.round.check(&reads.ledger, &view)).await {
             self.turn.stored.record_failure(format!("{error:#}"));
         }
     }

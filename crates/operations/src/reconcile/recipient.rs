@@ -99,6 +99,15 @@ impl Recipient {
         }
     }
 
+    /// Returns the recipient as it would be without the consumer's `events`.
+    pub fn without_events(&self) -> Self {
+        let mut recipient = self.clone();
+        if let Role::Consumer(receiver, _) = &mut recipient.role {
+            receiver.consumer.events.clear();
+        }
+        recipient
+    }
+
     /// Returns whether the config names the key of the records. Otherwise the service may compute it in code.
     pub fn declares_key(&self) -> bool {
         !self.has_markers()
@@ -145,7 +154,16 @@ impl Recipient {
                 match reach::reaches_consumer(&sender.config, &sender.outbox.name, event, receiver) {
                     Reach::Gets => true,
                     // A service's group may read more topics than the config can name.
-                    Reach::Misses if self.is_external() && self.declares(&event.event_type) => {
+                    Reach::Misses
+                        if self.is_external()
+                            && self.declares(&event.event_type)
+                            && !reach::depends_on_own_tag(
+                                &sender.config,
+                                &sender.outbox.name,
+                                event,
+                                receiver,
+                            ) =>
+                    {
                         return Expectation::Unknown;
                     }
                     Reach::Misses => false,

@@ -23,6 +23,7 @@ use consign_config::{Config, OutboxConfig};
 use consign_core::ports::StoreError;
 use consign_dashboard::Dashboard;
 use consign_dashboard::internal as monitoring;
+use consign_operations::internal::record_baselines;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
@@ -123,6 +124,9 @@ impl<'b> Relays<'b> {
         self.stop_shared_tasks().await?;
         match with_outboxes_of(&self.store, &config, &kept).await {
             Ok(store) => {
+                if kept.len() < config.outboxes.len() {
+                    record_baselines(&config, &store).await;
+                }
                 self.store = store;
                 self.config = config;
                 self.drain_others(&kept);

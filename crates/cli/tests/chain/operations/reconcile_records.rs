@@ -33,7 +33,7 @@ async fn producer(keys: &str) -> Deployment {
     deployment
 }
 
-fn absolute_url(deployment: &Deployment) -> String {
+pub fn absolute_url(deployment: &Deployment) -> String {
     let folder = deployment.config.parent().unwrap().display();
     deployment.store_url().replace("sqlite:", &format!("sqlite:{folder}/"))
 }

@@ -16,7 +16,10 @@ use crate::harness::rabbitmq::RabbitMqClient;
 use crate::harness::{Broker, Child, Deployment, WAIT_LIMIT};
 use crate::web::Client;
 
+mod changes;
 mod claims;
+mod first_start;
+mod losses;
 mod upgrade;
 
 on_both! {

@@ -45,6 +45,9 @@ impl Round {
             if event.has_priority {
                 self.state.progress.record_priority();
             }
+            if event.record.is_matched() {
+                self.state.no_match_before = self.state.no_match_before.min(whole.creation_of(event));
+            }
             if self.settings.is_foreign {
                 self.findings.expects_new_type |= self.state.matched.declare(event);
                 self.state.matched.learn(event, whole.creation_of(event));

@@ -5,7 +5,6 @@ use std::time::Duration;
 use super::Round;
 use crate::verification::Verification;
 use crate::verification::ledger::{Span, State};
-use crate::verification::matching::RECORDS_KEPT;
 use crate::verification::progress::{Evidence, ProgressHistory, Reading};
 
 const SENTINELS_MAX: usize = 6;
@@ -21,7 +20,7 @@ impl Round {
             self.renew_sentinels();
         }
         if self.findings.expects_new_type {
-            self.reopen_unmatched_spans();
+            self.state.spans_mut().for_each(|span| span.reopen_unmatched(self.now));
         }
         self.postpone_verdicts();
         self.give_verdicts(is_falling_behind);
@@ -70,16 +69,6 @@ impl Round {
         let kept = if self.settings.is_foreign { 1 } else { SENTINELS_MAX };
         while sentinels.len() > kept {
             sentinels.remove(replaced);
-        }
-    }
-
-    /// Judges unmatched events again, unless a clean-up job may have deleted the records between them.
-    fn reopen_unmatched_spans(&mut self) {
-        for span in self.state.spans_mut() {
-            let may_be_cleaned = span.may_have_matched() && span.sent_after + RECORDS_KEPT < self.now;
-            if matches!(span.state, State::Complete { .. }) && span.unmatched > 0 && !may_be_cleaned {
-                span.state = State::WAITING;
-            }
         }
     }
 

@@ -110,8 +110,8 @@ pub struct SharedReads<'a> {
     pub sender: &'a Sender,
     /// The outbox's name in the stored states.
     pub ledger: String,
-    index: &'a SentIndex,
-    newest: Option<Position>,
+    pub index: &'a SentIndex,
+    pub newest: Option<Position>,
     rows_per_second: Option<NonZeroU32>,
     cache: Mutex<Cache>,
 }

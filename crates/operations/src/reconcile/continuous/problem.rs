@@ -45,6 +45,8 @@ pub(super) enum Cause {
     Failure,
     QueueMissing,
     Idle,
+    /// The outboxes have sent this many events, and the config selects none of them for the consumer.
+    NoneSelected(u64),
     /// The period has events, and none has matched.
     NoMatch,
 }
@@ -116,7 +118,14 @@ impl VerificationReport {
         match self.cause {
             Some(Cause::Failure) => add(Kind::Failing, reason, None),
             Some(Cause::Setup) => add(Kind::NotVerified, reason, None),
-            Some(Cause::TurnedOff | Cause::QueueMissing | Cause::Idle | Cause::NoMatch) | None => {}
+            Some(
+                Cause::TurnedOff
+                | Cause::QueueMissing
+                | Cause::Idle
+                | Cause::NoneSelected(_)
+                | Cause::NoMatch,
+            )
+            | None => {}
         }
         problems
     }

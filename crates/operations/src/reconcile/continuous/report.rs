@@ -20,6 +20,8 @@ use crate::places;
 const MISSED_ROUNDS_MAX: u32 = 5;
 const NO_EVENT: &str =
     "no event was sent to it by a known outbox in this period; name any other producer under [database.NAME]";
+const NONE_SELECTED: &str = "events were sent, but the config selects none of them for it; if it should get some, check its \
+     `events`, the routes and its queue's bindings or tags, or name their producer under [database.NAME]";
 const NO_PROCESS: &str = "no running process verifies it: start `consign run`, or read its log";
 
 /// An entry of `verification` in `consign status --json`, so its field names are API. It displays as the rest of a line
@@ -151,6 +153,7 @@ impl VerificationReport {
     /// Returns a few words for the consumer's row in a table.
     pub fn cell(&self) -> String {
         let state = match self.cause {
+            Some(Cause::NoneSelected(sent)) => return format!("0 of {sent} selected"),
             Some(Cause::Idle) => Some("no recent event"),
             Some(Cause::TurnedOff) => Some("turned off"),
             Some(Cause::Setup | Cause::Failure | Cause::QueueMissing) => Some("not verified"),
@@ -199,11 +202,13 @@ impl VerificationReport {
 
     pub(super) fn log_change(&self, before: &Self) {
         let consumer = &self.consumer;
+        let cause = |report: &Self| report.cause.as_ref().map(std::mem::discriminant);
         if self.missing + self.overdue > before.missing + before.overdue {
             tracing::warn!(consumer, result = %self, "the consumer has not applied events that were sent to it");
         } else if self.dropped() > before.dropped() {
             tracing::warn!(consumer, result = %self, "a config change or a clean-up has left events unchecked");
-        } else if self.cause != before.cause || self.result != before.result || before.checked_at.is_none() {
+        } else if cause(self) != cause(before) || self.result != before.result || before.checked_at.is_none()
+        {
             tracing::info!(consumer, result = %self, "continuous verification");
         }
     }
@@ -220,6 +225,8 @@ impl Stored {
             Some((if self.has_failed { Cause::Failure } else { Cause::Setup }, problem.clone()))
         } else if let Some(queue) = &self.missing_queue {
             Some((Cause::QueueMissing, QueueError::Missing(queue.clone()).to_string()))
+        } else if summary.is_idle() && summary.not_needed > 0 {
+            Some((Cause::NoneSelected(summary.not_needed), NONE_SELECTED.into()))
         } else if summary.is_idle() {
             Some((Cause::Idle, NO_EVENT.into()))
         } else {

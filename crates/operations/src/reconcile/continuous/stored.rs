@@ -1,8 +1,9 @@
 //! What is stored about one consumer between rounds.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
-use consign_core::internal::verification::Verification;
+use consign_core::internal::verification::{Baseline, Verification};
 use consign_core::ports::StoreError;
 use consign_store::Database;
 use consign_store::internal::{EntrySubject, VersionedEntry};
@@ -43,6 +44,10 @@ pub struct Stored {
     pub missing_queue: Option<String>,
     /// Whether the unmatched events are pushes of which no marker has the id.
     pub has_unmarked_pushes: bool,
+    /// The baselines that no round has used yet, by the name of their ledger.
+    pub baselines: BTreeMap<String, Baseline>,
+    /// The `routing_digest` of the relay that took the `baselines`.
+    pub baseline_routing: u64,
 }
 
 impl Stored {
@@ -66,6 +71,7 @@ impl Stored {
 
     /// Restarts the verification if the configs have changed, unless `inputs` shows that the change is unrelated.
     pub fn begin_round(&mut self, routing: u64, inputs: Option<u64>, now: Duration, interval: Duration) {
+        self.discard_outdated_baselines(routing, now);
         if self.routing != routing && (inputs.is_none() || self.inputs != inputs) {
             self.verification.restart();
             self.has_seen_queue = false;
@@ -77,6 +83,24 @@ impl Stored {
         self.problem = None;
         self.has_failed = false;
         self.advice = None;
+    }
+
+    /// The events since a baseline can be judged only by the same configs, and only while their records are kept.
+    pub fn discard_outdated_baselines(&mut self, routing: u64, now: Duration) {
+        let is_same_routing = self.baseline_routing == routing;
+        self.baselines.retain(|_, baseline| is_same_routing && baseline.is_recent(now));
+        self.baseline_routing = routing;
+    }
+
+    /// Returns whether an outbox has a ledger or a baseline. `is_own` recognizes the name of its ledger.
+    pub fn has_begun(&self, is_own: impl Fn(&str) -> bool) -> bool {
+        self.verification.outboxes().chain(self.baselines.keys().map(String::as_str)).any(is_own)
+    }
+
+    /// Makes the next round restart the verification, because no config has these digests.
+    pub const fn forget_config(&mut self) {
+        self.routing = 0;
+        self.inputs = None;
     }
 
     /// Keeps the first problem of a round.

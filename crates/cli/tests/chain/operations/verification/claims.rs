@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use super::super::on_sqlite;
 use super::super::pushes::Handler;
-use super::{EVERY_SECOND, after_rounds, pay, purge_queue, until, until_idle, use_external_consumer};
+use super::{EVERY_SECOND, after_rounds, pay, purge_queue, reason, until, until_idle, use_external_consumer};
 use crate::harness::child::drain;
 use crate::harness::command::run_command;
 use crate::harness::rabbitmq::RabbitMqClient;
@@ -17,6 +17,8 @@ on_sqlite! {
     a_first_event_can_be_lost_and_deleting_its_row_does_not_verify_it
     pushes_without_markers_are_a_warning_without_any_index
     an_external_consumers_marker_with_other_values_is_a_conflict
+    a_consumer_with_a_mistyped_event_type_is_not_called_idle
+    losses_of_a_declared_type_on_a_second_queue_are_unchecked
 }
 
 async fn only_a_change_that_affects_the_consumer_drops_its_waiting_events(deployment: Deployment) {
@@ -108,6 +110,36 @@ async fn an_external_consumers_marker_with_other_values_is_a_conflict(deployment
 
     assert_eq!(until(&deployment, |line| line["failed"] == 1).await["result"], "not_verified");
     run_command(&["status"], &deployment.config).assert_stdout(0, &["1 in conflict"]);
+    drain(relay).await;
+}
+
+async fn a_consumer_with_a_mistyped_event_type_is_not_called_idle(deployment: Deployment) {
+    use_external_consumer(&deployment).await;
+    deployment.replace_in_config(r#"["OrderPaid"]"#, r#"["OrderPayed"]"#);
+    let relay = Child::start("relay", &deployment.config, &[]);
+
+    pay(&deployment, [1]).await;
+
+    assert_eq!(until(&deployment, |line| reason(line).contains("`events`")).await["result"], "not_verified");
+    run_command(&["status"], &deployment.config).assert_stdout(0, &["0 of 1 selected"]);
+    drain(relay).await;
+}
+
+/// The config can name only one of the queues or topics that a service reads.
+async fn losses_of_a_declared_type_on_a_second_queue_are_unchecked(deployment: Deployment) {
+    use_external_consumer(&deployment).await;
+    let route = r#"route = [{ event_type = "Viewed", destination = "main", key = "seen" }, "#;
+    deployment.replace_in_config("route = [", route);
+    deployment.replace_in_config("queue = [", r#"queue = [{ name = "seen", bindings = ["seen"] }, "#);
+    deployment.replace_in_config(r#"["OrderPaid"]"#, r#"["OrderPaid", "Viewed"]"#);
+    let relay = Child::start("relay", &deployment.config, &[]);
+
+    deployment.insert_event("lost", "Viewed", "{}").await;
+    pay(&deployment, [1]).await;
+    purge_queue(&deployment).await;
+
+    let line = until(&deployment, |line| line["matched"] == 1 && line["unchecked"] == 1).await;
+    assert_eq!(line["result"], "unmatched");
     drain(relay).await;
 }
 

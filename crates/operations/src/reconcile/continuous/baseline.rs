@@ -1,0 +1,142 @@
+//! Records which events a new outbox has sent, before its relay starts. The first round runs beside the relay, or in
+//! another process, so it cannot distinguish the relay's first events from those of an earlier publisher.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::{anyhow, ensure};
+use consign_config::Config;
+use consign_config::parts::Store;
+use consign_core::internal::verification::{Baseline, Range};
+use consign_store::Database;
+use futures_util::{StreamExt, stream};
+use tokio::time::{Instant, sleep, timeout};
+
+use super::outbox::{OutboxReader, SharedReads};
+use super::stored::Stored;
+use super::{CONCURRENT_OUTBOXES, report, routing_of, spans_per_outbox};
+use crate::places::Sender;
+
+/// The longest time for which the relays wait.
+const DELAY_MAX: Duration = Duration::from_secs(5);
+/// The part of that time after which the outboxes that have not answered are left out.
+const READ_TIME: Duration = Duration::from_secs(4);
+/// The part of that time after which further gaps are only counted.
+const SEARCH_TIME: Duration = Duration::from_secs(2);
+const SEARCH_TIMEOUT: Duration = Duration::from_secs(3);
+/// A gap needs two spans that cannot be merged. The gaps may take a quarter of all spans.
+const SPANS_PER_GAP: usize = 8;
+const NO_ANSWER: &str = "a database did not answer in time";
+
+/// Stores a baseline of each outbox for the consumers whose verification of it has not begun. Call it before the relays
+/// start. After a failure, the verification begins with its first round.
+pub async fn record_baselines(config: &Arc<Config>, store: &Store) {
+    let error = match timeout(DELAY_MAX, Box::pin(record(config, store))).await {
+        Ok(Ok(())) => return,
+        Ok(Err(error)) => format!("{error:#}"),
+        Err(_) => NO_ANSWER.to_owned(),
+    };
+    tracing::info!(error, "cannot record where the verification begins; it may omit the pending events");
+}
+
+async fn record(config: &Arc<Config>, store: &Store) -> anyhow::Result<()> {
+    let names = report::verifiable_names(config);
+    if names.is_empty() {
+        return Ok(());
+    }
+    let routing = routing_of(config);
+    let mut states = Vec::new();
+    for name in &names {
+        let (entry, mut stored) = Stored::read(&store.home, name).await?;
+        stored.discard_outdated_baselines(routing, entry.now);
+        states.push(stored);
+    }
+    let gaps_max = spans_per_outbox(config.outboxes.len()) / SPANS_PER_GAP;
+    let search_until = Instant::now() + SEARCH_TIME;
+    let mut reading = Vec::new();
+    for outbox in &config.outboxes {
+        let reader = OutboxReader::new(&Sender {
+            name: outbox.name.clone(),
+            neighbour: None,
+            config: Arc::clone(config),
+            outbox: outbox.clone(),
+            store: Ok(store.outbox(outbox)?),
+        });
+        if !states.iter().all(|stored| stored.has_begun(|ledger| reader.owns(ledger))) {
+            reading.push(Box::pin(read(reader, gaps_max, search_until)));
+        }
+    }
+    let asked = reading.len();
+    let answers: Vec<_> = stream::iter(reading)
+        .buffer_unordered(CONCURRENT_OUTBOXES)
+        .take_until(sleep(READ_TIME))
+        .collect()
+        .await;
+    let have_all_answered = answers.len() == asked;
+    let baselines: Vec<_> = answers.into_iter().flatten().collect();
+    if !baselines.is_empty() {
+        for name in &names {
+            write(&store.home, name, routing, &baselines).await?;
+        }
+    }
+    ensure!(have_all_answered, NO_ANSWER);
+    Ok(())
+}
+
+/// Returns the baseline with the name of its ledger. The rounds report an outbox that cannot be read.
+async fn read(mut outbox: OutboxReader, gaps_max: usize, until: Instant) -> Option<(String, Baseline)> {
+    let reads = outbox.begin_round(None).await.ok()?;
+    let mut baseline = Baseline { newest: reads.newest.clone(), ..Baseline::default() };
+    // Without an index of the pending rows, one query can take too long. The newest event is worth storing even then.
+    let searched = timeout(SEARCH_TIMEOUT, find_gaps(&reads, &mut baseline, gaps_max, until)).await;
+    if let Err(error) = searched.unwrap_or_else(|_| Err(anyhow!(NO_ANSWER))) {
+        tracing::warn!(
+            outbox = reads.sender.name,
+            %error,
+            "cannot list the pending events that are older than a sent one; only `consign reconcile` will check them"
+        );
+    }
+    Some((reads.ledger.clone(), baseline))
+}
+
+async fn find_gaps(
+    reads: &SharedReads<'_>,
+    baseline: &mut Baseline,
+    gaps_max: usize,
+    until: Instant,
+) -> anyhow::Result<()> {
+    let up_to = |through| Range { after: None, through };
+    let mut sent = baseline.newest.clone();
+    while let Some(end) = sent {
+        let Some((through, unsent)) = reads.index.last_unsent(&up_to(end)).await? else { break };
+        if baseline.gaps.len() == gaps_max || Instant::now() >= until {
+            baseline.unlisted = unsent;
+            break;
+        }
+        sent = reads.index.last_sent(&up_to(through.clone())).await?;
+        baseline.gaps.push(Range { after: sent.clone(), through });
+    }
+    Ok(())
+}
+
+/// If several processes start together, the first stored baseline stays, because it precedes all their relays.
+async fn write(
+    home: &Database,
+    name: &str,
+    routing: u64,
+    baselines: &[(String, Baseline)],
+) -> anyhow::Result<()> {
+    loop {
+        let (entry, mut stored) = Stored::read(home, name).await?;
+        stored.discard_outdated_baselines(routing, entry.now);
+        let known = stored.baselines.len();
+        for (ledger, baseline) in baselines {
+            if !stored.has_begun(|begun| begun == ledger) {
+                stored.baselines.insert(ledger.clone(), Baseline { taken_at: entry.now, ..baseline.clone() });
+            }
+        }
+        if stored.baselines.len() == known || stored.write(entry, home, None).await? {
+            return Ok(());
+        }
+    }
+}
