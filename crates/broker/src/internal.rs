@@ -29,14 +29,14 @@ pub use crate::rabbitmq::{
 };
 #[cfg(feature = "rocketmq")]
 pub use crate::rocketmq::{
-    administration::{PublishPath, is_outage as is_rocketmq_outage, with_publish_path},
+    administration::{PublishPath, is_outage as is_rocketmq_outage, with_external_groups, with_publish_path},
     dead_topic::DeadTopicCounter,
     derived_ids::DerivedIdsConnector,
     destination::classic::{ClassicConnector, KeyMoves, KeyPlacement},
     destination::{preview as preview_rocketmq, preview_classic},
     login::{try_classic_login, try_proxy_login},
     message_id::{MessageIds, contains_derived_id, derive_message_id},
-    property::SETTABLE as ROCKETMQ_PROPERTIES,
+    property::{SETTABLE as ROCKETMQ_PROPERTIES, tag_of},
 };
 
 /// A broker's answer to a login. The `try_*_login` functions return an error if there is no answer.

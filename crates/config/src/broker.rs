@@ -263,8 +263,8 @@ pub trait BrokerConfig: Send + Sync + 'static {
         None
     }
 
-    /// Returns whether `queue` receives the events of one type that are published with the route key `key`.
-    fn reach(&self, key: &str, _event_type: &str, queue: &str) -> Reach {
+    /// Returns whether `queue` receives the events with this route key and RocketMQ tag, by default their type.
+    fn reach(&self, key: &str, _tag: &str, queue: &str) -> Reach {
         Reach::gets(self.topic_of(queue) == Some(key))
     }
 
@@ -571,6 +571,8 @@ pub struct Reader<'a> {
     pub queue: &'a str,
     pub events: &'a [String],
     pub external: bool,
+    /// Whether an outbox of the config sets `property_columns.tag`.
+    pub has_tag_column: bool,
     pub prefetch: u16,
     pub workers: usize,
     pub batch: usize,

@@ -194,6 +194,7 @@ fn consumer(
         queue: &queue,
         events: &events,
         external,
+        has_tag_column: crate::outbox::source::has_tag_column(context.outboxes),
         prefetch,
         workers,
         batch,

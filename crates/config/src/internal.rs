@@ -15,6 +15,7 @@ use crate::broker::{At, DestinationConfig};
 use crate::checker::Owner;
 pub use crate::consumer::applied::{Applied, AppliedTable};
 pub use crate::database::Location;
+pub use crate::outbox::source::has_tag_column;
 pub use crate::parts::service::{describe_relay, push_cutoff};
 pub use crate::parts::store::connect::{OutboxReader, has_shards, open_store_for_outboxes, with_outboxes_of};
 pub use crate::parts::store::findings::{OutboxFinding, findings_by_outbox};

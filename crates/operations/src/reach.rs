@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+pub(crate) use consign_broker::internal::tag_of;
 use consign_config::Config;
 pub use consign_config::Reach;
 use consign_core::event::{Aggregate, Event, EventId};
@@ -18,12 +19,26 @@ pub(crate) fn reaches_consumer<I>(producer: &Config, outbox: &str, event: &Event
     match producer.routes.resolve_from(outbox, event) {
         Ok(route) if is_source(producer, &route, to) => {
             let source = to.config.destinations.get(&consumer.source);
-            source.map_or(Reach::Misses, |it| it.reach(&route.key, &event.event_type, &consumer.queue))
+            source.map_or(Reach::Misses, |it| it.reach(&route.key, tag_of(event), &consumer.queue))
         }
         Ok(_) => Reach::Misses,
         // The event is published by a relay with a different config.
         Err(_) => Reach::Unknown,
     }
+}
+
+/// Returns whether an event goes to the topic of the consumer's group with a tag that is not its type. The group's tags
+/// can then exclude the event, although the consumer lists its type.
+pub(crate) fn depends_on_own_tag<I>(
+    producer: &Config,
+    outbox: &str,
+    event: &Event,
+    to: &Receiver<I>,
+) -> bool {
+    let topic =
+        to.config.destinations.get(&to.consumer.source).and_then(|it| it.topic_of(&to.consumer.queue));
+    let leads_to_topic = |route: Route| is_source(producer, &route, to) && topic == Some(route.key.as_str());
+    tag_of(event) != event.event_type && producer.routes.resolve_from(outbox, event).is_ok_and(leads_to_topic)
 }
 
 /// Returns whether a route leads to the consumer's source. Two services may use different names and addresses
@@ -37,12 +52,11 @@ pub(crate) fn is_source<I>(producer: &Config, route: &Route, to: &Receiver<I>) -
     both.is_some_and(|(one, other)| one.kind() == other.kind() && one.identity() == other.identity())
 }
 
-/// Returns the configured queues that receive events of this type on a route.
-pub fn queues(config: &Config, route: &Route, event_type: &str) -> Vec<String> {
+/// Returns the configured queues that receive a route's events with this RocketMQ tag, by default their type.
+pub fn queues(config: &Config, route: &Route, tag: &str) -> Vec<String> {
     let Some(destination) = config.destinations.get(&route.destination) else { return Vec::new() };
-    let gets = |queue: &&str| {
-        matches!(destination.reach(&route.key, event_type, queue), Reach::Gets | Reach::Shares)
-    };
+    let gets =
+        |queue: &&str| matches!(destination.reach(&route.key, tag, queue), Reach::Gets | Reach::Shares);
     destination.queues_for(&route.key).into_iter().filter(gets).map(str::to_owned).collect()
 }
 

@@ -11,7 +11,7 @@
 mod broker;
 pub(crate) mod command;
 pub(crate) mod connection;
-mod consumers;
+pub(crate) mod consumers;
 mod error;
 pub(crate) mod fastjson;
 mod messages;

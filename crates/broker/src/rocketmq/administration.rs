@@ -5,11 +5,12 @@ use anyhow::Context;
 use consign_core::finding::{Finding, counted};
 use consign_core::route::DestinationName;
 use consign_rocketmq::admin::{Admin, AdminError};
+use consign_rocketmq::internal::is_broadcasting;
 
 use super::destination::classic::KeyPlacement;
 use super::message_id::derive_message_id;
 use super::topology::classic::ClassicTopology;
-use super::topology::proxy_route;
+use super::topology::{groups, proxy_route};
 use super::{Options, Topology, TopologyError, without_name_server};
 use crate::admin::{BrokerAdmin, GroupOffsets, Inspector, Lookup, Request};
 
@@ -21,6 +22,7 @@ pub struct Administration {
     pub admin: Option<Admin>,
     pub topology: Topology,
     path: Option<PublishPath>,
+    external_groups: Vec<String>,
 }
 
 /// How a destination reaches its brokers.
@@ -35,6 +37,11 @@ pub fn with_publish_path(administration: Administration, path: PublishPath) -> A
     Administration { path: Some(path), ..administration }
 }
 
+/// Names the groups that external consumers read, for which the checks give other advice.
+pub fn with_external_groups(administration: Administration, external_groups: Vec<String>) -> Administration {
+    Administration { external_groups, ..administration }
+}
+
 /// Returns whether the cluster is down or starting.
 pub fn is_outage(error: &TopologyError) -> bool {
     use AdminError::{Broken, NoBroker, TimedOut, Unreachable};
@@ -47,12 +54,27 @@ pub fn is_outage(error: &TopologyError) -> bool {
 impl Administration {
     /// Describes a cluster. Does not connect.
     pub const fn new(admin: Option<Admin>, topology: Topology) -> Self {
-        Self { admin, topology, path: None }
+        Self { admin, topology, path: None, external_groups: Vec::new() }
     }
 
     fn classic(&self) -> Option<ClassicTopology<'_>> {
         let Some(PublishPath::Classic(placement)) = &self.path else { return None };
         Some(ClassicTopology { topology: &self.topology, admin: self.admin.as_ref()?, placement })
+    }
+
+    async fn check(&self, name: &DestinationName) -> Vec<Finding> {
+        if let Some(classic) = self.classic() {
+            return classic.check().await;
+        }
+        let mut findings = Vec::new();
+        if let Some(PublishPath::Proxy(options)) = &self.path {
+            findings.extend(proxy_route::check(options, &self.topology.topics, self.admin.as_ref()).await);
+        }
+        match &self.admin {
+            Some(admin) => findings.extend(self.topology.check(admin).await),
+            None => findings.push(without_name_server(name.as_str())),
+        }
+        findings
     }
 
     fn topic_of(&self, group: &str) -> Option<&str> {
@@ -64,17 +86,9 @@ impl Administration {
 impl BrokerAdmin for Administration {
     fn check_topology<'a>(&'a self, name: &'a DestinationName) -> Request<'a, Vec<Finding>> {
         Box::pin(async move {
-            if let Some(classic) = self.classic() {
-                return Ok(classic.check().await);
-            }
-            let mut findings = Vec::new();
-            if let Some(PublishPath::Proxy(options)) = &self.path {
-                findings
-                    .extend(proxy_route::check(options, &self.topology.topics, self.admin.as_ref()).await);
-            }
-            match &self.admin {
-                Some(admin) => findings.extend(self.topology.check(admin).await),
-                None => findings.push(without_name_server(name.as_str())),
+            let mut findings = self.check(name).await;
+            for group in &self.external_groups {
+                groups::advise_for_external(group, &mut findings);
             }
             Ok(findings)
         })
@@ -121,12 +135,18 @@ impl Inspector for Administration {
         Box::pin(async move {
             let (Some(admin), Some(topic)) = (&self.admin, self.topic_of(group)) else { return Ok(None) };
             let mut offsets = Vec::new();
+            let mut has_group = false;
             for queues in admin.route(topic).await?.map(|route| route.queues).unwrap_or_default() {
                 let broker = &queues.broker;
                 let master =
                     queues.master.as_ref().with_context(|| format!("broker {broker} has no master"))?;
+                if has_local_offsets(admin, master, group).await {
+                    return Ok(None);
+                }
                 for queue in 0..queues.read_queues {
                     let committed = admin.group_offset(master, group, topic, queue).await?;
+                    // RocketMQ 4 can answer 0 for a group that does not exist.
+                    has_group |= committed.is_some_and(|offset| offset > 0);
                     let next = committed.unwrap_or(0).max(admin.first_offset(master, topic, queue).await?);
                     let end = admin.end_offset(master, topic, queue).await?;
                     offsets.push(GroupOffsets {
@@ -136,8 +156,10 @@ impl Inspector for Administration {
                         is_committed: committed.is_some(),
                     });
                 }
+                // The list of groups can be long, and the account may lack the right to read it.
+                has_group = has_group || !matches!(admin.group(master, group).await, Ok(None));
             }
-            Ok(Some(offsets))
+            Ok(Some(if has_group { offsets } else { Vec::new() }))
         })
     }
 
@@ -149,6 +171,11 @@ impl Inspector for Administration {
                 ));
             };
             for broker in admin.masters().await? {
+                if has_local_offsets(admin, &broker.address, group).await {
+                    return Ok(Lookup::Unknown(
+                        "the group is in broadcasting mode, so the broker does not know its offsets",
+                    ));
+                }
                 // The sender's `message_ids` may be in another config, or may have changed since.
                 let mut copies = admin.copies(&broker.address, topic, event_id).await?;
                 if copies.is_empty() {
@@ -167,4 +194,9 @@ impl Inspector for Administration {
             ))
         })
     }
+}
+
+/// An account that cannot list a group's members may still read its offsets, so an error counts as `false`.
+async fn has_local_offsets(admin: &Admin, master: &str, group: &str) -> bool {
+    is_broadcasting(admin, master, group).await.unwrap_or(false)
 }

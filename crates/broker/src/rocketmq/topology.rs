@@ -10,7 +10,7 @@ mod check_back;
 pub(super) mod classic;
 mod clocks;
 mod durability;
-mod groups;
+pub(super) mod groups;
 mod proxies;
 pub(super) mod proxy_route;
 pub(super) mod starts;

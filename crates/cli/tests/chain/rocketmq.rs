@@ -14,6 +14,7 @@ mod classic;
 mod external;
 mod message_ids;
 mod permission;
+mod tags;
 mod transactions;
 
 /// Long enough for several redeliveries of a killed consumer's messages.

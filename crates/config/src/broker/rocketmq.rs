@@ -3,6 +3,8 @@
 //! RocketMQ's message types are mutually exclusive, and a topic accepts only one. Invalid combinations are
 //! rejected here, because silently dropping a message group or a delay would break ordering or timing.
 
+use std::collections::BTreeSet;
+use std::net::Ipv6Addr;
 use std::time::Duration;
 
 use consign_broker::rocketmq::{
@@ -15,7 +17,7 @@ use consign_rocketmq::Address;
 use crate::checker::Checker;
 use crate::envelope::check_content_type;
 use crate::tls::{TlsFiles, check_tls, tls_files};
-use crate::url::ConnectionUrl;
+use crate::url::{ConnectionUrl, whole_placeholder};
 
 pub mod classic;
 mod cluster;
@@ -165,8 +167,9 @@ pub fn read(checker: &mut Checker<'_>, key: &str, raw: Keys, _: &RelaySettings) 
         .enumerate()
         .filter_map(|(index, raw)| read_group(checker, &format!("{key}.group[{index}]"), raw, &topics))
         .collect();
+    let mut group_names = BTreeSet::new();
     for (index, group) in groups.iter().enumerate() {
-        if groups[..index].iter().any(|earlier| earlier.name == group.name) {
+        if !group_names.insert(group.name.clone()) {
             let text = format!("{:?} is used twice: {}", group.name, ONE_SUBSCRIPTION);
             checker.reject(&format!("{key}.group[{index}].name"), text);
         }
@@ -335,20 +338,29 @@ fn read_addresses(checker: &mut Checker<'_>, key: &str, written: &[String], port
     let mut addresses = Vec::new();
     for (index, text) in written.iter().enumerate() {
         let key = format!("{key}[{index}]");
-        let example = format!("write host:{port}");
-        if text.contains("://") {
-            checker.reject(&key, format!("expected an address, not a URL: {example}"));
-            continue;
+        let variable =
+            whole_placeholder(text).and_then(|name| checker.environment.variables.get(name)).cloned();
+        // A variable can list whole addresses, as RocketMQ's `NAMESRV_ADDR` does. A bare IPv6 address is only a host.
+        if let Some(list) = variable.filter(|value| value.parse::<Ipv6Addr>().is_err()) {
+            let entries = list.trim().trim_end_matches(';').split([';', ',']);
+            addresses.extend(entries.filter_map(|entry| read_address(checker, &key, entry.trim(), port)));
+        } else {
+            addresses.extend(read_address(checker, &key, text, port));
         }
-        let Some(url) = checker.url(&key, &format!("rocketmq://{text}"), &["rocketmq"], ("", None)) else {
-            continue;
-        };
-        if url.user.is_some() || url.path.is_some() || !url.query.is_empty() || url.host.contains(',') {
-            checker.reject(&key, format!("expected only a host and a port: {example}"));
-        }
-        addresses.push(Address { host: url.host, port: url.port.unwrap_or(port) });
     }
     addresses
+}
+
+fn read_address(checker: &mut Checker<'_>, key: &str, text: &str, port: u16) -> Option<Address> {
+    if text.contains("://") {
+        checker.reject(key, format!("expected an address, not a URL: write host:{port}"));
+        return None;
+    }
+    let url = checker.url(key, &format!("rocketmq://{text}"), &["rocketmq"], ("", None))?;
+    if url.user.is_some() || url.path.is_some() || !url.query.is_empty() || url.host.contains(',') {
+        checker.reject(key, format!("expected only a host and a port: write host:{port}"));
+    }
+    Some(Address { host: url.host, port: url.port.unwrap_or(port) })
 }
 
 fn message_type(
@@ -433,9 +445,8 @@ fn read_group(checker: &mut Checker<'_>, key: &str, raw: RawGroup, topics: &[Top
     }
     for (index, tag) in raw.tags.iter().enumerate() {
         if tag.trim().is_empty() || tag.contains(['|', ' ', '*']) || tag.chars().any(char::is_control) {
-            let text = format!(
-                "{tag:?} is not a valid tag: write one event type per entry, or tags = [] for all types"
-            );
+            let text =
+                format!("{tag:?} is not a valid tag: write one tag per entry, or tags = [] for all tags");
             checker.reject(&format!("{key}.tags[{index}]"), text);
         }
     }

@@ -258,6 +258,15 @@ fn add_header(checker: &mut Checker<'_>, key: &str, table: &mut SourceTable, hea
     }
 }
 
+/// Returns whether one of the outboxes takes RocketMQ's tag from its rows, so that it can differ from the event type.
+pub fn has_tag_column(outboxes: &[OutboxConfig]) -> bool {
+    let is_tag = |header: &str| header.strip_prefix(ROCKETMQ_PROPERTY_PREFIX) == Some("tag");
+    outboxes.iter().filter_map(|outbox| outbox.append_only.as_ref()).any(|table| {
+        table.header_columns.iter().any(|(header, _)| is_tag(header))
+            || table.header_expressions.iter().any(|(header, _)| is_tag(header))
+    })
+}
+
 /// Checks each source table against the rest of the config. Ordered mode needs a table with an order, `on_sent` must
 /// not contradict `sent`, and no other outbox may use the table.
 pub fn check(checker: &mut Checker<'_>, outboxes: &[OutboxConfig], mode: &str) {

@@ -292,8 +292,8 @@ fn invalid_names_addresses_and_keys_are_rejected() {
         (
             "[\"OrderPaid\"]",
             "[\"A || B\"]",
-            "16: destination.points.group[0].tags[0]: \"A || B\" is not a valid tag: write one event type \
-             per entry, or tags = [] for all types",
+            "16: destination.points.group[0].tags[0]: \"A || B\" is not a valid tag: write one tag \
+             per entry, or tags = [] for all tags",
         ),
         (
             "key = \"points\"",

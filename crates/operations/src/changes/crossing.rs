@@ -14,7 +14,7 @@ use consign_store::{Inbox, Outbox};
 
 use super::history::{Change, History, Queue};
 use crate::places::{self, Receiver, load_other_services, query_within};
-use crate::reach::reaches_consumer;
+use crate::reach::{reaches_consumer, tag_of};
 
 /// Number of events that are read together. Their payloads are held in memory.
 const EVENTS_MAX: usize = 256;
@@ -149,6 +149,6 @@ fn may_reach_queue(producer: &Config, outbox: &str, event: &Event, queue: &Queue
     let Ok(route) = producer.routes.resolve_from(outbox, event) else { return false };
     producer.destinations.get(&route.destination).is_some_and(|destination| {
         Queue::new(destination, &queue.name) == *queue
-            && destination.reach(&route.key, &event.event_type, &queue.name) != Reach::Misses
+            && destination.reach(&route.key, tag_of(event), &queue.name) != Reach::Misses
     })
 }

@@ -73,6 +73,7 @@ struct ConsumerConnection {
     connection_set: Vec<Connection>,
     #[serde(default)]
     subscription_table: BTreeMap<String, Subscribed>,
+    message_model: Option<String>,
 }
 
 #[derive(Deserialize)]
@@ -157,16 +158,22 @@ impl Admin {
     /// group is empty: a proxy in cluster mode does not report its clients to brokers
     /// (`ClusterConsumerManager` in apache/rocketmq).
     pub async fn consumers(&self, address: &str, group: &str) -> Result<Option<Consumers>, AdminError> {
-        let request = Command::request(request::GET_CONSUMERS).with("consumerGroup", group);
-        let answered = self.ask::<ConsumerConnection>(address, "for the consumers of a group", request).await;
-        let Some(answer) = missing_as_none(answered, response::CONSUMERS_NOT_ONLINE)? else {
-            return Ok(None);
-        };
+        let Some(answer) = self.consumer_connection(address, group).await? else { return Ok(None) };
         let mut clients: Vec<String> =
             answer.connection_set.into_iter().map(|connection| connection.client_id).collect();
         clients.sort_unstable();
         let subscriptions = answer.subscription_table.into_values().collect();
         Ok(Some(Consumers { clients, subscriptions }))
+    }
+
+    async fn consumer_connection(
+        &self,
+        address: &str,
+        group: &str,
+    ) -> Result<Option<ConsumerConnection>, AdminError> {
+        let request = Command::request(request::GET_CONSUMERS).with("consumerGroup", group);
+        let answered = self.ask::<ConsumerConnection>(address, "for the consumers of a group", request).await;
+        missing_as_none(answered, response::CONSUMERS_NOT_ONLINE)
     }
 
     /// The offset that the next message of a queue will have.
@@ -223,4 +230,11 @@ impl Admin {
             .with("commitOffset", offset);
         self.call(address, "to set the offset of a group", request).await.map(drop)
     }
+}
+
+/// Returns whether the group's connected members are in broadcasting mode, in which each keeps its offsets on its own
+/// disk (`LocalFileOffsetStore` in apache/rocketmq). The broker does not know the mode of a group without members.
+pub async fn is_broadcasting(admin: &Admin, address: &str, group: &str) -> Result<bool, AdminError> {
+    let members = admin.consumer_connection(address, group).await?;
+    Ok(members.is_some_and(|members| members.message_model.as_deref() == Some("BROADCASTING")))
 }

@@ -266,11 +266,9 @@ pub(in crate::rocketmq) fn tag(event_type: &str) -> (Option<String>, bool) {
     (Some(event_type.to_owned()), false)
 }
 
-/// Returns the value that the event gives to one of [`property::SETTABLE`].
-fn own_property<'e>(event: &'e Event, property: &str) -> Result<Option<&'e str>, String> {
-    let header =
-        event.headers.iter().rfind(|(name, _)| name.strip_prefix(ROCKETMQ_PROPERTY_PREFIX) == Some(property));
-    header.map(|(_, value)| check_characters(property, value).map(|()| value.as_str())).transpose()
+/// Like [`property::set_by`], but rejects characters that a message cannot have.
+fn own_property<'e>(event: &'e Event, name: &str) -> Result<Option<&'e str>, String> {
+    property::set_by(event, name).map(|value| check_characters(name, value).map(|()| value)).transpose()
 }
 
 /// Applications often store `*` for a message without a tag.

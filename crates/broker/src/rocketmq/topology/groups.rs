@@ -10,6 +10,8 @@ use consign_rocketmq::{Filter, Subscription};
 use super::Group;
 use crate::rocketmq::dead_topic::{count_on_broker, dead_topic_of};
 
+const MISSING: &str = "group-missing";
+
 pub(super) fn compare(group: &Group, broker: &Broker, found: Option<&GroupConfig>) -> Vec<Finding> {
     let subject = format!("group {:?} on broker {:?}", group.name, broker.name);
     let Some(found) = found else {
@@ -18,7 +20,7 @@ pub(super) fn compare(group: &Group, broker: &Broker, found: Option<&GroupConfig
         } else {
             "does not exist on the broker"
         };
-        return vec![Finding::error("group-missing", subject, text, "run consign topology apply")];
+        return vec![Finding::error(MISSING, subject, text, "run consign topology apply")];
     };
     let mut findings = Vec::new();
     let update = update(group, broker);
@@ -64,6 +66,18 @@ pub(super) fn compare(group: &Group, broker: &Broker, found: Option<&GroupConfig
         findings.push(Finding::fine("group-as-configured", subject, "exists as configured"));
     }
     findings
+}
+
+/// Replaces the advice to create a missing group that an external consumer reads. A running listener already has its
+/// group, so the name is probably mistyped, and creating the group would hide that.
+pub(in crate::rocketmq) fn advise_for_external(group: &str, findings: &mut [Finding]) {
+    let subject = format!("group {group:?} ");
+    for finding in findings.iter_mut().filter(|it| it.code == MISSING && it.subject.starts_with(&subject)) {
+        finding.fix =
+            "write the listener's consumerGroup as the group's `name` and as the consumer's `group`. If the \
+                       name is right, start the listener, or create its group with mqadmin updateSubGroup"
+                .into();
+    }
 }
 
 /// Returns the command that makes a group match the topology. It lists every option, because omitted options

@@ -3,6 +3,7 @@
 mod failures;
 mod login;
 mod masters;
+mod offsets;
 pub mod peer;
 mod storage;
 mod suite;

@@ -3,6 +3,7 @@
 use anyhow::bail;
 use consign_config::internal::{check_publish_paths, is_unreachable};
 use consign_config::{Config, DestinationConfig};
+use consign_store::TypeSource;
 
 use super::arguments::Arguments;
 use super::draft::{Draft, Mode};
@@ -55,12 +56,19 @@ pub fn write_consumer_example(draft: &mut Draft, config: &Config) {
     draft.add(
         "\n# Declare each of your listeners with its consumer group, as below. `consign status` then shows its lag and its\n\
          # dead letters, and reports the events that it has not applied. consign takes no message from the group.\n\
-         # List its event types in `events`. Otherwise a loss is reported only after an event of that type has matched.\n\
+         # `events` lists the types that it always applies, as `consign preview` names them.\n\
          # docs/guides/rocketmq.md#verify-your-consumers explains how consign finds the listener's records.",
     );
     let group = cluster.groups.first().map_or("your-consumer-group", |group| group.name.as_str());
-    let mut example =
-        format!("[[consumer]]\nname = \"listener\"\nsource = \"main\"\ngroup = {group:?}\nexternal = true");
+    let source = config.outboxes.first().and_then(|outbox| outbox.append_only.as_ref());
+    let event_type = match source.map(|table| &table.type_source) {
+        Some(TypeSource::Constant(name)) => name.as_str(),
+        _ => "YourEventType",
+    };
+    let mut example = format!(
+        "[[consumer]]\nname = \"listener\"\nsource = \"main\"\ngroup = {group:?}\nexternal = true\n\
+         events = [{event_type:?}]"
+    );
     if cluster.groups.is_empty() {
         example =
             format!("[[destination.main.group]]\nname = {group:?}\ntopic = {:?}\n{example}", topic.name);
@@ -127,6 +135,7 @@ mod tests {
             draft.text = lines.collect();
 
             assert!(draft.has("message_ids") && draft.config().unwrap().consumers[0].is_external());
+            assert_eq!(draft.config().unwrap().consumers[0].events, ["YourEventType"]);
         }
     }
 }

@@ -9,7 +9,7 @@ use serde_json::json;
 use tokio::time::Instant;
 
 use super::DEADLINE;
-use crate::harness::command::{run_json, set_up};
+use crate::harness::command::{run_command, run_json, set_up};
 use crate::harness::config::base_config;
 use crate::harness::{Broker, Child, Deployment, environment};
 use crate::web::Client;
@@ -47,6 +47,20 @@ async fn send_to_each_master(admin: &Admin, topic: &str) -> usize {
     masters.len()
 }
 
+fn check_mistyped_group(deployment: &Deployment) {
+    for start in ["group = [{ name = \"", "group = \""] {
+        deployment.replace_in_config(start, &format!("{start}mistyped-"));
+    }
+
+    let status = run_command(&["status", "--json"], &deployment.config);
+    let check = run_command(&["topology", "check"], &deployment.config);
+
+    let document: serde_json::Value = serde_json::from_str(&status.stdout).unwrap();
+    assert!(document["external"][0]["waiting"].is_null(), "{document}");
+    assert!(status.mentions("the group or its topic does not exist"), "{document}");
+    assert!(check.mentions("consumerGroup") && !check.mentions("topology apply"), "{}", check.stdout);
+}
+
 async fn check_lag_and_dead_letters(server: &str) {
     let admin = Admin::new(AdminOptions { deadline: DEADLINE, ..AdminOptions::new(server).unwrap() });
     let deployment = Deployment::on_sqlite(Broker::Embedded);
@@ -74,6 +88,12 @@ async fn check_lag_and_dead_letters(server: &str) {
     let dead = send_to_each_master(&admin, &dead_topic).await;
 
     until_status(sent - 1, dead).await;
+    let doctor = run_command(&["doctor"], &deployment.config);
+    assert!(
+        doctor.mentions("[group-dead-letters]") && !doctor.mentions("[queue-has-dead-letters]"),
+        "{}",
+        doctor.stdout
+    );
     let relay = Child::monitored("relay", &deployment.config, &[]);
     relay.until_metric("consign_queue_messages", "points", |lag| lag == sent - 1).await;
     relay.until_metric("consign_queue_offset", "points", |offset| offset == 1).await;
@@ -84,6 +104,7 @@ async fn check_lag_and_dead_letters(server: &str) {
 
     admin.delete_topic(&dead_topic).await.unwrap();
     until_status(sent - 1, 0).await;
+    check_mistyped_group(&deployment);
     admin.delete_topic(name).await.unwrap();
     admin.delete_group(name).await.unwrap();
 }

@@ -1,5 +1,6 @@
 //! Checks of a consumer against its RocketMQ consumer group.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use consign_broker::rocketmq::{Filter, MessageType};
@@ -47,11 +48,17 @@ pub fn check_group(checker: &mut Checker<'_>, key: &str, group: &GroupConfig, lo
     }
 }
 
-/// Rejects event types that are missing from the group's tags. The proxy would acknowledge such messages
-/// without delivering them.
-pub fn check_tags(checker: &mut Checker<'_>, key: &str, group: &GroupConfig, events: &[String]) {
+/// Rejects event types that are missing from the group's tags, if those tags are event types. The proxy would
+/// acknowledge such messages without delivering them.
+pub fn check_tags(checker: &mut Checker<'_>, key: &str, group: &GroupConfig, reader: &Reader<'_>) {
     let Filter::Tag(tags) = &group.subscription.filter else { return };
-    for event_type in events.iter().filter(|event_type| tags.split(" || ").all(|tag| tag != **event_type)) {
+    let tags: BTreeSet<&str> = tags.split(" || ").collect();
+    let missing: Vec<&String> = reader.events.iter().filter(|it| !tags.contains(it.as_str())).collect();
+    // The config does not show a tag from an event's header. If no tag of a listener is a type, it selects such tags.
+    if reader.has_tag_column || reader.external && missing.len() == reader.events.len() {
+        return;
+    }
+    for event_type in missing {
         let text = format!(
             "{event_type:?} is not among the tags of group {:?}, so the consumer would never receive it: \
              add it to the group's tags or remove it from events",

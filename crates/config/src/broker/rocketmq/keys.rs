@@ -24,8 +24,9 @@ sections! {
         pub content_type: Option<String>,
         /// Additional proxies, as `"host:8081"`. One reachable proxy is enough.
         pub endpoints: Vec<String>,
-        /// The name servers, as `"host:9876"`. Without them, `topology`, `doctor` and `consume --check`
-        /// cannot see topics, groups or broker settings.
+        /// The name servers, as `"host:9876"` or `"${NAME}"`. A variable can list several, separated by `;`.
+        /// Without name servers, `topology`, `doctor` and `consume --check` cannot
+        /// see topics, groups or broker settings.
         pub name_servers: Vec<String>,
         /// The remoting port of every proxy in cluster mode, as `"host:8080"`; only these proxies know a
         /// group's members. `topology check`, `doctor` and starting consumers query them for members with a
@@ -77,7 +78,8 @@ sections! {
         pub name: Option<String>,
         /// Required. The topic to read.
         pub topic: Option<String>,
-        /// The event types to receive. Empty means all.
+        /// The tags to receive. Empty means all. An event's tag is its type, unless it
+        /// [sets another](../guides/rocketmq.md#publishing).
         pub tags: Vec<String>,
         /// Deliver the messages of each message group one at a time. Default: `true` for a fifo topic,
         /// otherwise `false`.

@@ -8,7 +8,7 @@ use consign_broker::custom::CustomBroker;
 use consign_broker::internal::{
     ClassicConnector, DeadTopicCounter, DerivedIdsConnector, KeyMoves, KeyPlacement, LoginAnswer, MessageIds,
     PublishPath, WireMessage, preview_classic, preview_rocketmq, try_classic_login, try_proxy_login,
-    with_publish_path,
+    with_external_groups, with_publish_path,
 };
 use consign_broker::rocketmq::{
     Administration, DestinationOptions, Filter, MessageType, Topic, TopicKind, Topology,
@@ -40,9 +40,11 @@ impl RocketMqConfig {
         } else {
             PublishPath::Proxy(Box::new(connect_options(self)?))
         };
-        Ok(with_publish_path(
-            Administration::new(rocketmq_lookup_admin(self)?, topology(at.config, at.name, self)),
-            path,
+        let cluster = Administration::new(rocketmq_lookup_admin(self)?, topology(at.config, at.name, self));
+        let external = at.config.consumers.iter().filter(|it| it.is_external() && it.source == *at.name);
+        Ok(with_external_groups(
+            with_publish_path(cluster, path),
+            external.map(|it| it.queue.clone()).collect(),
         ))
     }
 }
@@ -132,10 +134,10 @@ impl BrokerConfig for RocketMqConfig {
         self.message_bytes_max
     }
 
-    fn reach(&self, key: &str, event_type: &str, queue: &str) -> Reach {
+    fn reach(&self, key: &str, tag: &str, queue: &str) -> Reach {
         match self.group(queue).filter(|it| it.subscription.topic == key).map(|it| &it.subscription.filter) {
             Some(Filter::All) => Reach::Gets,
-            Some(Filter::Tag(tags)) => Reach::gets(tags.split("||").any(|tag| tag.trim() == event_type)),
+            Some(Filter::Tag(tags)) => Reach::gets(tags.split("||").any(|listed| listed.trim() == tag)),
             Some(Filter::Sql(_)) => Reach::Unknown,
             None => Reach::Misses,
         }
@@ -160,7 +162,7 @@ impl BrokerConfig for RocketMqConfig {
         if !reader.external {
             consumer::check_group(checker, key, group, reader);
         }
-        consumer::check_tags(checker, key, group, reader.events);
+        consumer::check_tags(checker, key, group, reader);
     }
 
     fn check_dead_letter(&self, checker: &mut Checker<'_>, key: &str, letter: &Route, queue: Option<&str>) {

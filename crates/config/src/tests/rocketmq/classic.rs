@@ -87,3 +87,34 @@ fn a_leaders_order_is_lost_only_behind_a_proxy() {
         assert_eq!(["", "url = 'rocketmq://proxy.example'"].map(warns), [false, promises_order], "{outbox}");
     }
 }
+
+#[test]
+fn a_variable_holds_a_host_an_address_or_a_list_of_name_servers() {
+    let text = classic("").replace("ns.example", "${NS}");
+    for (value, expected) in [("a", "a:9876"), ("a:1", "a:1"), ("a:1; b:2;", "a:1 b:2")] {
+        let config = read_with(&text, &[("NS", value)]).unwrap();
+
+        let Some(DestinationConfig::RocketMq(cluster)) = config.destinations.values().next() else {
+            panic!("the destination is not RocketMQ")
+        };
+        let addresses: Vec<String> = cluster.name_servers.iter().map(ToString::to_string).collect();
+        assert_eq!(addresses.join(" "), expected);
+    }
+    assert!(error_messages(&text).concat().contains("set NS"));
+    assert!(messages(read_with(&text, &[("NS", "")])).concat().contains("name_servers[0]"));
+}
+
+#[test]
+fn events_must_be_among_the_tags_only_if_the_tags_are_event_types() {
+    let listener = |tag: &str, outbox: &str| {
+        classic(&format!(
+            "topic = [{{ name = 't' }}]\ngroup = [{{ name = 'g', topic = 't', tags = ['{tag}'] }}]\n[[consumer]]\n\
+             name = 'c'\nsource = 'points'\ngroup = 'g'\nexternal = true\nevents = ['Paid', 'Closed']\n{outbox}"
+        ))
+    };
+    let column = "[[outbox]]\n[outbox.source]\ntable = 'm'\nsent = 'delete'\nproperty_columns.tag = 'tag'";
+
+    assert!(error_messages(&listener("Paid", "")).concat().contains("\"Closed\" is not among the tags"));
+    read(&listener("Paid", column)).unwrap();
+    read(&listener("EU", "")).unwrap();
+}

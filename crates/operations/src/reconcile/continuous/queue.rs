@@ -103,7 +103,7 @@ impl fmt::Display for QueueError {
             Self::NotReported(queue) => write!(
                 formatter,
                 "lost messages look like waiting ones, because the broker does not report on {queue}: on RocketMQ, set \
-                 name_servers"
+                 name_servers, unless the group is in broadcasting mode, which has no offsets at the broker"
             ),
             Self::Failed(queue, error) => {
                 write!(

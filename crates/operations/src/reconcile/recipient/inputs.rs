@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 use consign_config::Config;
-use consign_config::internal::hash_bindings;
+use consign_config::internal::{has_tag_column, hash_bindings};
 use consign_core::route::{Route, Rule};
 
 use super::{Recipient, Role};
@@ -65,9 +65,10 @@ impl Recipient {
         let queue = &receiver.consumer.queue;
         let source = receiver.config.destinations.get(&receiver.consumer.source);
         source.filter(|_| reach::is_source(producer, &route, receiver)).is_some_and(|source| {
-            // A group may select some of a pattern's types by their tags.
-            let depends_on_event =
-                route.key.contains('{') || is_pattern && source.topic_of(queue) == Some(route.key.as_str());
+            // A group may select some of the rule's events by their tags.
+            let has_many_tags = is_pattern || has_tag_column(&producer.outboxes);
+            let depends_on_event = route.key.contains('{')
+                || has_many_tags && source.topic_of(queue) == Some(route.key.as_str());
             depends_on_event || !matches!(source.reach(&route.key, &rule.event_type, queue), Reach::Misses)
         })
     }

@@ -308,7 +308,7 @@ fn other_readers(run: &Reconciler<'_>, from: &Sender, to: &Recipient, event: &Ev
         {
             return readers;
         }
-        readers.extend(reach::queues(config, &route, &event.event_type));
+        readers.extend(reach::queues(config, &route, reach::tag_of(event)));
     }
     for other in &run.places.receivers {
         if reach::reaches_consumer(config, &from.outbox.name, event, other) != Reach::Misses {

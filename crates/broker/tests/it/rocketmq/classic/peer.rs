@@ -23,6 +23,10 @@ pub struct Request {
 }
 
 impl Request {
+    pub fn code(&self) -> i64 {
+        self.header["code"].as_i64().unwrap()
+    }
+
     pub fn field(&self, name: &str) -> &str {
         self.header["extFields"][name].as_str().unwrap_or_default()
     }
@@ -48,7 +52,7 @@ impl Request {
         let _ = self.response.send((code, String::new()));
     }
 
-    fn answer_with(self, body: &Value) {
+    pub fn answer_with(self, body: &Value) {
         let _ = self.response.send((0, body.to_string()));
     }
 }
@@ -89,8 +93,7 @@ async fn serve(mut stream: TcpStream, handle: impl Fn(Request)) -> io::Result<()
         let (response, answered) = oneshot::channel();
         handle(Request { header, body, response });
         let Ok((code, body)) = answered.await else { return Ok(()) };
-        let header =
-            json!({ "code": code, "flag": 1, "opaque": opaque, "extFields": { "queueOffset": "0" } });
+        let header = json!({ "code": code, "flag": 1, "opaque": opaque, "extFields": { "queueOffset": "0", "offset": "0" } });
         write_frame(&mut stream, &header, body.as_bytes()).await?;
     }
 }
