@@ -15,8 +15,9 @@ use consign_core::finding::Finding;
 
 use consign_store::mapping::Identifier;
 
+use super::Database;
 use super::file_permissions;
-use super::problem::{Place, Problem};
+use super::problem::{Place, Problem, SHOWN_MAX};
 use super::secret::Secret;
 use super::source::Source;
 use super::text::{self, Limit};
@@ -51,6 +52,8 @@ pub struct Checker<'a> {
     owner: Owner,
     /// The syntax of the store's database, for declared statements.
     pub(crate) syntax: Syntax,
+    /// Whether the store's database accepts a NUL in the text of a statement.
+    accepts_nul_in_sql: bool,
     /// For each outbox, the index of the `[[outbox]]` entry that describes it.
     pub(crate) outbox_entries: Vec<usize>,
 }
@@ -83,6 +86,7 @@ impl<'a> Checker<'a> {
             inline_secret: None,
             owner,
             syntax: Syntax::Common,
+            accepts_nul_in_sql: false,
             outbox_entries: Vec::new(),
         }
     }
@@ -224,7 +228,9 @@ impl<'a> Checker<'a> {
         if known.contains(&name) {
             return true;
         }
-        let near = nearest_name(name, known.iter().copied());
+        // The search is slow in a long list, and most of so many errors are not printed.
+        let near =
+            if self.problems.len() < SHOWN_MAX { nearest_name(name, known.iter().copied()) } else { None };
         let fix = near.map_or_else(|| fix.to_owned(), |near| format!("did you mean {near:?}?"));
         self.reject(key, format!("unknown name {name:?}: {fix}"));
         false
@@ -269,6 +275,23 @@ impl<'a> Checker<'a> {
                  with a digit{dot}"
             ),
         );
+    }
+
+    /// Makes the later checks of SQL follow the rules of the store's database.
+    pub(crate) fn use_dialect_of(&mut self, database: &Database) {
+        if database.postgres_url().is_some() {
+            self.syntax = Syntax::Postgres;
+        }
+        self.accepts_nul_in_sql = database.accepts_nul_in_sql();
+    }
+
+    /// Rejects a statement or a condition that cannot be sent to the database.
+    pub fn sql(&mut self, key: &str, sql: Option<&str>) {
+        if let Some(sql) = sql
+            && !self.accepts_nul_in_sql
+        {
+            self.valid(key, text::check_sql(sql));
+        }
     }
 
     /// Resolves a path relative to the config file's directory.

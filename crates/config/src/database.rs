@@ -43,6 +43,11 @@ impl Database {
         }
     }
 
+    /// Only MySQL accepts a NUL in the text of a statement, inside a string.
+    pub(crate) fn accepts_nul_in_sql(&self) -> bool {
+        self.server_url().is_some_and(|url| !url.is_postgres())
+    }
+
     /// Returns the URL if this is a PostgreSQL database.
     pub fn postgres_url(&self) -> Option<&ConnectionUrl> {
         self.server_url().filter(|url| url.is_postgres())

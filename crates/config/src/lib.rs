@@ -327,12 +327,12 @@ impl Config {
         push::select_order(checker, &mut raw);
         let mut written = Written::of(&raw);
         written.record_outbox_entries(checker, has_each);
-        written.settings.applied = consumer::applied::read_applied(checker, &raw);
         // The database and its tables.
-        let store = store::read_store(checker, raw.store);
-        if store.as_ref().is_some_and(|store| store.database.postgres_url().is_some()) {
-            checker.syntax = consign_core::declared::Syntax::Postgres;
+        let store = store::read_store(checker, raw.store.take());
+        if let Some(store) = &store {
+            checker.use_dialect_of(&store.database);
         }
+        written.settings.applied = consumer::applied::read_applied(checker, &raw);
         let outboxes = outbox::outboxes(checker, raw.outbox, store.as_ref());
         push::check_outbox(checker, raw.inbox.push_outbox.as_deref(), &outboxes, &raw.consumer);
         let inbox = store::read_inbox(checker, raw.inbox);

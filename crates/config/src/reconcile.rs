@@ -227,6 +227,7 @@ fn read_side(checker: &mut Checker<'_>, section: &str, raw: RawSide, context: Co
         (Some(name), None) => {
             checker.identifier(&key("table"), &name, Named::Table);
             raw.at.iter().for_each(|at| checker.identifier(&key("at"), at, Named::Column));
+            checker.sql(&key("where"), raw.condition.as_deref());
             Source::Table { name, condition: raw.condition, at: raw.at }
         }
         (None, Some(event_type)) => {

@@ -24,6 +24,7 @@ pub fn read_routes(
     policies: &Policies,
 ) -> RouteTable {
     let mut rules: Vec<Rule> = Vec::new();
+    let mut earlier = EarlierRoutes::default();
     let mut without_subscribers = Vec::new();
     for (index, raw) in raw.into_iter().enumerate() {
         let key = format!("route[{index}]");
@@ -31,7 +32,8 @@ pub fn read_routes(
         let event_type =
             checker.required(&event_type_key, raw.event_type, "event_type = \"OrderPaid\", or \"*\"");
         if let Some(event_type) = &event_type {
-            check_event_type(checker, &event_type_key, event_type, &rules);
+            let covering = earlier.first_match(event_type).map(|position| &rules[position]);
+            check_event_type(checker, &event_type_key, event_type, covering);
         }
         let destination_key = format!("{key}.destination");
         let destination = checker.required(&destination_key, raw.destination, "destination = \"NAME\"");
@@ -53,6 +55,7 @@ pub fn read_routes(
             retry::apply_overrides(checker, &format!("{key}.retry"), &part, defaults)
         });
         if let (Some(event_type), Some(destination), Ok(key)) = (event_type, destination, template) {
+            earlier.add(&event_type, rules.len());
             rules.push(Rule { event_type, destination, key, retry });
         }
     }
@@ -61,17 +64,35 @@ pub fn read_routes(
     table.with_retry(policies.destinations.clone())
 }
 
-fn check_event_type(checker: &mut Checker<'_>, key: &str, event_type: &str, earlier: &[Rule]) {
+/// The positions of the routes that were read so far. It avoids comparing each pair of routes.
+#[derive(Default)]
+struct EarlierRoutes {
+    by_type: BTreeMap<String, usize>,
+    by_prefix: BTreeMap<String, usize>,
+}
+
+impl EarlierRoutes {
+    fn add(&mut self, event_type: &str, position: usize) {
+        let entry = match event_type.strip_suffix('*') {
+            Some(prefix) => self.by_prefix.entry(prefix.to_owned()),
+            None => self.by_type.entry(event_type.to_owned()),
+        };
+        entry.or_insert(position);
+    }
+
+    fn first_match(&self, event_type: &str) -> Option<usize> {
+        let patterns = (0..=event_type.len()).filter_map(|end| self.by_prefix.get(event_type.get(..end)?));
+        patterns.chain(self.by_type.get(event_type)).min().copied()
+    }
+}
+
+fn check_event_type(checker: &mut Checker<'_>, key: &str, event_type: &str, covering: Option<&Rule>) {
     if event_type.find('*').is_some_and(|at| at + 1 < event_type.len()) {
         checker.reject(key, format!("{event_type:?} has a misplaced wildcard: * is allowed only at the end"));
         return;
     }
     // The first matching route wins, so a broader earlier route makes this one unreachable.
-    let covers = |rule: &&Rule| match rule.event_type.strip_suffix('*') {
-        Some(prefix) => event_type.starts_with(prefix),
-        None => rule.event_type == event_type,
-    };
-    if let Some(rule) = earlier.iter().find(covers) {
+    if let Some(rule) = covering {
         checker.reject(
             key,
             format!(

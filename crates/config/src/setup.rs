@@ -46,6 +46,9 @@ pub(crate) async fn set_up_databases(config: &Config) -> anyhow::Result<Vec<anyh
     if let Some(file) = &config.setup.sql_file {
         let sql = text::read(file, text::Limit::SQL)
             .map_err(|problem| anyhow::anyhow!("{} {problem}", file.display()))?;
+        if !config.store.database.accepts_nul_in_sql() {
+            text::check_sql(&sql).map_err(|problem| anyhow::anyhow!("{} {problem}", file.display()))?;
+        }
         store.home.run(&sql).await.with_context(|| format!("setup.sql_file {} failed", file.display()))?;
     }
     if config.outboxes.len() == 1 {

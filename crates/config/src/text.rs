@@ -4,7 +4,7 @@ use std::fs::File;
 use std::io::Read;
 use std::path::Path;
 
-/// The size limit for one kind of file. `docs/reference/config.md` lists all limits.
+/// The size limit for one kind of file. `docs/reference/config.md#input-limits` lists all limits.
 #[derive(Clone, Copy, Debug)]
 pub struct Limit {
     bytes: u64,
@@ -55,4 +55,10 @@ pub fn read(path: &Path, limit: Limit) -> Result<String, String> {
         format!("contains invalid UTF-8 on line {line}: save it as UTF-8")
     })?;
     Ok(text.strip_prefix('\u{feff}').map(str::to_owned).unwrap_or(text))
+}
+
+/// Rejects SQL with a NUL. SQLite's driver would never get past it, and PostgreSQL's protocol ends a statement there.
+pub fn check_sql(sql: &str) -> Result<(), String> {
+    let Some((before, _)) = sql.split_once('\0') else { return Ok(()) };
+    Err(format!("contains a NUL character on line {} of the SQL: remove it", before.split('\n').count()))
 }

@@ -2,8 +2,9 @@
 //!
 //! `messages` builds and prints them. For `--compare`, `recorded` reads the old poller's messages, `matching` finds
 //! their rows, and `difference` and `delay` compare the two. `suggestion` looks for the setting that removes a
-//! difference, with `inference` and `spelling`.
+//! difference, with `inference` and `spelling`. They parse JSON through `bounded`.
 
+mod bounded;
 mod delay;
 mod difference;
 mod inference;

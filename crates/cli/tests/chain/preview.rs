@@ -75,6 +75,19 @@ async fn compare_finds_the_row_of_an_old_message_and_names_the_setting() {
     run_command(&["preview", "--compare"], &deployment.config).assert_rejected(2, &["pass --compare FILE"]);
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_body_with_50_000_unknown_fields_is_compared_without_a_setting() {
+    let (deployment, _) = deploy().await;
+    let mut body: serde_json::Value = (0..50_000).map(|number| (format!("f{number}"), number)).collect();
+    body["order"] = 8234.into();
+    let old = deployment.write_file("old.json", &body.to_string());
+
+    let report = run_json(&["preview", "--id", "1234", "--compare", path_text(&old)], &deployment.config, 3);
+
+    let first = &report["comparisons"][0]["differences"][0];
+    assert!(first["part"] == "body /f0" && first["setting"].is_null(), "{first}");
+}
+
 /// `time` is the row's creation time as the poller sent it.
 async fn check_suggested_settings(database: Database, payload_type: &str, time: &str) {
     let deployment = Deployment::new(database, Broker::Embedded).await;

@@ -66,6 +66,7 @@ fn read_table(checker: &mut Checker<'_>, section: &str, raw: &RawApplied) -> Opt
         return None;
     };
     checker.identifier(&format!("{section}.table"), &name, Named::Table);
+    checker.sql(&format!("{section}.where"), raw.condition.as_deref());
     let key = format!("{section}.key");
     let template = checker.required(&key, raw.key.clone(), "key = \"{message_id}\"")?;
     let column = template.strip_prefix('{').and_then(|rest| rest.strip_suffix('}'));

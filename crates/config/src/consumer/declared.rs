@@ -324,6 +324,7 @@ fn statements(
         };
         let sql_key = format!("{key}.sql");
         let Some(sql) = checker.required(&sql_key, raw.sql, "sql = \"UPDATE …\"") else { continue };
+        checker.sql(&sql_key, Some(&sql));
         let statement = Statement::parse_as(checker.syntax, &sql, bindings.known_names(), rows);
         statements.extend(checker.valid(&sql_key, statement));
     }

@@ -1,6 +1,8 @@
 //! Consumers that share a queue. The broker delivers each message only once, so each consumer must list the
 //! event types that it handles.
 
+use std::collections::BTreeMap;
+
 use consign::consumer::UnhandledPolicy;
 use consign_core::route::DestinationName;
 
@@ -19,15 +21,16 @@ pub fn unhandled_name(source: &DestinationName, queue: &str) -> String {
 
 /// Validates each consumer's `events` and rejects consumers that would receive each other's messages.
 pub fn check(checker: &mut Checker<'_>, raw: &[RawConsumer], context: &Context<'_>) {
+    let mut readers = BTreeMap::<_, Vec<&RawConsumer>>::new();
     for (index, consumer) in raw.iter().enumerate() {
         check_events(checker, &format!("consumer[{index}].events"), consumer);
         let Some(place) = place(consumer, context) else { continue };
-        for earlier in &raw[..index] {
-            // Duplicate names are reported separately.
-            if earlier.name != consumer.name && self::place(earlier, context).as_ref() == Some(&place) {
-                check_pair(checker, &format!("consumer[{index}]"), consumer, earlier);
-            }
+        let of_queue = readers.entry(place).or_default();
+        // Duplicate names are reported separately.
+        for earlier in of_queue.iter().filter(|earlier| earlier.name != consumer.name) {
+            check_pair(checker, &format!("consumer[{index}]"), consumer, earlier);
         }
+        of_queue.push(consumer);
     }
 }
 
@@ -110,11 +113,10 @@ fn place(consumer: &RawConsumer, context: &Context<'_>) -> Option<(String, Strin
 
 /// Requires the consumers of one queue to name the same headers, because the type decides which of them gets a message.
 pub fn check_headers(checker: &mut Checker<'_>, raw: &[RawConsumer]) {
+    let mut first_readers = BTreeMap::new();
     for (index, consumer) in raw.iter().enumerate() {
-        let shares = |other: &&RawConsumer| {
-            other.queue.is_some() && other.queue == consumer.queue && other.source == consumer.source
-        };
-        let Some(first) = raw[..index].iter().find(shares) else { continue };
+        let Some(queue) = &consumer.queue else { continue };
+        let first = *first_readers.entry((&consumer.source, queue)).or_insert(consumer);
         for (name, differs) in [
             ("id_header", first.id_header != consumer.id_header),
             ("type_header", first.type_header != consumer.type_header),

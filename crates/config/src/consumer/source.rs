@@ -1,5 +1,7 @@
 //! The queue or consumer group that a consumer reads.
 
+use std::collections::BTreeMap;
+
 use consign_core::route::DestinationName;
 
 use super::Context;
@@ -70,12 +72,12 @@ pub fn source(
 
 /// Rejects two consumers in one group, because each would receive only some of the messages.
 pub fn check_shared_groups(checker: &mut Checker<'_>, raw: &[RawConsumer]) {
+    let mut first_readers = BTreeMap::new();
     for (index, consumer) in raw.iter().enumerate() {
         let Some(group) = &consumer.group else { continue };
-        let earlier =
-            raw[..index].iter().find(|it| it.group.as_ref() == Some(group) && it.source == consumer.source);
-        if let Some(earlier) = earlier {
-            let name = earlier.name.as_deref().unwrap_or_default();
+        let first: usize = *first_readers.entry((&consumer.source, group)).or_insert(index);
+        if first < index {
+            let name = raw[first].name.as_deref().unwrap_or_default();
             let text = format!(
                 "consumer {name:?} also reads group {group:?}, and a group delivers each message to only \
                  one member: give each consumer its own group"

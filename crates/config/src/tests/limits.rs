@@ -1,4 +1,4 @@
-//! Oversized files, and configs with very many errors.
+//! Oversized files, SQL with NUL, and configs with very many entries or errors.
 
 use super::*;
 
@@ -53,5 +53,36 @@ fn at_most_100_errors_are_printed() {
 
         assert_eq!(error.lines().count(), 101, "{head}{line}");
         assert!(error.contains("these are the first 100"), "{error}");
+    }
+}
+
+#[test]
+fn an_unreachable_route_is_found_among_20_000() {
+    let route = |event_type: &str| format!("[[route]]\nevent_type = '{event_type}'\ndestination = 'm'\n");
+    let routes: String = (0..20_000).map(|number| route(&format!("é{number}"))).collect();
+    let last = ["é*", "é7", "éa*"].map(route).concat();
+
+    let errors =
+        error_messages(&format!("{LEAST}[destination.m]\ntype = 'embedded'\npath = 'q'\n{routes}{last}"));
+
+    assert_eq!(errors.len(), 2, "{errors:?}");
+    assert!(errors[0].contains("the earlier route \"é7\""), "{errors:?}");
+    assert!(errors[1].contains("the earlier route \"é*\""), "{errors:?}");
+}
+
+#[test]
+fn only_mysql_accepts_a_nul_in_sql() {
+    let on_mysql = changed("= :user_id\"", r#"= :user_id AND note <> '\u0000'""#);
+    let table = r#"{ table = "t", key = "{id}", where = "\u0000" }"#;
+
+    read(&on_mysql).unwrap();
+    for (text, key) in [
+        (on_mysql.replace("mysql://", "postgres://"), "statement[0].sql"),
+        (format!("{LEAST}[[consumer]]\nname = 'c'\nexternal = true\napplied = {table}"), "applied.where"),
+        (format!("{LEAST}[[reconcile.check]]\nname = 'c'\nleft = {table}\nright = {table}"), "left.where"),
+    ] {
+        let errors = error_messages(&text).concat();
+
+        assert!(errors.contains(&format!("{key}: contains a NUL character")), "{errors}");
     }
 }

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use consign_broker::internal::{AMQP_PROPERTIES, ROCKETMQ_PROPERTIES, WireMessage};
 use consign_core::json::Json;
 
+use super::bounded;
 use super::delay::{self, Timing};
 use super::messages::OTHER_ATTRIBUTES;
 use super::recorded::{Recorded, text};
@@ -178,8 +179,7 @@ impl Rules<'_> {
 
     fn is_same_value(self, name: &str, old: &Json, new: Option<&String>) -> bool {
         let (Some(old), Some(new)) = (text(old), new) else { return false };
-        let document =
-            |text: &str| Json::parse(text.as_bytes()).ok().filter(|_| text.starts_with(['{', '[']));
+        let document = |text: &str| bounded::parse(text.as_bytes()).filter(|_| text.starts_with(['{', '[']));
         let selects_decoder = ["type", "encoding"].iter().any(|word| name.to_lowercase().contains(word));
         self.may_differ(new) && !selects_decoder
             || old == *new
@@ -187,7 +187,7 @@ impl Rules<'_> {
     }
 
     fn body_differences(self, old: Option<&[u8]>, new: Option<&[u8]>) -> Vec<Difference> {
-        let parse = |body: Option<&[u8]>| Json::parse(body?).ok();
+        let parse = |body: Option<&[u8]>| bounded::parse(body?);
         let fix = match (parse(old), parse(new), old) {
             _ if old == new || self.ignores("body") => return Vec::new(),
             (Some(old), Some(new), _) => {
@@ -201,6 +201,10 @@ impl Rules<'_> {
                     (_, Some(field)) => format!("the poller sends only the field {field:?}: {PAYLOAD_FIX}"),
                     (None, None) => return found,
                 }
+            }
+            _ if old.into_iter().chain(new).any(bounded::has_too_many_values) => {
+                "the body has too many JSON values, so only its bytes were compared: use a smaller message"
+                    .into()
             }
             (.., None) => "set tombstones = true for the topic, and store NULL as the payload".into(),
             (.., Some([0xac, 0xed, ..])) => "none: consign cannot produce Java serialization".into(),
@@ -380,5 +384,12 @@ mod tests {
         let differences = Rules::default().differences(&Recorded { headers, ..Recorded::default() }, &new);
 
         assert!(matches!(&differences[..], [only] if only.part == "header retries"), "{differences:?}");
+    }
+
+    #[test]
+    fn a_body_with_too_many_values_is_compared_as_bytes() {
+        let large = format!("[{}0]", "0,".repeat(bounded::VALUES_MAX));
+
+        assert_eq!(parts(Rules::default(), "[1]", &large), ["body"]);
     }
 }

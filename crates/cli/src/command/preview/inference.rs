@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 
 use consign_core::json::Json;
 
+use super::bounded;
 use super::recorded::text;
 use super::spelling::{Spelling, literal};
 
@@ -16,6 +17,8 @@ const DISTINCTIVE_BYTES_MIN: usize = 3;
 const CONSTANT_DIGITS_MAX: usize = 3;
 /// The number of a payload's fields that are considered.
 const FIELDS_MAX: usize = 100;
+/// The search gives up after this many arguments and missing fields. More arguments would not fit into an expression.
+const ARGUMENTS_MAX: usize = 2048;
 
 /// An expression, with its value in each row.
 #[derive(Clone, Debug)]
@@ -58,6 +61,12 @@ fn fields(value: &Json) -> &[(String, Json)] {
     if let Json::Object(fields) = value { fields } else { &[] }
 }
 
+/// Relies on the parser, which sorts an object's fields by name.
+fn has_field(object: &Json, (name, value): &(String, Json)) -> bool {
+    let fields = fields(object);
+    fields.binary_search_by(|(own, _)| own.cmp(name)).is_ok_and(|at| fields[at].1 == *value)
+}
+
 fn values_at(values: &[Json], pointer: &str) -> Vec<Json> {
     values.iter().map(|value| value.pointer(pointer).cloned().unwrap_or(Json::Null)).collect()
 }
@@ -83,7 +92,7 @@ impl Inference {
     /// Adds the conversions of `terms` between text and JSON, and the payload's fields.
     pub fn new(spelling: Spelling, mut terms: Vec<Term>) -> Self {
         let parse = |value: &Json| match value {
-            Json::Text(text) => Json::parse(text.as_bytes()).ok(),
+            Json::Text(text) => bounded::parse(text.as_bytes()),
             _ => None,
         };
         for term in terms.clone() {
@@ -159,6 +168,7 @@ impl Inference {
         }
         match &values[0] {
             Json::Object(_) => self.write_object(pointer, values, inferred),
+            Json::Array(items) if items.len() > ARGUMENTS_MAX => None,
             Json::Array(items) => {
                 let steps = (0..items.len()).map(|index| format!("/{index}"));
                 let items = steps
@@ -186,9 +196,7 @@ impl Inference {
     fn write_object(&self, pointer: &str, values: &[Json], inferred: &mut Inferred) -> Option<Piece> {
         let is_part = |(part, whole): (&Json, &Json)| {
             let is_nested = fields(whole).iter().any(|(_, value)| value == part);
-            !is_nested
-                && !fields(part).is_empty()
-                && fields(part).iter().all(|field| fields(whole).contains(field))
+            !is_nested && !fields(part).is_empty() && fields(part).iter().all(|field| has_field(whole, field))
         };
         let base =
             self.terms.iter().find(|term| term.is_payload && term.values.iter().zip(values).all(is_part));
@@ -200,6 +208,9 @@ impl Inference {
         // The object's text from its opening brace to the end of the field that has the payload.
         let mut exact_start = None;
         for name in names {
+            if items.len() + inferred.missing.len() > ARGUMENTS_MAX {
+                return None;
+            }
             let step = format!("/{}", name.replace('~', "~0").replace('/', "~1"));
             let pointer = format!("{pointer}{step}");
             let had_payload = inferred.has_payload;

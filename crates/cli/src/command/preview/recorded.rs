@@ -9,10 +9,13 @@ use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use consign_broker::internal::ROCKETMQ_PROPERTIES;
 use consign_core::delivery::Message;
-use consign_core::json::Json;
+use consign_core::json::{Json, unmarked};
+
+use super::bounded::{self, VALUES_MAX};
 
 const FILE_BYTES_MAX: u64 = 16 << 20;
 const MESSAGES_MAX: usize = 100;
+const HEADERS_MAX: usize = 1000;
 const ADDRESS_KEYS: [&str; 4] = ["topic", "queue", "exchange", "routing_key"];
 const CONTENT_KEYS: [&str; 4] = ["body", "key", "headers", "properties"];
 /// The properties that RocketMQ's clients and brokers add by themselves.
@@ -55,15 +58,11 @@ fn parse(bytes: Vec<u8>) -> anyhow::Result<Vec<Recorded>> {
         !matches!(bytes[..], [0xff, 0xfe, ..] | [0xfe, 0xff, ..]),
         "the file is in UTF-16: save it as UTF-8"
     );
-    let documents = if let Ok(json) = Json::parse(&bytes) {
-        match json.pointer("/Messages").unwrap_or(&json) {
-            Json::Array(items) => items.clone(),
-            _ => vec![json],
-        }
-    } else {
-        let lines = bytes.trim_ascii().split(|byte| *byte == b'\n');
-        lines.map(Json::parse).collect::<Result<_, _>>().unwrap_or_default()
-    };
+    ensure!(
+        !bounded::has_too_many_values(&bytes),
+        "the file has more than {VALUES_MAX} JSON values: save a smaller message"
+    );
+    let documents = read_documents(&bytes)?;
     match documents.iter().map(Recorded::from_json).collect::<anyhow::Result<Option<Vec<_>>>>()? {
         Some(all) if all.len() > MESSAGES_MAX => {
             bail!("the file has more than {MESSAGES_MAX} messages: keep fewer")
@@ -71,6 +70,39 @@ fn parse(bytes: Vec<u8>) -> anyhow::Result<Vec<Recorded>> {
         Some(all) if !all.is_empty() => Ok(all),
         _ => Ok(vec![Recorded { body: Some(bytes), warning: Some(BODY_ONLY), ..Recorded::default() }]),
     }
+}
+
+/// Reads one JSON value, a list of them, or one object on each line. Returns none for text in another format.
+fn read_documents(bytes: &[u8]) -> anyhow::Result<Vec<Json>> {
+    const FIX: &str =
+        r#"correct the file; if the poller sent this very text, save it as a string: {"body": "…"}"#;
+    let error = match Json::parse(bytes) {
+        Ok(json) => {
+            return Ok(match json.pointer("/Messages").unwrap_or(&json) {
+                Json::Array(items) => items.clone(),
+                _ => vec![json],
+            });
+        }
+        Err(error) => error,
+    };
+    let start = unmarked(bytes).iter().filter(|byte| !byte.is_ascii_whitespace() && **byte != b'[');
+    if !start.take(2).eq(b"{\"") {
+        return Ok(Vec::new());
+    }
+    let is_line_end = |byte: &u8| *byte == b'\n';
+    let lines = bytes.split(is_line_end).enumerate().filter(|(_, line)| !line.trim_ascii().is_empty());
+    let mut documents = Vec::new();
+    for (index, line) in lines.take(MESSAGES_MAX + 1) {
+        match Json::parse(line) {
+            Ok(json) => documents.push(json),
+            Err(_) if documents.is_empty() => {
+                let number = bytes.get(..error.at).unwrap_or(bytes).split(is_line_end).count();
+                bail!("line {number} is not valid JSON ({}): {FIX}", error.problem);
+            }
+            Err(error) => bail!("line {} is not valid JSON ({}): {FIX}", index + 1, error.problem),
+        }
+    }
+    Ok(documents)
 }
 
 /// Returns a string as it is, any other value as JSON, and `None` for null.
@@ -98,7 +130,13 @@ fn entries_at(json: &Json, pointer: &str) -> anyhow::Result<Vec<(String, Json)>>
         Some(Json::Array(items)) => items.chunks(2).map(pair).collect(),
         Some(_) => None,
     };
-    entries.with_context(|| format!("{pointer} must be an object of names and values"))
+    let entries: Vec<_> =
+        entries.with_context(|| format!("{pointer} must be an object of names and values"))?;
+    ensure!(
+        entries.len() <= HEADERS_MAX,
+        "{pointer} has more than {HEADERS_MAX} entries: keep those that consumers read"
+    );
+    Ok(entries)
 }
 
 /// RocketMQ's tools print all properties in one map. If this is such a map, leaves only the tag and the keys in it, and
@@ -186,7 +224,7 @@ impl Recorded {
     /// Reads an SQS message, or the SNS notification in its body.
     fn from_sqs(json: &Json) -> anyhow::Result<Self> {
         let body = text_at(json, "/Body").unwrap_or_default();
-        let notification = Json::parse(body.as_bytes()).ok().filter(|it| it.pointer("/TopicArn").is_some());
+        let notification = bounded::parse(body.as_bytes()).filter(|it| it.pointer("/TopicArn").is_some());
         let message = notification.as_ref().unwrap_or(json);
         let topic = text_at(message, "/TopicArn").and_then(|arn| Some(arn.rsplit_once(':')?.1.to_owned()));
         let mut headers = entries_at(message, "/MessageAttributes")?;
@@ -249,7 +287,9 @@ mod tests {
 
     #[test]
     fn any_other_content_is_a_body_with_a_warning() {
-        for file in [r#"{"body": "Hello", "subject": "Hi"}"#, r#"{"payload": 1}"#, "[[42], {}]", "<a/>"] {
+        for file in
+            [r#"{"body": "Hello", "subject": "Hi"}"#, r#"{"payload": 1}"#, "[[42], {}]", "<a/>", "{a=1}"]
+        {
             let wanted =
                 Recorded { body: Some(file.into()), warning: Some(BODY_ONLY), ..Recorded::default() };
 
@@ -261,6 +301,21 @@ mod tests {
     fn a_file_that_would_be_misread_is_rejected() {
         for file in [&b"\n"[..], b"[]", b"\xff\xfe{\0}\0", br#"{"body": 1, "headers": "a=b"}"#] {
             assert!(parse(file.into()).is_err(), "{file:?}");
+        }
+    }
+
+    #[test]
+    fn a_syntax_error_or_an_exceeded_limit_is_named() {
+        let headers = vec![r#""a", "b""#; HEADERS_MAX + 1].join(",");
+        for (file, expected) in [
+            ("{\n\"body\": 1,\n}".to_owned(), "line 3 is not valid JSON (expected a key)"),
+            ("{\"body\": 1}\n{\"body\" 2}".to_owned(), "line 2 is not valid JSON (expected a colon)"),
+            (format!("[{}0]", "0,".repeat(VALUES_MAX)), "more than 500000 JSON values"),
+            (format!(r#"{{"body": 1, "headers": [{headers}]}}"#), "/headers has more than 1000 entries"),
+        ] {
+            let error = parse(file.into()).unwrap_err().to_string();
+
+            assert!(error.contains(expected), "{error}");
         }
     }
 }

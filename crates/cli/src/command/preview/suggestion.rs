@@ -15,6 +15,7 @@ use consign_store::mapping::Identifier;
 use consign_store::{Outbox, SourceTable, SqlExpression, TypeSource, WhenSent};
 use serde_json::json;
 
+use super::bounded;
 use super::difference::{Difference, Rules};
 use super::inference::{Inference, Inferred, Term};
 use super::matching::Comparison;
@@ -66,7 +67,7 @@ impl Part {
         let find =
             |pairs: &[(String, Json)], name: &str| Some(pairs.iter().rfind(|it| it.0 == name)?.1.clone());
         match self {
-            Self::Body => Json::parse(old.body.as_deref()?).ok(),
+            Self::Body => bounded::parse(old.body.as_deref()?),
             Self::Key => old.key.clone(),
             Self::Header(name) => find(&old.headers, name),
             Self::Property(name) => find(&old.properties, name),
@@ -204,7 +205,7 @@ impl Search<'_> {
             let Some(probe) = Part::Body.apply(&untyped, &self.spelling.array(&items)) else { continue };
             for sample in &self.samples {
                 let array = self.read_row(&probe, sample).await?.and_then(|row| row.event.ok()?.payload);
-                let Some(Ok(Json::Array(values))) = array.map(|array| Json::parse(&array)) else { break };
+                let Some(Json::Array(values)) = array.and_then(|array| bounded::parse(&array)) else { break };
                 for (term, value) in chunk.iter_mut().zip(values) {
                     term.values.push(value);
                 }
@@ -234,10 +235,11 @@ impl Search<'_> {
             let Some(row) = self.read_row(&changed, sample).await? else { return Ok(false) };
             let new = Previewed::new(self.config, &sample.new.outbox, row);
             let Ok(message) = &new.message else { return Ok(false) };
+            let before: HashSet<&String> = sample.differences.iter().map(|it| &it.part).collect();
             let is_unrelated = |after: &Difference| {
                 Part::of(after).as_ref() != Some(part)
                     // Partitions are compared only once the keys are equal.
-                    && (after.part == "partition" || sample.differences.iter().any(|before| before.part == after.part))
+                    && (after.part == "partition" || before.contains(&after.part))
             };
             let differences = Rules { ignored: &ignored, timing: new.timing, ..self.rules }
                 .differences(sample.old, message);

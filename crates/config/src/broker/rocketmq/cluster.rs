@@ -1,5 +1,7 @@
 //! Consistency checks across RocketMQ destinations, routes and the relay mode.
 
+use std::collections::BTreeMap;
+
 use consign_broker::rocketmq::MessageType;
 use consign_core::finding::Finding;
 use consign_core::relay::Order;
@@ -86,11 +88,11 @@ fn check_retry_topics(
     others: &[&GroupConfig],
 ) {
     let retry_topic = |group: &GroupConfig| format!("{}_{}", group.name, group.subscription.topic);
+    let mut owners: BTreeMap<String, &GroupConfig> =
+        others.iter().map(|&group| (retry_topic(group), group)).collect();
     for (at, group) in cluster.groups.iter().enumerate() {
-        let mut earlier = others.iter().copied().chain(&cluster.groups[..at]);
-        let collides =
-            |other: &&GroupConfig| other.name != group.name && retry_topic(other) == retry_topic(group);
-        if let Some(other) = earlier.find(collides) {
+        let other = *owners.entry(retry_topic(group)).or_insert(group);
+        if other.name != group.name {
             let text = format!(
                 "group {:?} on topic {:?} and group {:?} on topic {:?} share the retry topic %RETRY%{}, so \
                  each would receive the other's failed messages: rename one of the groups",
