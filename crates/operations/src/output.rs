@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use consign_core::internal::is_hidden;
 use serde::Serialize;
 
+pub(crate) mod config_flag;
 mod decisions;
 mod exit;
 mod payload;
@@ -144,7 +145,7 @@ pub fn print_note(text: impl fmt::Display) {
 }
 
 fn print_remark(style: Style, kind: &str, text: impl fmt::Display) {
-    let text = text.to_string();
+    let text = config_flag::with_config_flag(&text.to_string());
     let lines: Vec<String> = text.split('\n').map(printable).collect();
     progress::erase();
     let _ = writeln!(io::stderr(), "{}: {}", style.paint(&io::stderr(), kind), lines.join("\n"));

@@ -5,7 +5,7 @@ use consign_config::internal::use_stored_names;
 use consign_config::parts;
 use consign_config::{Config, ConfigArguments};
 use consign_core::finding::counted;
-use consign_operations::internal::of_half;
+use consign_operations::internal::{of_half, with_config_flag};
 use consign_operations::output::{self, Decisions, Exit, Form, Payload, Table};
 use consign_store::Inbox;
 use consign_store::internal::LocalTimes;
@@ -332,7 +332,8 @@ fn format_conflict(conflict: &ConflictRecord, times: &LocalTimes) -> String {
         ),
     };
     format!(
-        "{common}\n{sides}\nreceived payload:\n{}\napplied payload:\n{existing}{hint}",
-        received_payload(conflict).lines()
+        "{common}\n{sides}\nreceived payload:\n{}\napplied payload:\n{existing}{}",
+        received_payload(conflict).lines(),
+        with_config_flag(&hint)
     )
 }

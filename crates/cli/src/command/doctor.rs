@@ -7,7 +7,7 @@ use consign_config::ConfigArguments;
 use consign_config::internal::OutboxFinding;
 use consign_core::finding::{Finding, Severity};
 use consign_operations::dead::letter;
-use consign_operations::internal::{Shown, findings_by_outbox, select_findings};
+use consign_operations::internal::{Shown, findings_by_outbox, select_findings, with_config_flag};
 use consign_operations::output::{self, Exit, Style};
 use consign_store::diagnostic::counted;
 use serde_json::json;
@@ -94,8 +94,8 @@ fn print_found(found: &[OutboxFinding], json: bool, shows_fine: bool) -> anyhow:
 
 /// Formats a finding, with its fix on a second line.
 pub fn lines(finding: &Finding) -> String {
-    let [subject, text, fix] =
-        [&finding.subject, &finding.text, &finding.fix].map(|text| output::printable(text));
+    let [subject, text, fix] = [&finding.subject, &finding.text, &finding.fix]
+        .map(|text| output::printable(&with_config_flag(text)));
     let fix = if fix.is_empty() { fix } else { format!("        fix: {fix}\n") };
     format!("{:<8}{subject}: {text} [{}]\n{fix}", severity_label(finding.severity), finding.code)
 }

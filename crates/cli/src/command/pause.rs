@@ -2,6 +2,7 @@
 
 use consign_config::ConfigArguments;
 use consign_config::internal::{open_store_for_outboxes, use_stored_names};
+use consign_operations::internal::with_config_flag;
 use consign_operations::output::{self, Exit};
 use consign_operations::pause::{self, Pausable};
 use serde_json::json;
@@ -48,7 +49,7 @@ pub async fn run(mut arguments: Arguments, paused: bool) -> anyhow::Result<Exit>
         )?;
     } else {
         let state = if changed { format!(" {state}") } else { String::new() };
-        output::print(format!("{kind} {}{state}: {text}\n", output::printable(&name)))?;
+        output::print(format!("{kind} {}{state}: {}\n", output::printable(&name), with_config_flag(&text)))?;
     }
     Ok(Exit::Fine)
 }

@@ -5,6 +5,7 @@ use std::io;
 use serde_json::{Map, Value, json};
 
 use super::Exit;
+use super::config_flag::with_config_flag;
 use super::{print, print_error, print_json, printable};
 
 /// The results of a command that changes several records.
@@ -38,7 +39,7 @@ impl Decisions {
     /// Reports a changed record. `word` names the action, and `text` explains its consequence.
     pub fn done(&mut self, id: impl Into<Value>, word: &str, text: &str) -> io::Result<()> {
         let id = id.into();
-        let line = format!("{}: {word}: {text}\n", plain(&id));
+        let line = format!("{}: {word}: {}\n", plain(&id), with_config_flag(text));
         self.done.push(json!({ "id": id, "done": word, "text": text }));
         match self.form {
             Form::Lines => print(line),

@@ -1,5 +1,6 @@
-//! Breaks text for people into lines, and keeps each command on one line, so that it can be copied.
+//! Breaks human-readable text into lines, and keeps each command on one line, so that it can be copied.
 
+use super::config_flag::with_config_flag;
 use super::{printable, terminal_width};
 
 const COLUMNS: usize = 100;
@@ -7,7 +8,7 @@ const COLUMNS: usize = 100;
 /// Escapes `text`, and breaks it at spaces into lines of at most 100 columns. Each line starts with a prefix and ends
 /// with a line break. Only a long word, or a long command between backticks, makes a line wider.
 pub fn wrap(text: &str, first_prefix: &str, rest_prefix: &str) -> String {
-    let text = printable(text);
+    let text = printable(&with_config_flag(text));
     let mut lines = Vec::new();
     let (first, mut rest) = split_word(&text);
     let mut line = format!("{first_prefix}{first}");

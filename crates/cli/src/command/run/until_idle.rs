@@ -14,7 +14,7 @@ use consign_config::parts::Store;
 use consign_dashboard::Dashboard;
 use consign_dashboard::internal::consumer_activity;
 use consign_operations::age;
-use consign_operations::internal::IdleCheck;
+use consign_operations::internal::{IdleCheck, with_config_flag};
 use consign_operations::output::{self, Exit};
 use futures_util::FutureExt;
 use tokio::sync::Mutex;
@@ -116,7 +116,7 @@ fn report(summary: &str, reasons: &[String]) -> anyhow::Result<Exit> {
         return Ok(Exit::Fine);
     }
     let lines = reasons.iter().map(|reason| output::printable(reason)).collect::<Vec<_>>().join("\n  ");
-    let advice = "see `consign status`, `consign dead list` and `consign conflicts list`";
+    let advice = with_config_flag("see `consign status`, `consign dead list` and `consign conflicts list`");
     output::print(format_args!("{summary}:\n  {lines}\n{advice}\n"))?;
     Ok(Exit::Findings)
 }

@@ -4,7 +4,7 @@ use anyhow::Context;
 use consign_config::Config;
 use consign_core::finding::counted;
 use consign_core::internal::shell_option;
-use consign_operations::internal::PushSelector;
+use consign_operations::internal::{PushSelector, with_config_flag};
 use consign_operations::output::{self, Exit};
 use consign_store::Inbox;
 use consign_store::internal::{ErrorFilter, Matches, Skipped};
@@ -50,17 +50,17 @@ pub async fn run(config: &Config, text: &str, arguments: &Arguments) -> anyhow::
         }))?;
     } else if selected == 0 {
         if pushes.failures.is_empty() {
-            output::print(
+            output::print(with_config_flag(
                 "no waiting message of this consumer has such an error; `consign status` shows the errors\n",
-            )?;
+            ))?;
         }
     } else if arguments.yes {
         let messages = counted(count, "message");
         let advice = order_advice(config, consumer);
-        output::print(format!(
+        output::print(with_config_flag(&format!(
             "skipped {messages}; see `consign dead list {}`{advice}\n",
             shell_option("--consumer", consumer)
-        ))?;
+        )))?;
     } else {
         output::print(format!("selected {}, with errors such as:\n", counted(selected, noun)))?;
         for error in &errors {

@@ -1,4 +1,4 @@
-//! Prints a status for people: the verdict, one row for each outbox and consumer, and then the problems.
+//! Prints a human-readable status: the verdict, one row for each outbox and consumer, and then the problems.
 
 use std::io::stdout;
 
@@ -6,7 +6,7 @@ use consign_config::Config;
 use consign_core::finding::Severity;
 use consign_operations::internal::{
     Assessment, OutboxesStatus, PROBLEMS_SHOWN, RuntimeProblem, ServiceStatus, Status, Subject, Verdict,
-    VerificationProblemKind, VerificationReport, wrap,
+    VerificationProblemKind, VerificationReport, with_config_flag, wrap,
 };
 use consign_operations::output::{self, Style, Table, printable, shortened};
 use consign_store::diagnostic::counted;
@@ -122,6 +122,6 @@ fn describe(config: &Config, problem: &RuntimeProblem) -> String {
         wrap(&headline, &format!("{word}: "), "    ").replacen(word, &style.paint(&stdout(), word), 1);
     lines.extend(cause.iter().map(|cause| wrap(cause, "  cause: ", "    ")));
     lines.extend(fix.iter().map(|fix| wrap(fix, "  fix: ", "    ")));
-    lines.extend(command.iter().map(|command| format!("  $ {}\n", printable(command))));
+    lines.extend(command.iter().map(|command| format!("  $ {}\n", printable(&with_config_flag(command)))));
     lines
 }

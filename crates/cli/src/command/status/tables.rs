@@ -1,6 +1,8 @@
 //! Prints a status as tables. Their headings are the keys of the JSON document.
 
-use consign_operations::internal::{OutboxesStatus, ServiceStatus, Status, VerificationReport};
+use consign_operations::internal::{
+    OutboxesStatus, ServiceStatus, Status, VerificationReport, with_config_flag,
+};
 use consign_operations::output::{self, Style, Table};
 use serde_json::{Value, json};
 
@@ -17,10 +19,10 @@ pub fn print(status: Status) -> anyhow::Result<()> {
     print_verification(&service.verification)?;
     for change in &service.changes {
         let text = format!("{}: {}. Fix: {}", change.subject, change.error, change.fix);
-        output::print(format!("warning: {}\n", output::printable(&text)))?;
+        output::print(format!("warning: {}\n", output::printable(&with_config_flag(&text))))?;
     }
     for note in status.notes.texts() {
-        output::print(format!("note: {}\n", output::printable(note)))?;
+        output::print(format!("note: {}\n", output::printable(&with_config_flag(note))))?;
     }
     Ok(())
 }
@@ -32,7 +34,7 @@ fn print_verification(reports: &[VerificationReport]) -> anyhow::Result<()> {
     {
         let results: Vec<String> = reports.iter().map(ToString::to_string).collect();
         let line = format!("{}: {}", reports[0].consumer, results.join("; its handler: "));
-        output::print(format!("{}\n", output::printable(&line)))?;
+        output::print(format!("{}\n", output::printable(&with_config_flag(&line))))?;
     }
     Ok(())
 }

@@ -43,6 +43,8 @@ impl Child {
         if std::fs::read_to_string(config).is_ok_and(|text| text.contains("listen = \"127.0.0.1:9185\"")) {
             command.env("CONSIGN__DASHBOARD__LISTEN", "127.0.0.1:0");
         }
+        // The variable keeps the temporary path out of the commands that consign prints.
+        command.env("CONSIGN_CONFIG", config);
         command.args(arguments).args(["--config", path_text(config)]).envs(environment.iter().copied());
         Self(Process::spawn(&mut command, log).expect("cannot start consign"))
     }

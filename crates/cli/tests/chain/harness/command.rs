@@ -93,7 +93,7 @@ pub(crate) use in_parallel;
 /// Runs a short command with a config, and waits for it to exit. This blocks the other branches of a `join!`, so
 /// run scenarios side by side with [`in_parallel!`].
 pub fn run_command(arguments: &[&str], config: &Path) -> CommandOutput {
-    run_without_config(&[arguments, &["--config", path_text(config)]].concat())
+    run_with_variables(arguments, config, &[])
 }
 
 /// Like [`run_command`], with exactly these arguments.
@@ -103,7 +103,9 @@ pub fn run_without_config(arguments: &[&str]) -> CommandOutput {
 
 /// Like [`run_command`], with further environment variables.
 pub fn run_with_variables(arguments: &[&str], config: &Path, variables: &[(&str, &str)]) -> CommandOutput {
-    run(&[arguments, &["--config", path_text(config)]].concat(), variables)
+    // The variable keeps the temporary path out of the commands that consign prints.
+    let variables = [&[("CONSIGN_CONFIG", path_text(config))][..], variables].concat();
+    run(&[arguments, &["--config", path_text(config)]].concat(), &variables)
 }
 
 fn run(arguments: &[&str], variables: &[(&str, &str)]) -> CommandOutput {

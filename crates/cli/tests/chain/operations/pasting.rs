@@ -3,7 +3,7 @@
 use consign_core::internal::{shell_operand, shell_option};
 use consign_testkit::process::isolated;
 
-use crate::harness::command::{run_command, run_json};
+use crate::harness::command::{run_command, run_json, run_without_config};
 use crate::harness::{Child, Deployment, assert_contains};
 use crate::web::Client;
 
@@ -70,4 +70,28 @@ async fn a_quoted_id_passes_through_a_shell_unchanged() {
             assert_eq!(traced["facts"][0]["event"], id, "{script}");
         }
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_printed_command_names_the_config_that_the_user_gave() {
+    let deployment = Deployment::on_sqlite_and_embedded().await;
+    let config = deployment.write_file("my shop.toml", &deployment.read_config());
+    let file = config.to_str().unwrap();
+    let run = |arguments: &[&str]| run_without_config(&[arguments, &["--config", file]].concat());
+    run(&["pause", "--destination", "main"]).assert_success();
+    let resume = format!("consign resume --config '{file}' --destination main");
+
+    run(&["status"]).assert_stdout(0, &[&format!("\n  $ {resume}\n")]);
+    run(&["doctor"]).assert_stdout(0, &[&resume]);
+    assert!(
+        run(&["conflicts", "show", "7"])
+            .mentions(&format!("`consign conflicts list --config '{file}' --all`"))
+    );
+    assert!(!run(&["status", "--json"]).mentions("--config"));
+
+    let script = resume.replacen("consign", "\"$0\"", 1);
+    assert!(
+        isolated("bash").args(["-c", &script, env!("CARGO_BIN_EXE_consign")]).status().unwrap().success()
+    );
+    run(&["status"]).assert_stdout(0, &["OK: no problem found"]);
 }

@@ -1,0 +1,33 @@
+//! Decides whether the commands that consign recommends need `--config`.
+
+use std::path::PathBuf;
+
+use clap::{ArgMatches, CommandFactory};
+use consign_operations::internal::set_config_flag;
+
+use crate::Cli;
+
+/// Has the flag repeated, unless a command without it would read the same file.
+pub fn repeat_in_advice(matches: &ArgMatches) {
+    let Some((_, arguments)) = matches.subcommand() else { return };
+    let Ok(Some(file)) = arguments.try_get_one::<PathBuf>("config") else { return };
+    let implied = std::env::var_os("CONSIGN_CONFIG").unwrap_or_else(|| "consign.toml".into());
+    if file.as_os_str() != implied.as_os_str() {
+        set_config_flag(&file.to_string_lossy(), commands_with_config());
+    }
+}
+
+fn commands_with_config() -> Vec<String> {
+    let cli = Cli::command();
+    let mut names = Vec::new();
+    for command in cli.get_subcommands().filter(|it| it.get_arguments().any(|flag| flag.get_id() == "config"))
+    {
+        let name = format!("consign {}", command.get_name());
+        if command.has_subcommands() {
+            names.extend(command.get_subcommands().map(|action| format!("{name} {}", action.get_name())));
+        } else {
+            names.push(name);
+        }
+    }
+    names
+}

@@ -1,0 +1,69 @@
+//! Repeats the user's `--config` in the commands that advice recommends, so that they can be pasted back.
+//!
+//! Notes, errors and wrapped text pass through here. [`print`](super::print) does not, because it also prints JSON, SQL
+//! and payloads.
+
+use std::sync::OnceLock;
+
+use consign_core::internal::shell_option;
+
+static FLAG: OnceLock<ConfigFlag> = OnceLock::new();
+
+struct ConfigFlag {
+    option: String,
+    commands: Vec<String>,
+}
+
+/// Sets the file for this process. `commands` are those that accept the flag, such as `consign dead list`.
+pub fn set_config_flag(file: &str, commands: Vec<String>) {
+    FLAG.get_or_init(|| ConfigFlag { option: shell_option("--config", file), commands });
+}
+
+/// Adds the flag to each command that starts `text`, or follows a backtick or the word "run".
+pub fn with_config_flag(text: &str) -> String {
+    FLAG.get().map_or_else(|| text.to_owned(), |flag| flag.add_to_text(text))
+}
+
+impl ConfigFlag {
+    fn add_to_text(&self, text: &str) -> String {
+        let parts = text.split_inclusive('`');
+        parts.map(|part| self.add_to_command(part).unwrap_or_else(|| self.add_to_prose(part))).collect()
+    }
+
+    fn add_to_prose(&self, prose: &str) -> String {
+        let parts = prose.split_inclusive("run ");
+        parts.map(|part| self.add_to_command(part).unwrap_or_else(|| part.to_owned())).collect()
+    }
+
+    /// Returns `None` unless `text` starts with a command that lacks the flag. The flag precedes the other arguments,
+    /// because these may include `--`.
+    fn add_to_command(&self, text: &str) -> Option<String> {
+        self.commands.iter().find_map(|command| {
+            let rest = text.strip_prefix(command.as_str())?;
+            let is_longer_word = rest.starts_with(|next: char| next.is_alphanumeric() || next == '-');
+            (!is_longer_word && !rest.starts_with(" --config"))
+                .then(|| format!("{command} {}{rest}", self.option))
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_commands_get_the_flag() {
+        let commands = ["consign run", "consign trace", "consign topology apply"].map(String::from).into();
+        let flag = ConfigFlag { option: "--config a".into(), commands };
+
+        for expected in [
+            "consign trace --config a -- '-run consign run'",
+            "see `consign trace --config a 7` or `consign run --config a`",
+            "missing: run consign topology apply --config a and replay",
+            "consign runs it; see `consign help run`",
+            "`consign run --config b`",
+        ] {
+            assert_eq!(flag.add_to_text(&expected.replace(" --config a", "")), expected);
+        }
+    }
+}
