@@ -266,7 +266,11 @@ impl Dashboard {
 
     /// Updates the readiness and the outages.
     fn report_availability(&self, place: &str, is_available: bool) {
-        self.health.report(place, (!is_available).then_some("is unavailable"));
+        // A broker that only external consumers read is polled just for their metrics.
+        let is_needed = place
+            .strip_prefix("destination.")
+            .is_none_or(|broker| self.config.own_consumers().any(|it| it.source.as_str() == broker));
+        self.health.report(place, (is_needed && !is_available).then_some("is unavailable"));
         if is_available {
             lock(&self.outages).remove(place);
         } else {

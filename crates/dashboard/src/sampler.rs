@@ -16,7 +16,7 @@ use consign::metrics::catalog::{
 use consign::metrics::{Gauge, Metric};
 use consign::partitions::RelayOutbox;
 use consign_config::parts::{Broker, Counter};
-use consign_config::{Config, unhandled_name};
+use consign_config::{Config, ConsumerConfig, unhandled_name};
 use consign_core::ports::StoreError;
 use consign_core::route::DestinationName;
 use consign_operations::dead::dead_letter_queues;
@@ -93,8 +93,8 @@ enum Query {
     Order(OrderedOutbox),
     /// Counts the dead letters, conflicts and parked messages of the named consumers.
     Open(Inbox, Vec<String>, Arc<Config>),
-    /// Asks a broker about its queues. The pairs are consumer and queue names.
-    Queues(Box<dyn Counter>, Vec<(String, String)>),
+    /// Asks a broker about the queues of these consumers.
+    Queues(Box<dyn Counter>, Vec<ConsumerConfig>),
 }
 
 /// Why a query failed. Only `Unavailable` counts as an outage.
@@ -187,15 +187,14 @@ pub fn poll_brokers(
     dashboard: &Arc<Dashboard>,
     tasks: &mut JoinSet<()>,
 ) -> anyhow::Result<()> {
-    let mut queues: BTreeMap<_, Vec<(String, String)>> = BTreeMap::new();
+    let mut queues: BTreeMap<_, Vec<ConsumerConfig>> = BTreeMap::new();
     for consumer in &config.consumers {
-        let name = consumer.consumer.name().to_owned();
-        queues.entry(&consumer.source).or_default().push((name, consumer.queue.clone()));
+        queues.entry(&consumer.source).or_default().push(consumer.clone());
     }
     for (source, queues) in queues {
         let Some(counter) = broker.counter(config, source)? else { continue };
-        let gauges = queues.iter().flat_map(|(consumer, _)| {
-            let own = ("consumer", consumer.as_str());
+        let gauges = queues.iter().flat_map(|ConsumerConfig { consumer, .. }| {
+            let own = ("consumer", consumer.name());
             let registry = &dashboard.registry;
             let partitions =
                 ["late", "lost"].map(|state| registry.gauge(QUEUE_PARTITIONS, &[own, ("state", state)]));
@@ -435,7 +434,7 @@ impl Query {
             Self::Open(inbox, consumers, config) => count_open(config, inbox, consumers).await?,
             Self::Queues(counter, consumers) => {
                 let mut numbers = Vec::new();
-                for (_, queue) in consumers {
+                for ConsumerConfig { queue, .. } in consumers {
                     let Ok(Ok(counted)) = timeout(BROKER_TIMEOUT, counter.count(queue)).await else {
                         return Err(QueryError::Unavailable);
                     };
@@ -464,13 +463,15 @@ impl Query {
             Self::Queues(_, consumers) => {
                 let numbers = answer.as_deref().unwrap_or_default();
                 let mut is_ready = true;
-                for ((consumer, _), numbers) in consumers.iter().zip(numbers.chunks(GAUGES_PER_QUEUE)) {
+                let queues = consumers.iter().zip(numbers.chunks(GAUGES_PER_QUEUE));
+                // This process can do its work while another service is down.
+                for (ConsumerConfig { consumer, .. }, numbers) in queues.filter(|(it, _)| !it.is_external()) {
                     let problem = match numbers {
                         [None, ..] => Some("does not exist"),
                         [_, Some(readers), ..] if *readers < 1.0 => Some("has no consumer"),
                         _ => None,
                     };
-                    health.report(&format!("queue of {consumer}"), problem);
+                    health.report(&format!("queue of {}", consumer.name()), problem);
                     is_ready &= problem.is_none();
                 }
                 is_ready
