@@ -31,6 +31,19 @@ impl fmt::Display for NotReported {
     }
 }
 
+/// The error for the depth of a queue that its broker does not know.
+#[derive(Debug)]
+pub(crate) struct MissingQueue {
+    pub name: String,
+    text: &'static str,
+}
+
+impl fmt::Display for MissingQueue {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str(self.text)
+    }
+}
+
 /// Returns the dead-letter queue of each consumer for which the config shows one.
 pub fn dead_queues(config: &Config) -> impl Iterator<Item = DeadQueue<'_>> {
     config.consumers.iter().filter_map(|consumer| DeadQueue::of(config, consumer))
@@ -58,10 +71,15 @@ pub(crate) async fn read_depth(
             }
         }
     };
-    let depth =
-        query_within(lookup::timeout(), reading).await.map_err(anyhow::Error::from).and_then(|answer| {
-            answer.context(NotReported)?.context("the queue does not exist: run `consign topology apply`")
-        });
+    let text = if config.destinations[broker].topic_of(queue).is_some() {
+        "the group or its topic does not exist: check their names in the config, and see `consign topology check`"
+    } else {
+        "the queue does not exist: run `consign topology apply`"
+    };
+    let depth = query_within(lookup::timeout(), reading)
+        .await
+        .map_err(anyhow::Error::from)
+        .and_then(|answer| answer.context(NotReported)?.context(MissingQueue { name: queue.into(), text }));
     depth.with_context(|| format!("cannot read the depth of queue {queue:?}"))
 }
 

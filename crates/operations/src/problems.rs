@@ -97,10 +97,11 @@ impl Assessment {
     ) -> Self {
         let mut has_unattended_work = false;
         if config.produces() {
-            found.extend(outboxes::list(config, outboxes));
+            found.extend(outboxes::list(config, outboxes, service));
             has_unattended_work = service.is_some_and(|it| outboxes::has_unattended_work(outboxes, it));
         }
         if let Some(service) = service {
+            found.retain(|problem| !consumers::follows_from_missing_queue(service, problem));
             found.extend(consumers::list(config, service));
             found.extend(processes::list(config, service));
             has_unattended_work |= consumers::has_unattended_work(service);

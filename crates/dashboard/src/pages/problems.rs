@@ -149,7 +149,7 @@ fn page_and_chinese_headline(code: &str) -> (&'static str, Option<&'static str>)
         "events-unverified" => ("reconcile", "未核验的事件"),
         "check-discrepancies" => ("reconcile", "对账差异"),
         "check-failed" => ("reconcile", "对账失败"),
-        "relay-not-running" => ("flow", "没有 relay 在运行"),
+        "relay-not-running" => ("flow", "没有 relay 在发布事件"),
         "consumer-not-running" => ("flow", "没有消费者读取的消息"),
         "queue-backlog" | "group-lagging" => ("flow", "消费积压"),
         "dead-letters-routed" => ("flow", "中间件里的死信"),
@@ -158,6 +158,7 @@ fn page_and_chinese_headline(code: &str) -> (&'static str, Option<&'static str>)
         "process-unready" => ("flow", "未就绪"),
         "messages-parked" | "delivery-held" | "deliveries-held" => ("doctor", "等待重试的消息"),
         "group-records-lost" => ("doctor", "分区丢失了记录"),
+        "queue-missing" => ("doctor", "队列不存在"),
         "lookup-failed" => ("doctor", "部分数据无法读取"),
         _ => return ("doctor", None),
     };

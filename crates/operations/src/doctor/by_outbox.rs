@@ -82,7 +82,7 @@ fn add_runtime_problems(findings: &mut Vec<OutboxFinding>, mut problems: Vec<Run
                 // The checks give a better account of a server that is down, or of a table that is missing.
                 finding.severity == Severity::Error
             } else {
-                finding.code == problem.code && finding.severity != Severity::Fine
+                is_same_fault(problem.code, finding.code) && finding.severity != Severity::Fine
             };
             is_same && (outbox.is_none() || problem.outbox.is_none() || *outbox == problem.outbox)
         })
@@ -93,6 +93,16 @@ fn add_runtime_problems(findings: &mut Vec<OutboxFinding>, mut problems: Vec<Run
             Finding { severity: Severity::Warning, ..problem.into_finding() },
         ));
     }
+}
+
+/// Compares the code of a runtime problem with that of a finding, which may use its broker's own terms.
+fn is_same_fault(problem: &str, finding: &str) -> bool {
+    problem == finding
+        || matches!(
+            (problem, finding),
+            ("queue-has-dead-letters", "group-dead-letters")
+                | ("queue-missing", "group-missing" | "topic-missing")
+        )
 }
 
 /// The findings to show.

@@ -2,6 +2,7 @@
 
 use consign_config::Config;
 use consign_core::internal::shell_option;
+use consign_core::problem::ProblemKind;
 use consign_store::diagnostic::counted;
 use serde_json::Value;
 
@@ -17,11 +18,13 @@ use crate::status::workloads::Workload;
 /// The backlog from which an external consumer gets a warning. One reading cannot show its progress.
 const EXTERNAL_BACKLOG: u64 = 100;
 const NOT_APPLIED: &str = "events-not-applied";
+const QUEUE_MISSING: &str = "queue-missing";
 const BACKLOG_FIX: &str =
     "check that your service is running, keeps up, and does not keep failing on one message";
 
 pub(super) fn list(config: &Config, service: &ServiceStatus) -> Vec<RuntimeProblem> {
     let mut problems: Vec<_> = service.verification.iter().flat_map(verification_problems).collect();
+    problems.extend(missing_queues(service));
     for workload in &service.workloads {
         if let Some(requeue) = requeue_command(config, workload) {
             requeue_before_repair(&mut problems, &workload.consumer, &requeue);
@@ -33,6 +36,39 @@ pub(super) fn list(config: &Config, service: &ServiceStatus) -> Vec<RuntimeProbl
     problems.extend(service.groups.iter().filter_map(stuck_partitions));
     problems.extend(service.checks.iter().chain(&service.built_in_checks).filter_map(failed_check));
     problems
+}
+
+/// Lists the queues that their broker does not know, except those that the verification reports as vanished.
+fn missing_queues(service: &ServiceStatus) -> Vec<RuntimeProblem> {
+    let mut listed: Vec<&String> =
+        service.verification.iter().filter_map(|it| it.missing_queue.as_ref()).collect();
+    let mut problems = Vec::new();
+    // Creating the misspelled queue of another service would only hide the mistake.
+    let external = service.external.iter().map(|row| (row, "consign topology check"));
+    for (row, command) in external.chain(service.backlogs.iter().map(|row| (row, "consign topology apply"))) {
+        for queue in &row.missing_queues {
+            if listed.contains(&queue) {
+                continue;
+            }
+            listed.push(queue);
+            let text = format!("queue {queue:?} does not exist, or is not visible to this account");
+            let problem = RuntimeProblem::error(QUEUE_MISSING, Subject::Consumer(row.consumer.clone()), text)
+                .with_fix("correct its name in the config, or create it")
+                .with_command(command);
+            problems.push(problem);
+        }
+    }
+    problems
+}
+
+/// Returns whether a problem only says that a consumer cannot read a queue which is listed as missing.
+pub(super) fn follows_from_missing_queue(service: &ServiceStatus, problem: &RuntimeProblem) -> bool {
+    problem.code == ProblemKind::CannotRead.code() && lacks_queue(service, problem.subject.name())
+}
+
+pub(super) fn lacks_queue(service: &ServiceStatus, consumer: &str) -> bool {
+    let mut rows = service.external.iter().chain(&service.backlogs);
+    rows.any(|row| row.consumer == consumer && row.missing_queues.contains(&row.queue))
 }
 
 fn requeue_command(config: &Config, workload: &Workload) -> Option<String> {
@@ -55,12 +91,7 @@ fn requeue_before_repair(problems: &mut [RuntimeProblem], consumer: &str, requeu
 /// Returns whether messages wait for a consumer that neither its broker nor a process reports as running.
 pub(super) fn has_unattended_work(service: &ServiceStatus) -> bool {
     service.workloads.iter().any(|workload| {
-        // Without word from the broker, an external consumer counts as running until its events are late.
-        let is_verified = service
-            .verification
-            .iter()
-            .any(|it| it.consumer == workload.consumer && it.is_external && it.reason.is_none());
-        let is_running = workload.is_read.unwrap_or(is_verified)
+        let is_running = workload.is_read == Some(true)
             || service.processes.iter().any(|process| process.consumes(&workload.consumer));
         // Not every broker reports the depth of a queue.
         let is_awaited =
@@ -75,7 +106,7 @@ pub fn verification_problems(report: &VerificationReport) -> Vec<RuntimeProblem>
         let subject = Subject::Consumer(report.consumer.clone());
         let problem = match found.kind {
             Kind::Missing | Kind::Overdue => RuntimeProblem::error(NOT_APPLIED, subject, found.text),
-            Kind::QueueMissing => RuntimeProblem::error("queue-missing", subject, found.text),
+            Kind::QueueMissing => RuntimeProblem::error(QUEUE_MISSING, subject, found.text),
             Kind::UnmarkedPushes | Kind::Unchecked => {
                 RuntimeProblem::warning("events-unverified", subject, found.text)
             }
@@ -215,6 +246,22 @@ mod tests {
         requeue_before_repair(&mut losses, "mail", "requeue");
 
         assert_eq!(losses.map(|loss| loss.command.unwrap()), ["requeue", "repair"]);
+    }
+
+    #[test]
+    fn earlier_verified_events_do_not_show_that_an_external_consumer_is_running() {
+        let mut service = ServiceStatus {
+            verification: vec![VerificationReport::default()],
+            workloads: vec![Workload::default()],
+            ..ServiceStatus::default()
+        };
+        service.verification[0].is_external = true;
+        service.verification[0].matched = 9;
+        service.workloads[0].queued = Some(2);
+        assert!(has_unattended_work(&service));
+
+        service.workloads[0].is_read = Some(true);
+        assert!(!has_unattended_work(&service));
     }
 
     #[test]

@@ -2,9 +2,12 @@
 
 use std::time::Duration;
 
-use consign_config::Config;
+use consign::internal::shard_subject;
+use consign_config::{Config, OutboxConfig};
 use consign_core::internal::shell_option;
+use consign_core::problem::ProblemKind;
 use consign_store::diagnostic::counted;
+use consign_store::mapping::Identifier;
 
 use super::waiting::trace_command;
 use super::{RuntimeProblem, Subject};
@@ -14,11 +17,17 @@ use crate::status::{OutboxesStatus, ServiceStatus};
 /// The age from which an event is late, as in the alert `EventsLate`.
 const LATE: Duration = Duration::from_mins(1);
 
-pub(super) fn list(config: &Config, status: &OutboxesStatus) -> Vec<RuntimeProblem> {
+pub(super) fn list(
+    config: &Config,
+    status: &OutboxesStatus,
+    service: Option<&ServiceStatus>,
+) -> Vec<RuntimeProblem> {
     let mut problems = Vec::new();
     for row in &status.rows {
         let Some(counts) = &row.counts else { continue };
-        problems.extend(unpublished_events(config, status, &row.name, counts));
+        let outbox = config.outboxes.iter().find(|it| it.name == row.name);
+        let absent = outbox.and_then(|outbox| absent_relay(config, status, service, outbox, counts));
+        problems.extend(absent.or_else(|| late_events(status, &row.name, counts)));
         problems.extend(dead_events(&row.name, counts));
     }
     for route in status.stuck.iter().filter(|route| route.paused) {
@@ -43,38 +52,59 @@ pub(super) fn has_unattended_work(status: &OutboxesStatus, service: &ServiceStat
             || counts.sending > counts.expired
             || status.order.iter().any(|order| order.name == row.name && !order.relays.is_empty())
             || service.processes.iter().any(|process| process.publishes(&row.name));
-        counts.has_due_events() && !has_relay
+        counts.has_due_events && !has_relay
     })
 }
 
-fn unpublished_events(
+/// Reports due events that lack a leader or the holder of a partition, unless a running relay has reported the cause.
+fn absent_relay(
     config: &Config,
     status: &OutboxesStatus,
-    outbox: &str,
+    service: Option<&ServiceStatus>,
+    outbox: &OutboxConfig,
     counts: &OutboxCounts,
 ) -> Option<RuntimeProblem> {
-    let subject = Subject::Outbox(outbox.into());
-    let needs_leader = config.outboxes.iter().any(|it| it.name == outbox && config.has_leader(it));
-    let free =
-        status.order.iter().find(|order| order.name == outbox).map_or(0, |order| order.free_partitions);
-    if counts.has_due_events() && (free > 0 || needs_leader && counts.owner.is_none()) {
-        let text = if free > 0 {
-            format!("events wait, and no relay holds {free} of its partitions")
-        } else {
-            "events wait, and no relay is the leader".to_owned()
-        };
-        let problem = RuntimeProblem::error("relay-not-running", subject, text);
-        return Some(
-            problem
-                .with_fix("start a relay, unless a standby is about to take over")
-                .with_command("consign run"),
-        );
+    if !counts.has_due_events || service.is_some_and(|service| has_failing_relay(config, service, outbox)) {
+        return None;
     }
+    let free =
+        status.order.iter().find(|order| order.name == outbox.name).map_or(0, |order| order.free_partitions);
+    let text = if free > 0 {
+        format!("events wait, and no relay holds {free} of its partitions")
+    } else if config.has_leader(outbox) && counts.owner.is_none() {
+        "events wait, and no relay is the leader".to_owned()
+    } else {
+        return None;
+    };
+    // Not every relay stores a report, so one may be running.
+    let problem = RuntimeProblem::error("relay-not-running", Subject::Outbox(outbox.name.clone()), text)
+        .with_fix(
+            "if a relay is running, it is about to take over, or cannot reach its destination, which `consign doctor` \
+             checks; otherwise start one",
+        )
+        .with_command("consign run");
+    Some(problem)
+}
+
+/// Returns whether a running relay reports that it cannot publish. Such a relay gives up its leases.
+fn has_failing_relay(config: &Config, service: &ServiceStatus, outbox: &OutboxConfig) -> bool {
+    let is_its_table = |subject: &str| {
+        Identifier::table(&outbox.table).is_ok_and(|table| {
+            subject == table.as_str() || subject == shard_subject(table.as_str(), &outbox.name)
+        })
+    };
+    let codes = [ProblemKind::WaitingRows, ProblemKind::StalledRelay].map(ProblemKind::code);
+    let mut relays = service.processes.iter().filter(|process| process.publishes(&outbox.name));
+    service.problems.iter().any(|it| codes.contains(&it.code) && is_its_table(&it.subject))
+        || relays.any(|relay| config.destinations.keys().any(|name| relay.is_refused_by(name.as_str())))
+}
+
+fn late_events(status: &OutboxesStatus, outbox: &str, counts: &OutboxCounts) -> Option<RuntimeProblem> {
     let age = counts.oldest_pending_seconds.filter(|age| *age > LATE.as_secs_f64())?;
     status.waiting_events.iter().all(|group| group.outbox != outbox).then(|| {
         RuntimeProblem::warning(
             "events-waiting",
-            subject,
+            Subject::Outbox(outbox.into()),
             format!("the oldest event has waited for {age:.0} s"),
         )
         .with_fix("check that a relay is running, reaches its destinations, and keeps up")

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use consign_config::Config;
 use consign_core::internal::{printed_utc, shell_option};
 
+use super::consumers::lacks_queue;
 use super::{RuntimeProblem, Subject};
 use crate::pause::{self, Pausable};
 use crate::status::{PauseRow, ServiceStatus};
@@ -25,11 +26,17 @@ pub(super) fn list(config: &Config, service: &ServiceStatus) -> Vec<RuntimeProbl
                 ),
         );
     }
-    for process in service.processes.iter().filter(|process| !process.unready.is_empty()) {
+    for process in &service.processes {
+        let mut reasons = process.unready.clone();
+        // A missing queue is a problem of its own.
+        reasons.retain(|reason| !consumer_of(reason).is_some_and(|consumer| lacks_queue(service, consumer)));
+        if reasons.is_empty() {
+            continue;
+        }
         let subject = Subject::Other(format!("{} {}", process.command, process.name));
         problems.push(
             RuntimeProblem::error("process-unready", subject, "not ready")
-                .with_cause(Some(process.unready.join("; ")))
+                .with_cause(Some(reasons.join("; ")))
                 .with_fix("read the log of that process"),
         );
     }
@@ -41,6 +48,12 @@ pub(super) fn list(config: &Config, service: &ServiceStatus) -> Vec<RuntimeProbl
             .with_fix("fix the cause; the outbox's events wait, and the other outboxes are not affected")
     }));
     problems
+}
+
+/// Returns the consumer that a line of `/readyz` is about. Each line starts with the name of a part of the process.
+fn consumer_of(reason: &str) -> Option<&str> {
+    let (part, _) = reason.split_once(": ")?;
+    part.strip_prefix("consumer ").or_else(|| part.strip_prefix("queue of "))
 }
 
 fn paused(config: &Config, row: &PauseRow) -> RuntimeProblem {

@@ -26,8 +26,8 @@ pub(crate) fn stuck_events(config: &Config, outbox: &str, group: &Group, truncat
         }
         // Only a warning, because `doctor` may run before the relay is started.
         Cause::Unclaimed | Cause::Queued => waiting(
-            "start `consign relay` or `consign run`; if a relay is running, look for an unreachable destination, a \
-             backlog, or an earlier event of the same aggregate",
+            "look for an unreachable destination, a backlog, or an earlier event of the same aggregate; if no relay is \
+             running, start one",
         ),
         Cause::Paused => waiting("`consign status` shows who paused the destination and why; `consign resume` ends the pause"),
         Cause::Unrecorded => waiting("read the relay's log, or run `consign migrate` so that the table records errors"),

@@ -14,7 +14,7 @@ use serde_json::Value;
 use super::notes::Notes;
 use super::outboxes::{OutboxCounts, OutboxesStatus, subject};
 use crate::dead_topic::DeadTopic;
-use crate::external::{self, DeadQueue};
+use crate::external::{self, DeadQueue, MissingQueue};
 use crate::internal::is_failed_query;
 use crate::push;
 
@@ -47,6 +47,9 @@ pub struct BacklogRow {
     pub readers: Option<u64>,
     pub dead_letter_queue: Option<String>,
     pub dead: Option<u64>,
+    /// Those of the two queues that the broker does not know.
+    #[serde(skip)]
+    pub missing_queues: Vec<String>,
 }
 
 /// Selects one count of a row.
@@ -121,13 +124,15 @@ pub(super) async fn read_backlogs(
     let readings = selected.map(|consumer| async move { (consumer, read_backlog(config, consumer).await) });
     let mut external = Vec::new();
     let mut own = Vec::new();
-    for (consumer, (row, errors)) in join_all(readings).await {
+    for (consumer, (mut row, errors)) in join_all(readings).await {
         for error in errors {
             let text = format!("consumer {:?}: {error:#}", row.consumer);
             notes.warn(text.clone());
             // The state of consign's own consumers is in the database, so their status does not require the broker.
             if consumer.is_external() && is_failed_query(&error) {
                 notes.fail_without_note(text);
+            } else if let Some(queue) = error.downcast_ref::<MissingQueue>() {
+                row.missing_queues.push(queue.name.clone());
             } else if !error.is::<external::NotReported>() {
                 notes.raise_failed_lookup(text);
             }
@@ -163,6 +168,7 @@ async fn read_backlog(config: &Config, consumer: &ConsumerConfig) -> (BacklogRow
         waiting: noted(waiting.map(|depth| depth.messages)),
         dead_letter_queue: dead_queue.map(|queue| queue.name.into()).or(dead_topic.map(|topic| topic.name)),
         dead: dead.and_then(noted),
+        missing_queues: Vec::new(),
     };
     (row, errors)
 }

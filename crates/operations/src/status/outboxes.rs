@@ -10,7 +10,7 @@ use consign_core::internal::SPACE_IN_ROUTE_KEY;
 use consign_core::ports::StoreError;
 use consign_store::SourceTable;
 use consign_store::diagnostic::counted;
-use consign_store::internal::{LocalTimes, Totals, find_scheduled_blockers, unsent_status};
+use consign_store::internal::{LocalTimes, Totals, count_due_rows, find_scheduled_blockers, unsent_status};
 use consign_store::order::{BLOCKED_MAX, OrderStatus};
 use consign_store::status::{Stuck, UntakenRows};
 use serde::Serialize;
@@ -61,6 +61,9 @@ pub struct OutboxCounts {
     /// The pending rows of a source table that `new` does not include.
     #[serde(skip)]
     pub(crate) only_in_source: u64,
+    /// Whether an event should be published now.
+    #[serde(skip)]
+    pub(crate) has_due_events: bool,
     /// The error of the oldest dead event.
     #[serde(skip)]
     pub(crate) dead_cause: Option<String>,
@@ -70,10 +73,6 @@ impl OutboxCounts {
     /// Counts the events that are neither sent nor given up.
     pub fn waiting(&self) -> Option<u64> {
         Some(self.new? + self.sending? + self.only_in_source)
-    }
-
-    pub(crate) const fn has_due_events(&self) -> bool {
-        self.oldest_pending_seconds.is_some() || self.only_in_source > 0
     }
 }
 
@@ -240,7 +239,15 @@ async fn read_one(
     }
     let source = read_source(config, store, outbox, &mut notes).await?;
     let keeps_rows = outbox.append_only.as_ref().is_some_and(SourceTable::keeps_rows);
+    let has_pending_rows = source.as_ref().is_some_and(|source| source.waiting > 0);
+    let has_due_events = match &outbox.append_only {
+        _ if status.oldest_pending.is_some() => true,
+        // A row without a creation time has no age.
+        Some(source) if has_pending_rows => count_due_rows(&table.intake(source.clone()), 1).await? > 0,
+        Some(_) | None => false,
+    };
     let counts = OutboxCounts {
+        has_due_events,
         only_in_source: source.as_ref().filter(|_| !keeps_rows).map_or(0, |source| source.waiting),
         dead_cause: oldest.and_then(|event| event.last_error),
         new: status.new,

@@ -1,9 +1,10 @@
 //! The backlog and the dead-letter queue of a consumer on RabbitMQ.
 
+use consign_testkit::proxy::Cut;
 use consign_testkit::waiting::wait_until;
 use serde_json::json;
 
-use crate::harness::command::{doctor_finding, run_command, run_json, set_up, until_listed};
+use crate::harness::command::{doctor_finding, run_command, run_json, set_up, until_listed, until_problem};
 use crate::harness::config::base_config;
 use crate::harness::rabbitmq::{RabbitMqClient, connect};
 use crate::harness::{Broker, Child, Database, Deployment, WAIT_LIMIT, assert_contains};
@@ -224,4 +225,46 @@ async fn a_deleted_queue_is_exported_as_missing() {
     connection.open_channel().await.unwrap().queue_delete(&external.queue, false, false).await.unwrap();
 
     dashboard.until_metric("consign_queue_missing", "points", |missing| missing == 1).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs RabbitMQ"]
+async fn a_deleted_queue_is_one_problem() {
+    let External { deployment, queue, .. } = &External::set_up("delivery_limit = -1").await;
+    let config = &deployment.config;
+    deployment.run("CREATE TABLE seen (id TEXT)").await;
+    let statement = "key = '{event_id}'\n[[consumer.statement]]\nsql = 'INSERT INTO seen VALUES (:event_id)'";
+    deployment.replace_in_config("external = true", statement);
+    set_up(config);
+    let consumer = Child::monitored("consume", config, &[]);
+    consumer.until_metric("consign_queue_consumers", "points", |readers| readers > 0).await;
+
+    let connection = connect(deployment.broker).await;
+    connection.open_channel().await.unwrap().queue_delete(queue, false, false).await.unwrap();
+    until_problem(config, "consumer-cannot-read").await;
+    let reports = "SELECT COUNT(*) FROM consign_process WHERE facts LIKE '%queue of points: does not exist%'";
+    deployment.until(WAIT_LIMIT, reports, 1).await;
+
+    run_command(&["status"], config)
+        .assert_stdout(0, &["PROBLEMS: 1 error, 0 warnings", "\n  $ consign topology apply\n"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs RabbitMQ"]
+async fn the_queue_and_the_broker_of_an_external_consumer_do_not_affect_readiness() {
+    let External { deployment, .. } = &External::set_up("delivery_limit = -1").await;
+    let (proxy, url) = deployment.start_broker_proxy().await;
+    deployment.replace_in_config(&deployment.broker.url(), &url);
+    deployment.append_config("[[route]]\nevent_type = '*'\ndestination = 'main'");
+    let program = Child::monitored("run", &deployment.config, &[]);
+    let client = Client::of(&program).await;
+
+    program.until_metric("consign_queue_consumers", "points", |readers| readers == 0).await;
+    client.until("/readyz", "ready\n").await;
+
+    proxy.refuse();
+    proxy.cut(Cut::Reset);
+    let is_noticed = async || !client.get("/metrics").await.body.contains("consign_queue_consumers{");
+    deployment.eventually(WAIT_LIMIT, "the poll of the queue fails", is_noticed).await;
+    client.until("/readyz", "ready\n").await;
 }

@@ -1,5 +1,6 @@
 //! `status`, `doctor` and the dashboard show the same problems, and are calm again after the printed remedy.
 
+use consign_testkit::servers::closed_port;
 use serde_json::Value;
 
 use crate::harness::child::drain;
@@ -73,6 +74,29 @@ async fn events_without_a_leader_are_a_problem_at_once() {
 
     run_command(&["run", "--until-idle"], config).assert_success();
     run_command(&["status"], config).assert_stdout(0, &["OK: no problem found"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL"]
+async fn a_relay_that_cannot_reach_its_broker_is_not_reported_as_stopped() {
+    let deployment = Deployment::on_postgres_and_embedded().await;
+    let config = &deployment.config;
+    deployment.write_config(&format!(
+        "store.url = '{}'\nrelay.mode = 'exclusive'\n[[route]]\nevent_type = '*'\ndestination = 'main'\n\
+         [destination.main]\ntype = 'rabbitmq'\nurl = 'amqp://guest:guest@127.0.0.1:{}/%2f'\n",
+        deployment.store_url(),
+        closed_port()
+    ));
+    run_command(&["migrate"], config).assert_success();
+    deployment.insert_payment("e-1", 1, 7, 10).await;
+    until_listed(config, "relay-not-running").await;
+
+    let _relay = Child::monitored("relay", config, &[]);
+    until_listed(config, "destination-unavailable").await;
+
+    let status = run_json(&["status"], config, 0);
+    assert!(status["outbox"][0]["owner"].is_null(), "{status}");
+    assert!(!status["runtime_problems"].to_string().contains("consign run"), "{status}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
