@@ -44,7 +44,7 @@ pub(crate) mod outcome;
 mod provider;
 mod push;
 mod recipient;
-mod records;
+pub(crate) mod records;
 pub mod repair;
 mod sorted;
 mod superseded;

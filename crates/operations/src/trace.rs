@@ -5,18 +5,15 @@
 //! id, key or aggregate ─► rows of the outboxes ─► attempts ─► for each consumer: its key and content ─► its database ─► its queue
 //! ```
 //!
-//! `search` and `keys` find the events, `judge`, `marker_age`, `provider` and `push` interpret the query results, and
-//! [`report`] formats them. For people, `readable` converts their times, and `verdict` sums them up.
+//! `search`, `by_id` and `keys` find the events. `judge`, `applied`, `marker_age`, `provider` and `push` interpret the
+//! query results, and [`report`] formats them. `readable` converts their times for display, and `verdict` sums them up.
 
 use std::time::{Duration, Instant, SystemTime};
 
 use consign_config::Config;
-use consign_config::internal::applied;
-use consign_core::delivery::Message;
 use consign_core::delivery::Position;
 use consign_core::event::{Event, EventId};
-use consign_core::internal::{REPROCESSED_HEADER, shell_option};
-use consign_core::operation::Operation;
+use consign_core::internal::REPROCESSED_HEADER;
 use consign_core::relay::Order;
 use consign_core::route::Route;
 use consign_socket::internal::lookup;
@@ -27,9 +24,11 @@ use futures_util::future::join_all;
 
 use crate::external::DeadQueue;
 use crate::places::outbox_header;
-use crate::places::{Places, Receiver, Sender, query, query_within};
+use crate::places::{Answer, Places, QueueInfo, Receiver, Sender, query, query_within};
 use crate::reach::{self, Reach};
 
+mod applied;
+mod by_id;
 pub(crate) mod judge;
 mod keys;
 mod marker_age;
@@ -40,6 +39,7 @@ pub mod report;
 mod search;
 pub(crate) mod verdict;
 
+use applied::AppliedTable;
 use judge::{Addressee, ConsumerState, Copies, Destination, Journey};
 use marker_age::EventAge;
 use report::{Evidence, Handoff, Lines, Reason, Report};
@@ -177,8 +177,15 @@ impl Tracer<'_> {
             match reach::reaches_consumer(config, &sender.outbox.name, event, receiver) {
                 Reach::Misses => {}
                 reach => {
-                    let read = receiver.read(event, outbox_header(config, &sender.outbox.name));
-                    consumer_traces.push(effect(self.places, receiver, reach, read, journey, position));
+                    consumer_traces.push(effect(
+                        self.places,
+                        sender,
+                        event,
+                        receiver,
+                        reach,
+                        journey,
+                        position,
+                    ));
                 }
             }
         }
@@ -197,7 +204,7 @@ impl Tracer<'_> {
         }
         // A consumer with `push_to` stores the message as a new event, which has a path of its own.
         for id in pushed.iter().flatten() {
-            search::pushed(self, report, id).await;
+            by_id::trace_push(self, report, id).await;
         }
     }
 
@@ -209,7 +216,8 @@ impl Tracer<'_> {
                 receiver.consumer.queue == *queue && reach::is_source(config, route, receiver)
             })
         };
-        for queue in reach::queues(config, route, &event.event_type).iter().filter(|queue| !is_read(queue)) {
+        for queue in reach::queues(config, route, reach::tag_of(event)).iter().filter(|queue| !is_read(queue))
+        {
             let why = "no consumer in this config reads the queue";
             lines.gap(format!("what happened to the message in queue {queue}"), Reason::Undeclared, why);
         }
@@ -219,7 +227,7 @@ impl Tracer<'_> {
     fn report_unreadable_configs(self, lines: &mut Lines<'_>) {
         for (name, config) in &self.places.neighbours {
             if let Err(failure) = config {
-                lines.unknown((Handoff::Effect, name), failure.reason, &failure.text);
+                lines.failure((Handoff::Effect, name), failure);
             }
         }
     }
@@ -256,12 +264,14 @@ async fn locate(
 /// Traces an event at one consumer. Also returns the id of the event that pushes it, if there is one.
 async fn effect(
     places: &Places,
+    sender: &Sender,
+    event: &Event,
     receiver: &Receiver,
     reach: Reach,
-    (mut message, operation): (Message, Result<Operation, String>),
     journey: Journey<'_>,
     position: Option<Position>,
 ) -> (Report, Option<String>) {
+    let (mut message, operation) = receiver.read(event, outbox_header(&sender.config, &sender.outbox.name));
     let to = Addressee {
         name: &receiver.name,
         queue: &receiver.consumer.queue,
@@ -273,18 +283,11 @@ async fn effect(
     };
     let mut report = Report::default();
     let mut lines = Lines::of(journey.event_id, &mut report);
-    // A service with its own deduplication table writes no markers, so their absence proves nothing.
-    let own_table =
-        applied(&receiver.config, receiver.consumer.consumer.name()).and_then(|it| it.table.as_ref());
-    if let Some(table) =
-        own_table.filter(|_| receiver.consumer.is_external() && journey.copies != Copies::None)
-    {
-        let text = format!(
-            "the consumer's records are in {}, which trace does not read; run `consign reconcile {}`",
-            table.name,
-            shell_option("--check", to.name)
-        );
-        lines.fact((Handoff::Effect, to.name), Evidence::Unknown, None, text);
+    if let Some(table) = AppliedTable::of(places, receiver).filter(|_| journey.copies != Copies::None) {
+        if table.report(&mut lines, sender, event).await {
+            let look = look_in_queue(receiver, journey.event_id, position).await;
+            judge::whereabouts(&mut lines, to, &look);
+        }
         return (report, None);
     }
     let answer = receiver.delivery_under_either_id(&message, operation.as_ref().ok()).await;
@@ -313,13 +316,17 @@ async fn effect(
     }
     judge::effect(&mut lines, journey, to, &answer);
     if judge::should_query_queue(journey, to, &answer) {
-        let look = match position {
-            Some(position) => receiver.progress(position).await,
-            None => receiver.queue(journey.event_id, lookup::trace_timeout()).await,
-        };
+        let look = look_in_queue(receiver, journey.event_id, position).await;
         judge::whereabouts(&mut lines, to, &look);
     }
     (report, None)
+}
+
+async fn look_in_queue(receiver: &Receiver, event_id: &str, position: Option<Position>) -> Answer<QueueInfo> {
+    match position {
+        Some(position) => receiver.progress(position).await,
+        None => receiver.queue(event_id, lookup::trace_timeout()).await,
+    }
 }
 
 /// Returns the age from which markers may have been purged.

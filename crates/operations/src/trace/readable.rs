@@ -1,4 +1,4 @@
-//! Adapts a report for people. The JSON form has the values as they were found.
+//! Adapts a report for display. The JSON form has the values as they were found.
 
 use consign_core::ports::StoreError;
 use consign_store::internal::LocalTimes;

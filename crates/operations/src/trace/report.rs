@@ -8,6 +8,7 @@ use super::verdict::TraceVerdict;
 use crate::internal::is_failed_lookup;
 use crate::output::Table;
 use crate::output::wrap::wrap;
+use crate::places::QueryError;
 
 /// A step on an event's path.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -103,10 +104,6 @@ pub struct Report {
 impl Fact {
     pub(crate) const fn is_open(&self) -> bool {
         matches!(self.evidence, Evidence::Missing | Evidence::Unknown)
-    }
-
-    fn step(&self) -> String {
-        describe_step(self.handoff, &self.place)
     }
 }
 
@@ -204,17 +201,6 @@ impl Report {
     pub fn add(&mut self, other: Self) {
         self.facts.extend(other.facts);
         self.unknown.extend(other.unknown);
-    }
-
-    /// Adds only the lines about failed lookups, unless the report already has them.
-    pub(crate) fn add_failures(&mut self, other: Self) {
-        for gap in other.unknown.into_iter().filter(is_failed_lookup) {
-            if !self.unknown.contains(&gap) {
-                let is_its_line = |fact: &&Fact| fact.text == gap.why && fact.step() == gap.what;
-                self.facts.extend(other.facts.iter().find(is_its_line).cloned());
-                self.unknown.push(gap);
-            }
-        }
     }
 
     pub fn json(&self) -> Value {
@@ -324,6 +310,15 @@ impl<'r> Lines<'r> {
     pub fn unknown(&mut self, (handoff, place): (Handoff, &str), reason: Reason, why: &str) {
         self.fact((handoff, place), Evidence::Unknown, None, why);
         self.gap(describe_step(handoff, place), reason, why);
+    }
+
+    /// Records a lookup that failed, unless an earlier lookup of the step has failed in the same way.
+    pub fn failure(&mut self, (handoff, place): (Handoff, &str), failure: &QueryError) {
+        let step = describe_step(handoff, place);
+        let is_same = |gap: &Gap| gap.event == self.event && gap.what == step && gap.why == failure.text;
+        if !self.report.unknown.iter().any(is_same) {
+            self.unknown((handoff, place), failure.reason, &failure.text);
+        }
     }
 
     /// Removes the event's gaps with this reason, because later evidence has made them irrelevant.

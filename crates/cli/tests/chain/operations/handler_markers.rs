@@ -79,7 +79,7 @@ async fn a_provisional_marker_of_an_external_consumer_is_not_applied() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_consumer_with_its_own_table_is_not_expected_to_have_a_marker() {
+async fn a_consumer_with_its_own_table_is_traced_in_that_table() {
     let deployment = Deployment::on_sqlite_and_embedded().await;
     deployment.append_config(
         "[[consumer]]\nname = 'billing'\nsource = 'main'\nqueue = 'audit'\nexternal = true\n\
@@ -90,6 +90,13 @@ async fn a_consumer_with_its_own_table_is_not_expected_to_have_a_marker() {
 
     let traced = run_trace(&["e-1"], &deployment.config);
 
-    traced.assert_stdout(3, &["records are in done", "consign reconcile --check billing"]);
-    assert!(!traced.mentions("missing"), "{}", traced.stdout);
+    traced.assert_stdout(3, &["cannot read the consumer's records"]);
+    assert!(!traced.mentions("\"missing\""), "{}", traced.stdout);
+
+    let trace = || run_command(&["trace", "e-1"], &deployment.config).unwrapped();
+    deployment.run("CREATE TABLE done (id TEXT PRIMARY KEY); INSERT INTO done VALUES ('e-2')").await;
+    trace().assert_stdout(3, &["not done", "done has no row for the event", "is not in the queue"]);
+
+    deployment.run("INSERT INTO done VALUES ('e-1')").await;
+    trace().assert_stdout(0, &["done, applied by billing"]);
 }

@@ -1,0 +1,63 @@
+//! Reports an event at an external consumer that keeps its records in the table of `applied`, and writes no markers.
+//!
+//! The lookup is that of the verification, so `trace` and `status` see the same records.
+
+use consign_config::internal::applied;
+use consign_core::event::Event;
+
+use super::report::{Evidence, Handoff, Lines, Reason};
+use crate::places::{Places, Receiver, Sender, query};
+use crate::reconcile::records::{Expectation, Recipient, Record};
+
+pub struct AppliedTable {
+    name: String,
+    recipient: Recipient,
+}
+
+impl AppliedTable {
+    /// Returns `None` if the consumer's records are markers.
+    pub fn of(places: &Places, receiver: &Receiver) -> Option<Self> {
+        let applied = applied(&receiver.config, receiver.consumer.consumer.name())?;
+        let name = applied.table.as_ref()?.name.clone();
+        let recipient =
+            Recipient::all(places).into_iter().find(|it| it.is_external() && it.name == receiver.name)?;
+        Some(Self { name, recipient })
+    }
+
+    /// Reports the event's record. Returns whether it is missing, so that the message may still be in the queue.
+    pub async fn report(&self, lines: &mut Lines<'_>, sender: &Sender, event: &Event) -> bool {
+        let Self { name: table, recipient } = self;
+        let here = (Handoff::Effect, recipient.name.as_str());
+        let lookup = Box::pin(async {
+            anyhow::Ok(match recipient.open().await {
+                Ok(records) => Ok(records.look_up(sender, &[event]).await?[0]),
+                Err(obstacle) => Err(obstacle.reason),
+            })
+        });
+        let absent = format!("{table} has no row for the event");
+        match query(lookup).await {
+            Err(failure) => lines.unknown(here, failure.reason, &failure.text),
+            // This reason includes its own remedy.
+            Ok(Err(reason)) => lines.fact(here, Evidence::Unknown, None, reason),
+            Ok(Ok(record)) if record.is_found() => {
+                lines.fact(here, Evidence::Proved, None, format!("{table} has a row for the event"));
+            }
+            Ok(Ok(Record::Unmatchable)) => {
+                let text = format!(
+                    "{table} cannot be searched, because the event lacks a value of the consumer's `key`"
+                );
+                lines.fact(here, Evidence::Unknown, None, text);
+            }
+            Ok(Ok(_)) if recipient.expects(sender, event) == Expectation::Unknown => {
+                let why = format!("{absent}, and the config does not say whether the consumer receives it");
+                lines.unknown(here, Reason::Unbound, &why);
+            }
+            Ok(Ok(_)) => {
+                let text = format!("{absent}: the service has not applied it, or has deleted the row");
+                lines.fact(here, Evidence::Missing, None, text);
+                return true;
+            }
+        }
+        false
+    }
+}
