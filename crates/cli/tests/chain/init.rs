@@ -28,15 +28,12 @@ fn shell(script: &str, folder: &Path, database: &str) -> (i64, String) {
     (output.status.code().unwrap().into(), String::from_utf8(output.stdout).unwrap() + &config)
 }
 
-/// Returns the codes of `doctor`'s errors and warnings after the setup, except those about the test servers, and
-/// about the relay, which has not been started.
+/// Returns the codes of `doctor`'s errors and warnings after the setup, except those about the test servers.
 pub fn complaints(config: &Path) -> Vec<String> {
     set_up(config);
     let findings = run_json(&["doctor"], config, 0)["findings"].as_array().unwrap().clone();
     let loud = findings.iter().filter(|it| it["severity"] != "fine").map(|it| it["code"].as_str().unwrap());
-    loud.filter(|code| !["account-rights", "server-durability", "relay-not-running"].contains(code))
-        .map(str::to_owned)
-        .collect()
+    loud.filter(|code| !["account-rights", "server-durability"].contains(code)).map(str::to_owned).collect()
 }
 
 async fn check(name: &str, case: &toml::Value, sql: &Sql, database: &str, folder: &Path) {

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use consign_testkit::proxy::{Cut, Direction, Flow, Proxy};
 use consign_testkit::servers::rewriting;
+use consign_testkit::waiting::poll;
 use serde_json::{Value, json};
 
 use crate::harness::child::drain;
@@ -108,14 +109,12 @@ fn fields(list: &Value, names: &[&str]) -> Vec<Vec<Value>> {
 
 /// Returns the parts of the output of `status`, `trace` and `doctor` that do not change with time.
 fn read_answers(config: &Path) -> Value {
-    let [status, applied, queued, mut doctor] = in_parallel!(
+    let [status, applied, queued, doctor] = in_parallel!(
         async { run_json(&["status"], config, 0) },
         async { run_json(&["trace", "applied"], config, 0) },
         async { run_json(&["trace", "queued"], config, 3) },
         async { run_command(&["doctor", "--json"], config).json() },
     );
-    // This warning appears once the queued record is a minute old, which may be between two readings.
-    doctor["findings"].as_array_mut().unwrap().retain(|finding| finding["code"] != "group-lagging");
     let traces = [applied, queued].map(|trace| {
         [fields(&trace["facts"], &["handoff", "evidence"]), fields(&trace["unknown"], &["reason"])]
     });
@@ -129,6 +128,19 @@ fn read_answers(config: &Path) -> Value {
     })
 }
 
+/// On Kafka, `doctor` begins to warn of a record that has waited for a minute. Its answer lasts only from then on.
+async fn until_waiting_records_are_late(config: &Path) {
+    let are_late = async || {
+        let status = run_json(&["status"], config, 0);
+        let mut partitions =
+            status["groups"].as_array()?.iter().filter_map(|it| it["partitions"].as_array()).flatten();
+        partitions.all(|it| it["lag"] == 0 || it["late"] == true).then_some(())
+    };
+    poll(4 * WAIT_LIMIT, Duration::from_secs(10), are_late)
+        .await
+        .expect("the queued record does not become late");
+}
+
 async fn distance_does_not_change_the_answers(remote: Remote) {
     let deployment = &remote.deployment;
     let service = Child::start("run", &deployment.config, &[]);
@@ -140,6 +152,7 @@ async fn distance_does_not_change_the_answers(remote: Remote) {
     deployment.insert_payment("queued", 2, 7, 10).await;
     deployment.until_sent(WAIT_LIMIT, 2).await;
     drain(relay).await;
+    until_waiting_records_are_late(&deployment.config).await;
 
     remote.proxies().for_each(|proxy| proxy.set(Direction::ToServer, Flow::Delay(ROUND_TRIP)));
     let distant = read_answers(&remote.config);

@@ -40,14 +40,20 @@ fn list<'c>(case: &'c toml::Value, key: &str) -> Vec<&'c str> {
         .collect()
 }
 
-fn assert_no_complaint(deployment: &Deployment) {
+/// Asserts that `doctor` has nothing against the config, and reports exactly these problems of the running system.
+fn assert_complaints(deployment: &Deployment, problems: &[&str]) {
     let mut codes = complaints(&deployment.config);
     // MySQL's findings include any configured time zone that is not the server's.
     codes.retain(|code| code != "source-index-missing" && code != "session-time-zone");
     // These tables have no serial number, so a creation time becomes their sequence.
     let is_ordered_by_time = deployment.read_config().contains("columns.created_at");
     let expected = if is_ordered_by_time { &["outbox-order-sequence"][..] } else { &[] };
-    assert_eq!(codes, expected, "{}", run_command(&["doctor"], &deployment.config).stdout);
+    assert_eq!(
+        codes,
+        [expected, problems].concat(),
+        "{}",
+        run_command(&["doctor"], &deployment.config).stdout
+    );
 }
 
 async fn check(case: &toml::Value, database: Database) {
@@ -68,13 +74,13 @@ async fn check(case: &toml::Value, database: Database) {
     }
     if let [code, columns, severity] = list(case, "finding")[..] {
         init(&deployment, &["--accept", columns]).assert_success();
-        assert_no_complaint(&deployment);
+        assert_complaints(&deployment, &["relay-not-running"]);
         deployment.replace_in_config("\naccepted =", "\n# accepted =");
         assert_eq!(doctor_finding(config, code).expect(code)["severity"], severity);
     }
     init(&deployment, &[list(case, "flags"), list(case, "answer")].concat())
         .assert_stdout(0, &list(case, "shows"));
-    assert_no_complaint(&deployment);
+    assert_complaints(&deployment, &["relay-not-running"]);
 
     let ids: Vec<_> = case["published"].as_array().unwrap().iter().map(ToString::to_string).collect();
     let events = i64::try_from(ids.len()).unwrap();
@@ -87,7 +93,7 @@ async fn check(case: &toml::Value, database: Database) {
     let bodies =
         deployment.embedded_queue().lines("SELECT CAST(body AS TEXT) FROM consign_queue_message").await;
     assert_eq!(bodies.len(), ids.len());
-    assert_no_complaint(&deployment);
+    assert_complaints(&deployment, &[]);
 }
 
 async fn check_cases(database: Database) {

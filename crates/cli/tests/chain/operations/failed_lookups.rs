@@ -68,9 +68,14 @@ async fn fail_each_read(subject: &str, fault: &str, run: impl AsyncFn(&str) -> R
         let case = format!("{subject} with {fault}@{nth}");
         assert!(text.contains(READ_FAILED) || text.contains("timed out"), "{case} names no failure:\n{text}");
         // A page shows what it could read, so only a command has to fail as a whole.
-        // The last run of a check is a supplementary lookup of `status`, which changes only its verdict.
-        let is_supplementary = text.starts_with("UNKNOWN: ") && text.contains("the last run cannot be read");
-        assert!(!is_success || is_supplementary || subject.starts_with('/'), "{case} exits with 0:\n{text}");
+        if !subject.starts_with('/') {
+            // The last run of a check is the only supplementary lookup here. It changes the verdict, but not the exit code.
+            let is_supplementary = subject == "status" && text.contains("the last run cannot be read");
+            assert_eq!(*is_success, is_supplementary, "{case} has the wrong exit code:\n{text}");
+        }
+        if subject == "status" && text.contains("OUTBOX WAITING") {
+            assert!(text.starts_with("UNKNOWN: "), "{case} has the wrong verdict:\n{text}");
+        }
         for words in ABSENCES {
             let is_new = text.matches(words).count() > healthy.text.matches(words).count();
             assert!(!is_new, "{case} says {words:?}:\n{text}");
@@ -105,8 +110,7 @@ async fn every_failed_read_of_a_command_is_reported() {
 
     for (arguments, faults) in COMMANDS {
         let run = async |plan: &str| {
-            let output = run_with_variables(arguments, &deployment.config, &[("CONSIGN_READ_FAULT", plan)])
-                .unwrapped();
+            let output = run_with_variables(arguments, &deployment.config, &[("CONSIGN_READ_FAULT", plan)]);
             let (own, of_failpoint): (Vec<_>, Vec<_>) =
                 output.stderr.lines().partition(|line| !line.starts_with("failpoint: "));
             // A line break may fall within a phrase.
