@@ -23,7 +23,7 @@
 //!   transactions).
 //! - Adapters implement the traits in [`ports`].
 //! - Support: [`json`] and [`value`] (exact payload values), [`time`], [`failure`] (typed reasons), [`finding`],
-//!   [`problem`], `printed` (times and commands for people), [`safeguard`] (mutation tests).
+//!   [`problem`], `printed` (times and commands in messages), [`safeguard`] (mutation tests).
 
 #![warn(missing_docs)]
 

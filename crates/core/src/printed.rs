@@ -1,4 +1,4 @@
-//! Times and command arguments in text for people, written so that they can be pasted into a shell.
+//! Times and command arguments in human-readable text, written so that they can be pasted into a shell.
 
 use std::fmt::Write as _;
 use std::time::Duration;

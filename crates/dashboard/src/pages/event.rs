@@ -154,7 +154,7 @@ fn render_fact(visit: &Visit<'_>, fact: &Fact) -> [Markup; 5] {
         Evidence::Proved => (Some(Level::Good), "已证实"),
         // A record may be that of a failure, such as a DEAD row or a rejected call.
         Evidence::Recorded => (None, "有记录"),
-        Evidence::Inferred => (Some(Level::Warning), "推断"),
+        Evidence::Inferred => (None, "推断"),
         Evidence::Missing => (Some(Level::Bad), "缺失"),
         Evidence::Unknown => (Some(Level::Warning), "未知"),
     };

@@ -176,8 +176,8 @@ fn render_runs(visit: &Visit<'_>, runs: &[ShownRun]) -> Markup {
         ]
     });
     let headings = visit.say(
-        ["Check", "Result", "Left", "Right", "Missing", "Extra", "Different", "Skipped", "Finished, UTC"],
-        ["检查", "结果", "左侧", "右侧", "缺失", "多余", "不同", "未判定", "完成时间（UTC）"],
+        ["Check", "Result", "Expected", "Found", "Missing", "Extra", "Different", "Skipped", "Finished, UTC"],
+        ["检查", "结果", "应有", "实有", "缺失", "多余", "不同", "未判定", "完成时间（UTC）"],
     );
     table(headings, rows)
 }

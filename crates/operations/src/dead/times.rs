@@ -34,7 +34,7 @@ impl LetterTimes {
         Ok(Self(converted))
     }
 
-    /// Formats one of the letter's times for people.
+    /// Formats one of the letter's times for display.
     pub fn printed(&self, letter: &Letter, stored: &str) -> String {
         self.0.get(&outbox_of(letter)).map_or_else(|| stored.to_owned(), |times| times.printed(stored))
     }

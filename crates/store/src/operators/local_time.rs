@@ -52,7 +52,7 @@ impl LocalTimes {
         Self::read(database, [stored]).await.printed(stored)
     }
 
-    /// Formats one of the times for people. A time that was not converted is marked as such.
+    /// Formats one of the times for display. A time that was not converted is marked as such.
     pub fn printed(&self, stored: &str) -> String {
         if self.is_utc || Timestamp::parse_stored(stored).is_none() || Timestamp::parse(stored).is_ok() {
             return printed_utc(stored);

@@ -33,7 +33,7 @@ struct Totals {
     /// The examined rows that are older than the retention.
     old: u64,
     oldest: Option<String>,
-    /// The time of the oldest row for people, if the rows are only counted.
+    /// The formatted time of the oldest row, if the rows are only counted.
     oldest_printed: Option<String>,
     purged: u64,
     batches: u64,
