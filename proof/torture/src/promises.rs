@@ -35,8 +35,6 @@ struct Run {
     program: PathBuf,
     earlier_program: Option<PathBuf>,
     seed: u64,
-    jobs: Semaphore,
-    jobs_max: u8,
     /// A row that reconfigures a master has RocketMQ to itself.
     rocketmq: RwLock<()>,
 }
@@ -63,12 +61,10 @@ pub async fn run(arguments: &Arguments, seed: u64) -> Result<bool> {
         program: arguments.consign.clone(),
         earlier_program: arguments.earlier.clone(),
         seed,
-        jobs: Semaphore::new(arguments.jobs.into()),
-        jobs_max: arguments.jobs,
         rocketmq: RwLock::new(()),
     });
     eprintln!("torture: {} rows, seed {seed}", rows.len());
-    let reports = LocalSet::new().run_until(run_rows(&run, rows)).await;
+    let reports = LocalSet::new().run_until(run_rows(&run, rows, arguments.jobs.into())).await;
     run.servers.put_back().await?;
     let reports = reports?;
     let failed = reports.iter().filter(|report| !report.verdict.failures.is_empty()).count();
@@ -80,10 +76,22 @@ pub async fn run(arguments: &Arguments, seed: u64) -> Result<bool> {
     Ok(failed == 0)
 }
 
-async fn run_rows(run: &Rc<Run>, rows: Vec<Row>) -> Result<Vec<Report>> {
+/// Runs the rows with ordered pushes after the others. Each such push waits for the commit of the one before it, so on a
+/// saturated machine its row falls behind the producers. The other rows just take larger batches.
+async fn run_rows(run: &Rc<Run>, rows: Vec<Row>, jobs: usize) -> Result<Vec<Report>> {
+    let (ordered_pushes, others) =
+        rows.into_iter().partition(|row| row.has(Extra::Push) && row.has(Extra::Ordered));
+    let mut reports = run_concurrently(run, others, jobs).await?;
+    reports.extend(run_concurrently(run, ordered_pushes, jobs.div_ceil(4)).await?);
+    Ok(reports)
+}
+
+async fn run_concurrently(run: &Rc<Run>, rows: Vec<Row>, jobs: usize) -> Result<Vec<Report>> {
+    let jobs = Rc::new(Semaphore::new(jobs));
     let mut tasks = JoinSet::new();
     for row in rows {
         let run = Rc::clone(run);
+        let jobs = Rc::clone(&jobs);
         tasks.spawn_local(async move {
             if row.fault == Fault::RefusingMaster {
                 // Other rows wait for this one, so it does not wait for a job.
@@ -91,7 +99,7 @@ async fn run_rows(run: &Rc<Run>, rows: Vec<Row>) -> Result<Vec<Report>> {
                 return run_row(&run, row).await;
             }
             let _shared = if row.broker == Broker::Rocketmq { Some(run.rocketmq.read().await) } else { None };
-            let _jobs = run.jobs.acquire_many(jobs_of(row).min(run.jobs_max).into()).await;
+            let _job = jobs.acquire().await;
             run_row(&run, row).await
         });
     }
@@ -99,12 +107,6 @@ async fn run_rows(run: &Rc<Run>, rows: Vec<Row>) -> Result<Vec<Report>> {
         reports = tasks.join_all() => Ok(reports),
         Ok(()) = tokio::signal::ctrl_c() => Err(anyhow!("interrupted")),
     }
-}
-
-/// Returns the number of jobs that a row occupies. Each ordered push waits for the commit of the one before it, so on a
-/// saturated machine such a row falls behind its producers. The other rows just take larger batches.
-fn jobs_of(row: Row) -> u8 {
-    if row.has(Extra::Push) && row.has(Extra::Ordered) { 3 } else { 1 }
 }
 
 async fn run_row(run: &Run, row: Row) -> Report {
