@@ -1,5 +1,9 @@
 //! Decides, round by round, whether a consumer has a record of every event that was sent to it.
 //!
+//! A *record* is the consumer's evidence of an event, usually its marker. The consumer has *passed* an event if the
+//! message can no longer be waiting in its queue. A *foreign* consumer is another program that writes its own
+//! records.
+//!
 //! Each outbox lists its sent events in the order of an index. A `Ledger` divides that list into consecutive *spans*,
 //! and stores counts instead of event ids, so its size does not depend on the number of missing events.
 //!
@@ -37,7 +41,7 @@ use matching::{MatchedTypes, RECORDS_KEPT, TOLERANCE};
 use progress::ProgressHistory;
 pub use progress::{PartitionOffsets, Progress};
 pub use round::Round;
-use summary::Closed;
+use summary::ClosedCounts;
 pub use summary::Summary;
 
 /// The place of an event in its outbox's index. Only the database can sort positions.
@@ -207,7 +211,7 @@ pub struct Verification {
     /// One or two applied events from each of the latest rounds that found any.
     sentinels: Vec<Sentinel>,
     #[serde(default)]
-    closed: Closed,
+    closed: ClosedCounts,
     /// From the first round to the furthest time that was ever verified.
     #[serde(default)]
     ever_verified: Option<std::ops::Range<Duration>>,
@@ -329,7 +333,7 @@ impl Verification {
         self.closed.restart();
         for ledger in self.ledgers.values_mut() {
             let unjudged = ledger.spans.iter().filter(|span| !span.is_lost());
-            self.closed.add_dropped(unjudged.map(Span::unproven_events).sum(), ledger.caught_up_at);
+            self.closed.add_dropped(unjudged.map(Span::dropped_if_abandoned).sum(), ledger.caught_up_at);
             ledger.restart();
         }
         self.matched.forget_matches_by_id();
@@ -337,8 +341,8 @@ impl Verification {
         self.since = None;
     }
 
-    /// Has the unmatched events judged again. Call it instead of [`Self::restart`] if the only change is that the config
-    /// now lists the consumer's event types.
+    /// Makes the next rounds judge the unmatched events again. Call it instead of [`Self::restart`] if the only
+    /// change is that the config now lists the consumer's event types.
     pub fn declare_types(&mut self, event_types: &[String], now: Duration) {
         self.matched.expect_from_first_event(event_types);
         // The unmatched events that once had records were cleaned up.
@@ -360,7 +364,7 @@ impl Verification {
     pub fn retain_outboxes(&mut self, is_known: impl Fn(&str) -> bool) {
         for (_, ledger) in self.ledgers.iter().filter(|(outbox, _)| !is_known(outbox)) {
             self.closed
-                .add_dropped(ledger.spans.iter().map(Span::unproven_events).sum(), ledger.caught_up_at);
+                .add_dropped(ledger.spans.iter().map(Span::dropped_if_abandoned).sum(), ledger.caught_up_at);
         }
         self.ledgers.retain(|outbox, _| is_known(outbox));
         self.sentinels.retain(|sentinel| is_known(&sentinel.outbox));

@@ -1,4 +1,35 @@
-//! The spans of one outbox, and the rules that keep their number small.
+//! Stores what verification knows about the events that one outbox has sent to one consumer.
+//!
+//! A [`Ledger`] divides the outbox's index into [`Span`]s, which hold counts instead of event ids. `round` updates
+//! the spans, `summary` adds them up, and this file merges them to keep their number small. A round either *reads*
+//! a span, which looks up the consumer's record (usually the marker) of each event, or only *counts* its rows,
+//! which is cheaper and reveals events that were committed or sent late.
+//!
+//! A read puts each event into one of three counters:
+//!
+//! - `found`: the event has a record, or needs none.
+//! - `absent`: the event has no record, and should have one. Only such an event can be lost.
+//! - `unmatched`: the event has no record, and it is unknown whether it should have one (see `matching`).
+//!
+//! A read may split a span, and each piece then has its own [`State`]:
+//!
+//! | From | To | When |
+//! |---|---|---|
+//! | new events, `Unread` | `Complete` | a read finds all records |
+//! | new events, `Unread` | `Waiting` | a read finds absent or unmatched events |
+//! | `Waiting` | `Lost` | the consumer has passed the events (see `progress`), and some are absent |
+//! | `Waiting` | `Complete` | the records appear, or the consumer has passed the events and none is absent |
+//! | `Lost` | `Complete` | no event is absent any more, as after a replay |
+//! | `Complete`, `Lost` | `Waiting` | a late or requeued event has no record |
+//! | `Complete` | `Waiting` | unmatched events must be judged again, because their type may now be expected |
+//! | all but `Skipped` | `Unread` | the consumer's database has lost records, as in a restore |
+//! | `Complete` | `Skipped` | the span is older than [`HISTORY`], or an operator accepts its unmatched events |
+//! | `Lost` | `Skipped` | an operator accepts the loss |
+//! | all but `Lost` | `Skipped` | the verification restarts after a config change |
+//!
+//! A span is *open* while it is `Unread`, `Waiting` or `Lost`. The outbox is verified up to its oldest open span.
+//!
+//! These types are stored and shared with earlier releases, so their fields and variants must keep their names.
 
 use std::time::Duration;
 
@@ -16,6 +47,9 @@ const RECOUNT_AFTER_ROUNDS: [u32; 4] = [1, 3, 12, 48];
 const COUNTED_ROWS_PER_ROUND: u64 = 10_000;
 /// The size up to which spans merge while they are still counted. A late event makes the whole span be read again.
 const COUNTED_SPAN_ROWS_MAX: u64 = 50_000;
+/// Multiplies the cost of merging waiting spans of different rounds, which postpones the verdict on the older one.
+const POSTPONED_VERDICT_PENALTY: u64 = 8;
+const SECONDS_PER_HOUR: u64 = 3600;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Ledger {
@@ -25,13 +59,22 @@ pub(super) struct Ledger {
     pub(super) caught_up_at: Duration,
     /// Whether the next round skips the events that were sent before it.
     pub(super) is_starting: bool,
-    /// The rows that were read again without any change, less the allowance of the rounds since then.
+    /// A debt that limits polling. A poll that finds no change adds the rows that it has read, and each round
+    /// subtracts a fixed allowance. See `Round::poll_unfinished_spans`.
     pub(super) wasted_rows: u64,
 }
 
 /// Consecutive sent events in one state.
+///
+/// | State | Valid counters |
+/// |---|---|
+/// | `Waiting`, `Lost` | All. |
+/// | `Complete` | All, and `absent` is zero. A count lowers only `sent` if rows have left the span. |
+/// | `Unread` | Only `sent`, the events left to read. `absent` is stale, and the others are zero. |
+/// | `Skipped` | None. `found` is zero, and the others are stale. |
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Span {
+    /// The inclusive end.
     pub(super) end: Position,
     pub(super) state: State,
     /// The number of sent events, including those for other consumers.
@@ -59,7 +102,7 @@ const fn cannot_be_ruled_out() -> bool {
     true
 }
 
-/// The numbers of a span's events that lack no record.
+/// The numbers of a span's events that have a record or need none. [`super::Summary`] describes each field.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Found {
     pub(super) matched: u64,
@@ -77,11 +120,13 @@ pub(super) enum State {
     Skipped,
     /// The events must be read again, because the consumer's database has lost records.
     Unread,
-    /// No event lacks a record that it should have. The span was counted `recounts` times since it was read.
+    /// No event lacks a record that it should have. `recounts` is the span's place in [`RECOUNT_AFTER_ROUNDS`], and
+    /// `has_unsent` says whether the last count found an event that a relay has yet to send.
     Complete { recounts: usize, has_unsent: bool },
     /// Some events have no record yet. `since` is the round that brought the first evidence of their loss.
     Waiting { evidence: Evidence, since: Duration },
-    /// The consumer has passed events of which it has no record.
+    /// The consumer has passed events of which it has no record. They are reported as *missing* if that is certain,
+    /// and otherwise as *overdue*.
     Lost { is_certain: bool },
 }
 
@@ -148,14 +193,15 @@ impl Span {
         }
     }
 
-    /// Returns false if an earlier release has stored the span, and so has dropped `found`.
-    pub(super) const fn is_classified(&self) -> bool {
+    /// Returns whether the counters cover all sent events. They may not if the span was stored by an earlier
+    /// release, which drops the field `found`.
+    pub(super) const fn has_found_counts(&self) -> bool {
         self.found.matched + self.found.failed + self.found.not_needed + self.without_record() >= self.sent
     }
 
     /// Returns whether a round has, or may have, matched any of the events.
     pub(super) const fn may_have_matched(&self) -> bool {
-        self.found.matched > 0 || !self.is_classified()
+        self.found.matched > 0 || !self.has_found_counts()
     }
 
     /// Returns the number of events that keep the span open.
@@ -167,12 +213,13 @@ impl Span {
         }
     }
 
-    /// Returns the number of open and unmatched events.
-    pub(super) const fn unproven_events(&self) -> u64 {
+    /// Returns how many events count as dropped if no round judges the span again, as after a config change.
+    pub(super) const fn dropped_if_abandoned(&self) -> u64 {
         if matches!(self.state, State::Complete { .. }) { self.unmatched } else { self.open_events() }
     }
 
-    /// Has unmatched events judged again, unless a clean-up job may have deleted the records between them.
+    /// Makes a complete span with unmatched events wait again. It stays complete if a clean-up job may have deleted
+    /// the records of its matched events, which would then look lost.
     pub(super) fn reopen_unmatched(&mut self, now: Duration) {
         let may_be_cleaned = self.may_have_matched() && self.sent_after + RECORDS_KEPT < now;
         if matches!(self.state, State::Complete { .. }) && self.unmatched > 0 && !may_be_cleaned {
@@ -220,6 +267,7 @@ impl Span {
         self.found = Found::NONE;
     }
 
+    /// Discards the evidence that the consumer has passed a waiting span.
     pub(super) const fn clear_evidence(&mut self) {
         if self.is_waiting() {
             self.state = State::WAITING;
@@ -231,27 +279,29 @@ impl Span {
         matches!(self.state, State::Waiting { evidence, since } if evidence >= Evidence::Probable && now >= since + processing_time)
     }
 
+    /// Returns whether a complete span is due for a count. `interval` is the time between two rounds.
     pub(super) fn needs_count(&self, now: Duration, interval: Duration) -> bool {
         let State::Complete { recounts, has_unsent } = self.state else { return false };
-        let for_unsent =
+        let rounds_for_unsent =
             has_unsent.then(|| u32::try_from(1 + self.sent / COUNTED_ROWS_PER_ROUND).unwrap_or(u32::MAX));
-        let rounds = RECOUNT_AFTER_ROUNDS.get(recounts).copied().into_iter().chain(for_unsent).min();
+        let rounds = RECOUNT_AFTER_ROUNDS.get(recounts).copied().into_iter().chain(rounds_for_unsent).min();
         // A round may start a little early.
         rounds.is_some_and(|rounds| now + interval / 2 >= self.checked_at + interval.saturating_mul(rounds))
     }
 
     /// Returns whether merging with the next span makes no later read or count more expensive.
-    fn belongs_with(&self, next: &Self) -> bool {
-        let hour = |span: &Self| span.sent_before.as_secs() / 3600;
+    fn merges_for_free(&self, next: &Self) -> bool {
+        let hour = |span: &Self| span.sent_before.as_secs() / SECONDS_PER_HOUR;
         self.state == next.state
             && self.found.failed + next.found.failed == 0
-            && (self.state == State::Skipped || self.is_classified() == next.is_classified())
+            && (self.state == State::Skipped || self.has_found_counts() == next.has_found_counts())
             && match self.state {
                 State::Skipped => true,
                 State::Complete { recounts, has_unsent: false } if recounts >= RECOUNT_AFTER_ROUNDS.len() => {
+                    // All counts are done. One span per hour remains, so that old events can expire.
                     hour(self) == hour(next)
                 }
-                // The first count shows which page has unsent or late events.
+                // Spans merge only after their first count, which shows which of them have unsent or late events.
                 State::Complete { recounts: 1.., has_unsent: false } => {
                     self.checked_at == next.checked_at && self.sent + next.sent <= COUNTED_SPAN_ROWS_MAX
                 }
@@ -322,11 +372,13 @@ impl Ledger {
         Range { after, through: self.spans[index].end.clone() }
     }
 
+    /// Returns a time before which no open span has an event without a record.
     pub(super) fn verified_until(&self) -> Duration {
         let open = self.spans.iter().filter(|span| span.is_open());
         open.map(|span| span.sent_after).fold(self.caught_up_at, Duration::min)
     }
 
+    /// Skips all spans except the lost ones. The next round also skips the events that are sent until then.
     pub(super) fn restart(&mut self) {
         self.spans.iter_mut().filter(|span| !span.is_lost()).for_each(Span::skip);
         self.is_starting = true;
@@ -336,7 +388,7 @@ impl Ledger {
     pub(super) fn expire(&mut self, now: Duration) -> Option<Duration> {
         let mut sent_before = None;
         for span in &mut self.spans {
-            // A span with failed events is read again and again.
+            // A span with failed events is polled, so its `checked_at` never becomes old.
             let aged_from = if span.found.failed > 0 { span.sent_before } else { span.checked_at };
             if matches!(span.state, State::Complete { has_unsent: false, .. }) && aged_from + HISTORY < now {
                 sent_before = sent_before.max(Some(span.sent_before));
@@ -346,22 +398,32 @@ impl Ledger {
         sent_before
     }
 
-    /// Merges neighbours.
+    /// Merges neighbouring spans: all that merge for free, and then others while there are more than `spans_max`.
     pub(super) fn compact(&mut self, spans_max: usize) {
+        self.merge_free_pairs();
+        self.merge_cheapest_pairs(spans_max);
+    }
+
+    fn merge_free_pairs(&mut self) {
         self.spans.dedup_by(|next, span| {
-            let merges = span.belongs_with(next);
+            let merges = span.merges_for_free(next);
             if merges {
                 span.absorb(next, next.state);
             }
             merges
         });
+    }
+
+    /// Merges until `spans_max` spans remain, or no neighbours have compatible states. The cost of a pair is its
+    /// number of events, because a span is read again as a whole.
+    fn merge_cheapest_pairs(&mut self, spans_max: usize) {
         while self.spans.len() > spans_max {
             let pairs = self.spans.windows(2).enumerate().filter_map(|(index, pair)| {
                 let state = pair[0].state.merged(pair[1].state)?;
-                // Joining newer waiting events would postpone the verdict on the older ones.
-                let postpones =
+                let postpones_verdict =
                     pair.iter().all(Span::is_waiting) && pair[0].sent_before != pair[1].sent_before;
-                Some(((pair[0].sent + pair[1].sent) * if postpones { 8 } else { 1 }, index, state))
+                let penalty = if postpones_verdict { POSTPONED_VERDICT_PENALTY } else { 1 };
+                Some(((pair[0].sent + pair[1].sent) * penalty, index, state))
             });
             let Some((_, index, state)) = pairs.min_by_key(|(cost, ..)| *cost) else { return };
             let next = self.spans.remove(index + 1);

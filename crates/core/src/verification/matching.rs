@@ -3,6 +3,9 @@
 //! Such a consumer may ignore an event type, may have started later than the event, or may compute its keys in code, so
 //! that a second event with the same key leaves no record. An absent record therefore counts only if an earlier event of
 //! the same type was found by its key, or if the config declares the type.
+//!
+//! A type is *expected* from the time at which its absent records count. Each round of verification passes its
+//! events to [`MatchedTypes::declare`] and [`MatchedTypes::learn`], and then asks [`MatchedTypes::judge`].
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -18,6 +21,7 @@ pub(super) const RECORDS_KEPT: Duration = Duration::from_hours(1);
 /// Creation times are computed from ages, so two reads of one event give slightly different results.
 pub(super) const TOLERANCE: Duration = Duration::from_secs(1);
 
+/// How the records of each event type were found.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct MatchedTypes(BTreeMap<String, Matched>);
 
@@ -25,12 +29,13 @@ pub(super) struct MatchedTypes(BTreeMap<String, Matched>);
 enum Matched {
     /// Holds the creation time of the oldest event that was found, or zero for a declared type.
     ByKey(Duration),
+    /// A record was found only by its event id. The key is unknown, so no absent record of this type counts.
     ByEventId,
 }
 
 impl Declared {
-    /// Returns whether a type is expected from its first event. `matches_by_key` says whether the consumer's key has
-    /// found a record of this type, or else all records that were found.
+    /// Returns whether every event of a type should have a record. `matches_by_key` says whether the configured key
+    /// is known to be right: it has found a record of this type, or it has found all records so far.
     pub const fn is_expected(self, matches_by_key: bool) -> bool {
         match self {
             Self::Nothing => false,

@@ -1,4 +1,15 @@
 //! Decides whether a consumer has passed an event, so that the message can no longer be waiting in its queue.
+//!
+//! Verification reports an event without a record as lost only then. At the end of each round, `round::verdict`
+//! adds the state of the queue to [`ProgressHistory`], and asks for the [`Evidence`] about the waiting events.
+//! There are two main signs:
+//!
+//! - The queue was *drained*: after the event was sent, the queue was empty, or the group reached the end offsets
+//!   of a later [`Snapshot`].
+//! - The event was *overtaken*: the consumer has applied an event that was sent later.
+//!
+//! Each round that suggests a loss raises the evidence by one step, up to `Probable`. A proof makes it `Certain` at
+//! once. It returns to `None` if the progress is unknown, or if the message may be back in the queue.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -67,7 +78,7 @@ impl Progress {
     }
 }
 
-/// How strongly one round shows that the consumer has passed an event.
+/// How strongly the rounds so far show that the consumer has passed an event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(super) enum Evidence {
     None,
@@ -92,6 +103,7 @@ pub(super) struct ProgressHistory {
     newest_created: Option<Duration>,
     /// An event that was first sent after this time was applied.
     newest_applied: Option<Duration>,
+    /// Whether any event had a priority. Overtaking in a backlog is then no sign of a loss.
     has_priorities: bool,
 }
 
@@ -110,6 +122,7 @@ impl Snapshot {
         }
     }
 
+    /// Returns whether, in every partition, the offset that `by` selects has reached the snapshot's end offset.
     fn is_reached(
         &self,
         partitions: &BTreeMap<String, PartitionOffsets>,
@@ -139,8 +152,11 @@ impl ProgressHistory {
         self.has_priorities = true;
     }
 
-    /// Returns a time after which an applied event was first sent. Its creation is much earlier if it was scheduled, or
-    /// if its producer's time zone is behind. Its latest sending counts only if it cannot have been a replay.
+    /// Records an applied event, and returns a time after which it was first sent.
+    ///
+    /// `created_at` is such a time, but is much too early if the event was scheduled, or if its producer's time
+    /// zone is behind. `sent_after` is closer, but may be the time of a replay. So it is used only for an event
+    /// that is newer than all that were applied before.
     pub(super) fn record_applied(&mut self, created_at: Duration, sent_after: Duration) -> Duration {
         let is_newest = self.newest_created.is_some_and(|newest| created_at > newest + TOLERANCE);
         self.newest_created = self.newest_created.max(Some(created_at));
@@ -155,7 +171,8 @@ impl ProgressHistory {
             Progress::Offsets { partitions, .. } => {
                 // A topic that was created again may never reach its former offsets.
                 self.snapshots.retain(|snapshot| snapshot.is_reached(partitions, |now| now.end));
-                // A group that is far behind reaches the oldest snapshots, and one with a lagging commit the newest.
+                // Evict from the middle: a group that is far behind needs the oldest snapshots, and a group whose
+                // commit lags needs the newest.
                 if self.snapshots.len() == SNAPSHOTS_MAX {
                     self.snapshots.remove(SNAPSHOTS_MAX / 2);
                 }
@@ -194,6 +211,7 @@ impl ProgressHistory {
             Progress::Offsets { in_order: true, .. } => {
                 let may_have_passed =
                     reading.settings.is_foreign && self.possibly_drained_until > Some(sent_before);
+                // If the evidence was certain before, the group has been rewound.
                 if !may_have_passed || earlier == Evidence::Certain {
                     return Evidence::None;
                 }

@@ -1,12 +1,13 @@
-//! One round of a verification. For each outbox, [`Round::check`] chooses what to read:
+//! Runs one round of a verification, which updates the spans of each outbox. `ledger` defines spans, their states,
+//! and the difference between reading and counting one. For each outbox, [`Round::check`] visits in this order:
 //!
-//! 1. the spans that are due for a count or a verdict,
+//! 1. the spans that are due for a count, or for the *verdict* on whether their events are lost,
 //! 2. the new events,
-//! 3. the spans that a restore has made unknown,
-//! 4. the other open spans, within an allowance.
+//! 3. the spans that are `Unread`, because the consumer's database was restored,
+//! 4. the other spans with waiting, lost or failed events, which it *polls* within an allowance of rows.
 //!
-//! `divide` turns a page of events into spans, and `reread` compares a span with its earlier read. Both only collect
-//! [`Findings`]. `verdict` draws the conclusions, once all outboxes were read.
+//! `divide` turns a page of events into spans, and `reread` compares a span with its earlier read. Neither declares
+//! a loss: they collect [`Findings`], from which `verdict` draws the conclusions once all outboxes were read.
 
 use std::time::Duration;
 
@@ -42,10 +43,11 @@ pub struct Round {
 struct Findings {
     /// The newest event that this round was the first to find applied.
     newly_applied: Option<Sentinel>,
-    /// An applied event of the latest span that had no record at all, with the span's `sent_before`. The record of
-    /// `newly_applied` may be an old one, and an event that was sent late is applied after newer events.
+    /// An applied event of the latest span that had no record at all in its previous read, with the span's
+    /// `sent_before`. Its record is certainly recent, so it is a second [`Sentinel`]. `newly_applied` alone could
+    /// miss a restore: its record may be old, and an event that was sent late is applied after newer events.
     certainly_new: Option<(Duration, Sentinel)>,
-    /// The earliest times of the waiting spans in which the consumer has applied further events.
+    /// The earliest `sent_after` and `sent_before` of the waiting spans in which further records have appeared.
     working_on: Option<SentBetween>,
     /// The number of sentinels that this round has read.
     sentinels_read: usize,
@@ -108,7 +110,7 @@ impl Round {
                 self.read_new_events(outbox, newest).await?;
             }
             self.read_restored_spans(outbox).await?;
-            self.poll_open_spans(outbox).await
+            self.poll_unfinished_spans(outbox).await
         };
         let result = checking.await;
         self.findings.is_partial |= result.is_err() || !events.has_time();
@@ -144,7 +146,8 @@ impl Round {
                 is_oldest = false;
             } else if span.needs_count(self.now, self.settings.interval) {
                 let count = outbox.events.count(&outbox.ledger.range(index)).await?;
-                // A span with unsent events is counted in every round, and so is never polled.
+                // Polling skips a span that this round has counted. A span with unsent events may be counted in
+                // every round, so its failed events must be read here.
                 let misses_polls =
                     span.may_advance() && matches!(span.state, State::Complete { has_unsent: true, .. });
                 if count.sent > span.sent || misses_polls {
@@ -234,13 +237,18 @@ impl Round {
         Ok(())
     }
 
-    /// Reads the other spans that may advance in turn, within the allowance for reads that find no change.
-    async fn poll_open_spans<S: SentEvents>(&mut self, outbox: &mut Outbox<'_, S>) -> Result<(), S::Error> {
+    /// Reads the remaining spans with waiting, lost or failed events, the least recently checked first. Reads that
+    /// find no change add to the debt `wasted_rows`, and polling pauses until later rounds have repaid enough of
+    /// it.
+    async fn poll_unfinished_spans<S: SentEvents>(
+        &mut self,
+        outbox: &mut Outbox<'_, S>,
+    ) -> Result<(), S::Error> {
         outbox.ledger.wasted_rows = outbox.ledger.wasted_rows.saturating_sub(WASTED_ROWS_PER_ROUND);
         while outbox.ledger.wasted_rows < WASTED_ROWS_PER_ROUND && outbox.events.has_time() {
             let spans = outbox.ledger.spans.iter().enumerate();
-            let open = spans.filter(|(_, span)| span.may_advance() && span.checked_at != self.now);
-            let Some((index, span)) = open.min_by_key(|(_, span)| span.checked_at) else { break };
+            let unfinished = spans.filter(|(_, span)| span.may_advance() && span.checked_at != self.now);
+            let Some((index, span)) = unfinished.min_by_key(|(_, span)| span.checked_at) else { break };
             let rows = span.sent + ROWS_PER_READ;
             if !self.read_again(outbox, index).await? {
                 outbox.ledger.wasted_rows += rows;

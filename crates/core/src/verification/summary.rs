@@ -1,4 +1,7 @@
-//! Adds up the ledgers, so that each event of the period is counted in one class.
+//! Adds up a consumer's verification into the [`Summary`] that operators see.
+//!
+//! Most counts come from the spans of each outbox (see `ledger`). A skipped span has no valid counts, so
+//! [`ClosedCounts`] keeps those of the events that were dropped, or that an operator has accepted.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -9,9 +12,14 @@ use super::Verification;
 use super::ledger::{HISTORY, Span, State};
 
 /// The result of a consumer's verification.
+///
+/// It covers the events that were sent during the *period*, from `since` until the latest round. Each event for
+/// this consumer is in exactly one of the counters from `matched` to `accepted`. Missing and overdue events stay
+/// counted even if the period has moved past them.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Summary {
-    /// The start of the period.
+    /// The start of the period. It advances when old counts expire. `None` until the first round after the
+    /// verification has started or restarted.
     pub since: Option<Duration>,
     /// No event that was sent from `since` to this time is waiting, missing or overdue.
     pub verified_until: Option<Duration>,
@@ -31,34 +39,36 @@ pub struct Summary {
     pub unmatched: u64,
     /// Events that can no longer be judged, because the config has changed or their rows were deleted.
     pub dropped: u64,
-    /// Lost, dropped and unmatched events that an operator has accepted.
+    /// Missing, overdue, dropped and unmatched events that an operator has accepted. Whole ranges are accepted, so
+    /// this includes the failed events in those ranges.
     pub accepted: u64,
-    /// Events that the config does not select for the consumer. They are in no class.
+    /// Events that the config does not select for the consumer.
     pub not_needed: u64,
     /// The missing and overdue events were sent after this time.
     pub lost_since: Option<Duration>,
 }
 
 impl Summary {
-    /// Returns whether no class has an event.
+    /// Returns whether all counters except `not_needed` are zero.
     pub const fn is_idle(&self) -> bool {
         let without_record = self.waiting + self.missing + self.overdue + self.unmatched;
         self.matched + self.failed + without_record + self.dropped + self.accepted == 0
     }
 }
 
-/// The counts of recent events that no round reads again.
+/// The counts of recent events that no span counts and no round reads again. They expire together, [`HISTORY`]
+/// after `until`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Closed {
+pub(super) struct ClosedCounts {
     dropped: u64,
     accepted: u64,
-    /// The events between the accepted ones, by outbox.
+    /// The matched events of the accepted spans, by outbox. They still count as matched.
     matched: BTreeMap<String, u64>,
     /// All of these events were sent by the round that started at this time.
     until: Option<Duration>,
 }
 
-impl Closed {
+impl ClosedCounts {
     pub(super) fn add_dropped(&mut self, events: u64, now: Duration) {
         if events > 0 {
             self.dropped += events;
@@ -66,22 +76,26 @@ impl Closed {
         }
     }
 
-    /// Returns whether events were dropped after this time.
+    /// Returns whether events may have been dropped after this time.
     pub(super) fn has_dropped_since(&self, time: Duration) -> bool {
         self.dropped > 0 && self.until > Some(time)
     }
 
+    /// Takes over the counts of a span that an operator has accepted. Call it before the span is skipped. Its
+    /// failed events count as accepted too, because no round will see whether they are applied later.
     pub(super) fn add_accepted(&mut self, outbox: &str, span: &Span) {
         self.accepted += span.without_record() + span.found.failed;
         *self.matched.entry(outbox.to_owned()).or_default() += span.found.matched;
         self.until = self.until.max(Some(span.checked_at));
     }
 
+    /// Counts the dropped events as accepted, and returns their number.
     pub(super) fn accept_dropped(&mut self) -> u64 {
         self.accepted += self.dropped;
         std::mem::take(&mut self.dropped)
     }
 
+    /// Begins a new period. The dropped events stay counted until they are accepted or expire.
     pub(super) fn restart(&mut self) {
         self.accepted = 0;
         self.matched.clear();
@@ -112,8 +126,8 @@ impl Verification {
             match span.state {
                 State::Skipped => continue,
                 State::Unread | State::Waiting { .. } => summary.waiting += span.open_events(),
-                // The period must not include events that are in no class.
-                State::Complete { .. } if !span.is_classified() => {
+                // An earlier release has discarded this span's counts, so the period starts after the span.
+                State::Complete { .. } if !span.has_found_counts() => {
                     summary.since = summary.since.max(Some(span.sent_before));
                 }
                 State::Complete { .. } => {}
@@ -122,6 +136,7 @@ impl Verification {
             }
             summary.not_needed += span.found.not_needed;
             summary.failed += span.found.failed;
+            // The unmatched events of a waiting span were counted as waiting.
             summary.unmatched += if span.is_waiting() { 0 } else { span.unmatched };
         }
         summary

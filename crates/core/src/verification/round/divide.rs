@@ -1,4 +1,7 @@
-//! Turns a page of events into spans.
+//! Turns a page of sent events into spans (see `ledger`), for every read of a verification round.
+//!
+//! The events that are finished get their own complete spans where possible, so that later rounds read fewer rows.
+//! Throughout this file, `whole` is the span that is being read, and its *pieces* are the spans that replace it.
 
 use super::{Round, keep_newer};
 use crate::verification::ledger::{Span, State};
@@ -40,6 +43,7 @@ impl Round {
         }
     }
 
+    /// Records what the page shows about the consumer. This comes first, because it affects how the page is judged.
     fn learn_from(&mut self, page: &Page<Observation>, whole: &Span) {
         for (_, event) in &page.events {
             if event.has_priority {
@@ -55,7 +59,8 @@ impl Round {
         }
     }
 
-    /// Returns a span that keeps the state of `whole` if it lacks records, and is otherwise complete.
+    /// Returns a piece with these records. It keeps the state of `whole` if an event is absent, or if an event is
+    /// unmatched and `whole` is still waiting. Otherwise it is complete.
     fn piece_of(&self, whole: &Span, end: &Position, records: &[(&Position, Record)]) -> Span {
         let mut span = Span::empty(end.clone(), State::COMPLETE, whole.sent_after, self.now);
         span.sent_before = whole.sent_before;
@@ -70,6 +75,7 @@ impl Round {
     }
 }
 
+/// Returns the page's most recently created event that was applied, with a range by which to read it again.
 fn newest_applied(outbox: &str, range: &Range, page: &Page<Observation>, whole: &Span) -> Option<Sentinel> {
     let events = page.events.iter().map(|(_, event)| event).enumerate();
     let applied =

@@ -1,4 +1,8 @@
-//! Reads a span again, and explains how it differs from the earlier read.
+//! Reads a span (see `ledger`) again during a verification round, and replaces it with the result.
+//!
+//! A span stores no event ids, so [`Change`] infers from the counts of the two reads what has happened. Usually the
+//! consumer has applied more events. But events can also be sent late, deleted, replayed or rerouted, and records
+//! can disappear.
 
 use std::time::Duration;
 
@@ -16,8 +20,9 @@ struct Change {
     departed: u64,
     /// Events that the config no longer routes to the consumer.
     rerouted: u64,
-    /// How many fewer events lack a record.
+    /// How many of the late events, and of those that lacked a record, no longer count as lacking one.
     resolved: u64,
+    /// Whether more events lack a record than late events and requeues can explain.
     has_lost_records: bool,
     /// Whether a failed event has lost its record, as a requeued dead letter does.
     has_requeued: bool,
@@ -28,7 +33,7 @@ impl Change {
         let sum = |of: fn(&Span) -> u64| after.iter().map(of).sum::<u64>();
         let sent = sum(|span| span.sent);
         let late = sent.saturating_sub(before.sent);
-        let explained = before.without_record() + late;
+        let expected_without_record = before.without_record() + late;
         let without_record = sum(Span::without_record);
         let no_longer_failed = before.found.failed.saturating_sub(sum(|span| span.found.failed));
         let rerouted = sum(|span| span.found.not_needed).saturating_sub(before.found.not_needed + late);
@@ -36,18 +41,19 @@ impl Change {
             sent,
             late,
             departed: before.sent.saturating_sub(sent),
-            rerouted: if before.is_classified() { rerouted } else { 0 },
-            resolved: explained.saturating_sub(without_record),
-            has_lost_records: without_record > explained + no_longer_failed,
-            has_requeued: without_record > explained && no_longer_failed > 0,
+            rerouted: if before.has_found_counts() { rerouted } else { 0 },
+            resolved: expected_without_record.saturating_sub(without_record),
+            has_lost_records: without_record > expected_without_record + no_longer_failed,
+            has_requeued: without_record > expected_without_record && no_longer_failed > 0,
         }
     }
 
-    /// Returns how many events may have been resolved without a record. A replayed event is not among them, because it is
-    /// checked when it is sent again.
+    /// Returns how many of the resolved events may have been deleted or rerouted instead of applied. A replayed
+    /// event is not among them, because it is checked when it is sent again.
     async fn count_dropped<S: SentEvents>(&self, before: &Span, events: &S) -> Result<u64, S::Error> {
         let last = &before.end.event_id;
         let first = before.first_open.as_ref().unwrap_or(last);
+        // A replayed row is still in the outbox. Only these two ids are known, so they stand for the whole span.
         let were_deleted = self.departed.min(self.resolved) > 0
             && !(events.contains(first).await? && events.contains(last).await?);
         Ok(self.resolved.min(self.rerouted + if were_deleted { self.departed } else { 0 }))
@@ -65,10 +71,12 @@ impl Round {
         let Pieces { mut spans, newest_applied } = self.read_pieces(outbox, index).await?;
         let change = Change::between(&before, &spans);
         if change.has_lost_records {
+            // Lost records mean a restore, with two exceptions. A span from before `since` may have been read with
+            // another business key, and another program may delete its old records.
             let has_same_key = self.state.since.is_some_and(|since| since <= before.sent_before);
             self.findings.was_restored |= has_same_key && !self.settings.is_foreign;
             if before.is_lost() || !before.is_open() && self.settings.is_foreign {
-                // A clean-up job or a new key hides which events were applied.
+                // A clean-up job or a new key hides which events were applied, so keep the earlier result.
                 outbox.ledger.spans[index] = Span { sent: change.sent, checked_at: self.now, ..before };
                 return Ok(false);
             }
@@ -85,13 +93,14 @@ impl Round {
         Ok(change.resolved > 0)
     }
 
+    /// Reads all pages of a span, and returns the spans that would replace it.
     async fn read_pieces<S: SentEvents>(
         &mut self,
         outbox: &mut Outbox<'_, S>,
         index: usize,
     ) -> Result<Pieces, S::Error> {
         let span = &outbox.ledger.spans[index];
-        // Behind a backlog, no later event was applied, so a search for one would be wasted.
+        // The consumer has not reached a span in its backlog, so no later event can have superseded these events.
         let is_in_backlog = span.is_waiting()
             && !span.may_have_matched()
             && !span.awaits_verdict(self.now, self.settings.processing_time);
@@ -111,7 +120,7 @@ impl Round {
         }
     }
 
-    /// The evidence so far does not apply to an event that was sent after it.
+    /// Restarts the wait of a span with newly sent events, to which the earlier evidence of a loss does not apply.
     const fn wait_anew(&self, span: &mut Span, before: &Span) {
         span.state = State::WAITING;
         span.sent_after = if before.is_open() { before.sent_after } else { before.checked_at };

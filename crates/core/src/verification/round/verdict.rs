@@ -1,4 +1,8 @@
 //! Ends a round: decides which waiting events are lost, and prepares the state for the next round.
+//!
+//! That decision is the *verdict* on a span (see `ledger`), and [`next_state`] makes it from the evidence of
+//! `progress`. A *sentinel* is a recently applied event that later rounds look up again. If its record is gone, the
+//! consumer's database was restored, and all spans that are not skipped must be read again.
 
 use std::time::Duration;
 
@@ -44,7 +48,8 @@ impl Round {
         !may_have_worked && !may_work_unseen && self.state.spans().any(is_newly_absent)
     }
 
-    /// A round also finds events that are sent while it runs.
+    /// Moves `sent_before` of this round's spans to its end, because a round also finds events that are sent while
+    /// it runs.
     fn date_new_spans(&mut self, ended_at: Duration) {
         for span in self.state.spans_mut().filter(|span| span.sent_before == self.now) {
             span.sent_before = ended_at;
@@ -57,24 +62,28 @@ impl Round {
         self.state.sentinels.clear();
     }
 
+    /// Adds this round's sentinels, and evicts the oldest.
     fn renew_sentinels(&mut self) {
         let Some(newest) = self.findings.newly_applied.clone() else { return };
         let sentinels = &mut self.state.sentinels;
         // If a sentinel could not be read, the oldest must stay, because it may be the only one from before a restore.
-        let replaced = usize::from(self.findings.sentinels_read < sentinels.len());
+        let index_to_evict = usize::from(self.findings.sentinels_read < sentinels.len());
         let certainly_new = self.findings.certainly_new.take().map(|(_, sentinel)| sentinel);
         sentinels.extend(certainly_new.filter(|sentinel| *sentinel != newest));
         sentinels.push(newest);
-        // A clean-up job deletes the older sentinels first.
-        let kept = if self.settings.is_foreign { 1 } else { SENTINELS_MAX };
-        while sentinels.len() > kept {
-            sentinels.remove(replaced);
+        // Another program may delete its old records, and an old sentinel would mistake that for a restore.
+        let sentinels_max = if self.settings.is_foreign { 1 } else { SENTINELS_MAX };
+        while sentinels.len() > sentinels_max {
+            sentinels.remove(index_to_evict);
         }
     }
 
-    /// No span is lost while the consumer is busy with events that the same round, or an earlier one, may have found.
+    /// If the consumer is still applying the events of a waiting span, discards the evidence against all spans that
+    /// were found in the same round as that span, or later. Their messages may still be queued.
     fn postpone_verdicts(&mut self) {
         let Some(sent) = self.findings.working_on else { return };
+        // A merged span has the `sent_before` of its newest part. Its oldest part was found about one interval
+        // after `sent_after`, and three quarters of that allow for a round that started early.
         let found_at = sent.before.min(sent.after + self.settings.interval * 3 / 4);
         self.state.spans_mut().filter(|span| found_at <= span.sent_before).for_each(Span::clear_evidence);
     }
@@ -95,7 +104,7 @@ impl Round {
         }
     }
 
-    /// Starts the period after all events that were skipped, or whose counts have expired.
+    /// Starts the period that the summary covers after all events that were skipped, or whose counts have expired.
     fn move_period(&mut self, ended_at: Duration) {
         let state = &mut self.state;
         if self.findings.has_skipped || state.since.is_none() && !state.ledgers.is_empty() {
@@ -107,6 +116,7 @@ impl Round {
     }
 }
 
+/// Adds this round's evidence to a waiting span, and gives the verdict if it is due.
 fn next_state(span: &Span, history: &ProgressHistory, reading: &Reading<'_>) -> State {
     let State::Waiting { evidence: earlier, since } = span.state else { return span.state };
     let evidence = history.evidence(reading, span.sent_before, earlier);
