@@ -1,4 +1,6 @@
 //! Shares an ordered outbox between relays, each of which leases some partitions of the aggregates.
+//!
+//! [`keep`] runs beside the relay and renews these leases. In exclusive mode, it renews the leader's lease instead.
 
 use std::sync::Arc;
 use std::time::Duration;

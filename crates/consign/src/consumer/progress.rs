@@ -1,4 +1,10 @@
-//! Detects a stalled consumer, for readiness checks.
+//! Tracks whether a running consumer makes progress. The consumer records its batches and failures here.
+//!
+//! - [`Progress::stall`] serves the readiness check. A consumer is *stalled* if it cannot read from its broker, or
+//!   if it keeps failing or working without completing a delivery.
+//! - `is_unable_to_work` is the same check, but ignores a stall that a single failing message causes.
+//! - `problems` serves `status` and `doctor`. It also reports a failing message that blocks its FIFO group, and a
+//!   *position key*: a business key made from a record's position in its topic, because the record has no id.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};

@@ -1,4 +1,9 @@
-//! Calls to the handler of a consumer that gets its events straight from the outbox.
+//! Adapts an HTTP call for a *direct push*, which delivers an event from the outbox to a consumer's HTTP handler
+//! without a broker.
+//!
+//! The handler deduplicates with its own markers. So each request carries an id that is derived from the outbox's
+//! name and the idempotency key, and an event is not sent if it is older than the
+//! [cut-off](consign_core::inbox::cutoff) of a marker purge.
 
 use std::time::Duration;
 

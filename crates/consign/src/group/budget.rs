@@ -1,7 +1,10 @@
-//! Divides a number of bytes among the relays that hold events.
+//! Limits the bytes of events that the relays of one process hold together.
 //!
-//! No claim waits for bytes, because a relay whose destination or database hangs may hold its own for long. Instead, a
-//! quarter of the bound is set aside, so that every relay can always claim a small batch.
+//! Each relay has an [`Account`] in the shared [`Budget`]. It reserves bytes before a claim, and afterwards records
+//! how many it really holds. The relays that hold events get equal shares of three quarters of the bound.
+//!
+//! No claim waits for another relay's bytes, because that relay's destination or database may hang. Instead, the
+//! last quarter is set aside, so that a relay that holds nothing can always claim a small batch.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -62,14 +65,15 @@ impl Account {
         let mut totals = self.budget.totals();
         usage.set(held, &mut totals);
         let Some(bound) = totals.bound else { return Some(wanted) };
-        let least = (bound / 4 / totals.accounts).clamp(1, wanted.max(1));
-        let common = bound - bound / 4;
-        let share = common / (totals.busy + usize::from(held == 0));
-        let available = share.saturating_sub(held).min(common.saturating_sub(totals.bytes));
+        let set_aside = bound / 4;
+        let small_batch = (set_aside / totals.accounts).clamp(1, wanted.max(1));
+        let shared_bytes = bound - set_aside;
+        let share = shared_bytes / (totals.busy + usize::from(held == 0));
+        let available = share.saturating_sub(held).min(shared_bytes.saturating_sub(totals.bytes));
         // Most claims of an outbox without a backlog find nothing, and must not keep bytes from the others.
-        let granted = if usage.has_backlog { available.min(wanted) } else { available.min(least) };
-        let granted = if held == 0 { granted.max(least) } else { granted };
-        (granted >= least).then(|| {
+        let granted = if usage.has_backlog { available.min(wanted) } else { available.min(small_batch) };
+        let granted = if held == 0 { granted.max(small_batch) } else { granted };
+        (granted >= small_batch).then(|| {
             usage.set(held + granted, &mut totals);
             granted
         })

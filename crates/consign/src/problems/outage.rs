@@ -1,5 +1,7 @@
-//! Detects rows that wait for a destination which their relay cannot reach. They wait without a write, so no table
-//! records the error.
+//! Detects rows that wait for a destination which their relay cannot reach, for `status` and `doctor`.
+//!
+//! The leader of a source table, or of an outbox that it reads in sequence, leaves such rows unchanged during an
+//! outage. No table then records the error, so the relay must report it as a problem.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -32,7 +34,8 @@ pub(crate) struct OutageWatch<D> {
 }
 
 impl<D: Destination> OutageWatch<D> {
-    /// Keeps `detail` at the error of the first destination for which rows wait in a lasting outage. Never returns.
+    /// Sets `detail` to the error of the first destination that has been down for [`REPORT_AFTER`] and may have
+    /// waiting rows, or else to `None`. Reports nothing while `keeps_rows_in_place` returns false. Never returns.
     pub(crate) async fn run(
         mut self,
         keeps_rows_in_place: impl Fn() -> bool,

@@ -1,4 +1,8 @@
 //! Detects running relays that have different `pending` settings for one source table.
+//!
+//! `pending` selects the rows that are still to be published, so with different settings the result depends on
+//! which relay is the leader. Each relay *announces* its setting in an expiring row of `consign_process`, and
+//! compares it with the announcements of the others.
 
 use std::time::Duration;
 

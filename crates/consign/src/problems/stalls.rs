@@ -1,4 +1,7 @@
 //! Detects claims and settles that keep failing, in any mode and for any cause.
+//!
+//! [`WatchedOutbox`] wraps a relay's store and records each result in [`Stalls`]. The health checks and the relay's
+//! problem report read [`Stalls::current`].
 
 use std::collections::BTreeMap;
 use std::iter::once;

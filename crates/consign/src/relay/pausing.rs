@@ -1,4 +1,7 @@
 //! Passes an operator's pauses to a relay, and makes the postponed events due after a resume.
+//!
+//! The relay still claims the events of a paused destination, and releases them with a long delay and a reason that
+//! names the pause. After the resume, [`wake`] finds them by that reason and ends their delay.
 
 use std::time::Duration;
 
@@ -12,10 +15,10 @@ use tokio::time::sleep;
 
 use crate::pause::{CHECK_EVERY, Pausable, Pause, Pauses};
 
-/// The delay of an event whose destination is paused. It matters only if no relay ends it after the resume.
+/// The delay of an event whose destination is paused. A resume normally ends it early.
 const DELAY: Duration = Duration::from_mins(30);
 /// The delay in a table that lacks the columns by which a relay finds these events again.
-const DELAY_UNMARKED: Duration = Duration::from_secs(30);
+const DELAY_WITHOUT_WAKING: Duration = Duration::from_secs(30);
 const PASSES_MAX: u32 = 16;
 
 /// The destinations that an operator has paused.
@@ -37,8 +40,8 @@ impl Paused {
     }
 }
 
-/// Sends the first state and every change. Makes the events of resumed destinations due after each, and whenever
-/// `postponed_after_resume` is notified.
+/// Sends the paused destinations among `names` to `changes`, at startup and after every change. Wakes the events of
+/// the other destinations each time, and whenever `postponed_after_resume` is notified. Never returns.
 pub(super) async fn follow<B: Backend>(
     pauses: Pauses,
     outbox: Outbox<B>,
@@ -47,13 +50,14 @@ pub(super) async fn follow<B: Backend>(
     changes: mpsc::Sender<Paused>,
     postponed_after_resume: &Notify,
 ) {
+    // Wait until the pauses have been read once.
     pauses.until(|_| true).await;
     loop {
         // A pause may be of a destination that the config no longer has, and its events may now have another route.
         let all_paused = paused_destinations(&pauses.current());
         let paused: Vec<_> = names.iter().filter(|name| all_paused.contains(name)).cloned().collect();
-        let is_marked = !paused.is_empty() && outbox.can_wake(order).await == Ok(true);
-        let delay = if is_marked { DELAY } else { DELAY_UNMARKED };
+        let can_wake = !paused.is_empty() && outbox.can_wake(order).await == Ok(true);
+        let delay = if can_wake { DELAY } else { DELAY_WITHOUT_WAKING };
         let _ = changes.send(Paused { destinations: paused.clone(), delay }).await;
         let changed = |now: &[Pause]| paused_destinations(now) != all_paused;
         // This also runs at startup, because the resume may have come while no relay ran.
@@ -77,6 +81,8 @@ fn paused_destinations(pauses: &[Pause]) -> Vec<DestinationName> {
     of_destinations.map(|pause| DestinationName::new(pause.name.as_str())).collect()
 }
 
+/// Makes the events that were postponed for a pause due, except those of the destinations that are still `paused`.
+///
 /// Repeats until a pass finds no events or the same events, which then wait for another reason. One pass is not
 /// enough: it takes a bounded number, and meanwhile an ordered claim may postpone new events behind them.
 async fn wake<B: Backend>(outbox: &Outbox<B>, paused: &[DestinationName], order: Order) {

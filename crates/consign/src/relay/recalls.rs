@@ -1,4 +1,8 @@
-//! Runs the engine's recalls, which make postponed events due when an HTTP destination can take them early.
+//! Runs the relay engine's recalls against the outbox table.
+//!
+//! When an HTTP destination cannot take events, the engine postpones them in the table. A *recall* makes such
+//! events due early, once the destination can take them. The relay's loop calls [`Recalls::start`] after each step,
+//! and passes the result of [`Recalls::finished`] back to the engine.
 
 use std::time::Duration;
 
@@ -51,7 +55,8 @@ impl Recalls {
         }));
     }
 
-    /// Waits for the running recall, and returns it with the number of its events.
+    /// Waits for the running recall, and returns it with the number of its events. Returns `None` at once if no
+    /// recall is running.
     pub(super) async fn finished(&mut self) -> Option<(Recall, u32)> {
         self.running.next().await
     }

@@ -1,4 +1,7 @@
-//! Estimates the database's clock, to avoid one query per transaction.
+//! Estimates the database's clock for the producer of transactional messages, to avoid one query per transaction.
+//!
+//! Each message carries the start time of its transaction. That time is later compared with the database's clock to
+//! decide whether the transaction has timed out, so it must come from the same clock.
 
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;

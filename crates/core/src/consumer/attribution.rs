@@ -45,7 +45,7 @@ const TYPES_MAX: usize = 1_000;
 pub(super) struct DeliveryId<'a> {
     event_type: &'a str,
     /// A hash of the event type and the business key or content.
-    pub(super) name: u64,
+    pub(super) hash: u64,
 }
 
 /// The successes and failures that this process has seen for one consumer.
@@ -54,7 +54,7 @@ pub(super) struct Attribution {
     /// Number of deliveries applied so far. It serves as a logical clock.
     applied: u64,
     types: HashMap<String, Record>,
-    /// For each failed delivery, the value of `applied` at its first failure.
+    /// For each failed delivery, by [`DeliveryId::hash`], the value of `applied` at its first failure.
     failed: History<u64, u64>,
     /// For each delivery whose error looks like an outage, the sequence number of its first such failure. Set
     /// to 0 once a later delivery in the same batch is applied.
@@ -145,7 +145,7 @@ impl<'a> DeliveryId<'a> {
             Some(key) => (event_type, key).hash(&mut hasher),
             None => (event_type, &message.id, &message.body).hash(&mut hasher),
         }
-        Self { event_type, name: hasher.finish() }
+        Self { event_type, hash: hasher.finish() }
     }
 }
 
@@ -174,11 +174,11 @@ impl Attribution {
     /// Records a failure that looks like an outage. Returns true if a delivery of the same type was applied
     /// strictly after the first such failure: a concurrent success may have preceded a real outage.
     pub(super) fn outage_is_disproved(&mut self, id: DeliveryId<'_>, round: &mut Round) -> bool {
-        if self.failed.get(&id.name).is_none() {
+        if self.failed.get(&id.hash).is_none() {
             return false;
         }
-        round.outages.push((id.event_type.to_owned(), id.name));
-        let first = *self.outages.entry(id.name).or_insert_with(|| {
+        round.outages.push((id.event_type.to_owned(), id.hash));
+        let first = *self.outages.entry(id.hash).or_insert_with(|| {
             self.outages_seen += 1;
             self.outages_seen
         });
@@ -186,14 +186,14 @@ impl Attribution {
     }
 
     /// Records a success as later than the failures of earlier rounds and those earlier in this round.
-    pub(super) fn applied_in(&mut self, round: &mut Round, event_type: &str) {
+    pub(super) fn record_applied_after_outages(&mut self, round: &mut Round, event_type: &str) {
         if self.outages.is_empty() {
             return;
         }
         let record = self.type_record(event_type);
         record.applied_after_outage = record.applied_after_outage.max(round.outages_seen);
-        for (_, name) in round.outages.extract_if(.., |(failed, _)| failed == event_type) {
-            self.outages.entry(name).and_modify(|first| *first = 0);
+        for (_, hash) in round.outages.extract_if(.., |(failed, _)| failed == event_type) {
+            self.outages.entry(hash).and_modify(|first| *first = 0);
         }
     }
 
@@ -212,11 +212,11 @@ impl Attribution {
         self.types.get_mut(name).expect("the record was just inserted")
     }
 
-    /// Records a failure and returns its cause. `begun` is the applied count when the attempt started.
+    /// Records a failure and returns its cause. `applied_at_start` is the applied count when the attempt started.
     pub(super) fn record_failure(
         &mut self,
         id: DeliveryId<'_>,
-        begun: u64,
+        applied_at_start: u64,
         reason: &str,
         probing: Probing,
         now: Monotonic,
@@ -224,10 +224,10 @@ impl Attribution {
         if !is_enabled(Safeguard::OthersSucceed) {
             return Verdict::Poison;
         }
-        let applied_at_first_failure = self.failed.get(&id.name).copied();
+        let applied_at_first_failure = self.failed.get(&id.hash).copied();
         let applied = self.applied;
         let record = self.type_record(id.event_type);
-        let is_only_failure = record.in_a_row.iter().all(|other| *other == id.name);
+        let is_only_failure = record.in_a_row.iter().all(|other| *other == id.hash);
         let verdict = if let Some(circuit) = &mut record.circuit {
             reason.clone_into(&mut circuit.reason);
             circuit.probing = probing;
@@ -237,7 +237,7 @@ impl Attribution {
             // unless others are failing too: then a systemic failure may be starting.
             if is_only_failure { Verdict::Poison } else { Verdict::Undecided }
         } else {
-            record.in_a_row.insert(id.name);
+            record.in_a_row.insert(id.hash);
             if record.in_a_row.len() < FAILURES_TO_OPEN {
                 Verdict::Undecided
             } else {
@@ -250,15 +250,19 @@ impl Attribution {
         if applied_at_first_failure.is_none() {
             // A concurrent success is evidence against a single failing delivery. If several are failing, a
             // shared dependency may have broken since that success.
-            self.remember_first_failure(id.name, if is_only_failure { begun } else { applied }, now);
+            self.remember_first_failure(
+                id.hash,
+                if is_only_failure { applied_at_start } else { applied },
+                now,
+            );
         }
         verdict
     }
 
-    fn remember_first_failure(&mut self, name: u64, first: u64, now: Monotonic) {
+    fn remember_first_failure(&mut self, hash: u64, first: u64, now: Monotonic) {
         // If the history evicted old deliveries, drop their entries in `outages` too.
-        if self.failed.record(now, name, first) {
-            self.outages.retain(|name, _| self.failed.get(name).is_some());
+        if self.failed.record(now, hash, first) {
+            self.outages.retain(|hash, _| self.failed.get(hash).is_some());
         }
     }
 
@@ -293,9 +297,9 @@ impl Attribution {
         processed: Processed,
         now: Monotonic,
     ) -> Option<CircuitReport> {
-        let had_failed = self.failed.remove(&id.name).is_some();
+        let had_failed = self.failed.remove(&id.hash).is_some();
         if had_failed {
-            self.outages.remove(&id.name);
+            self.outages.remove(&id.hash);
         }
         let applied = self.applied + u64::from(processed == Processed::Applied);
         self.applied = applied;
@@ -319,11 +323,11 @@ impl Attribution {
         Some(CircuitReport { event_type: id.event_type.to_owned(), reason, since: timer.open_since })
     }
 
-    pub(super) fn forget_delivery(&mut self, name: u64) {
-        self.failed.remove(&name);
-        self.outages.remove(&name);
+    pub(super) fn forget_delivery(&mut self, hash: u64) {
+        self.failed.remove(&hash);
+        self.outages.remove(&hash);
         for record in self.types.values_mut() {
-            record.in_a_row.remove(&name);
+            record.in_a_row.remove(&hash);
         }
     }
 
@@ -374,7 +378,7 @@ impl Attribution {
 
     /// Returns how much longer to wait for a missing version after `gap_wait` has elapsed. Time with an open
     /// circuit, or before this process started, does not count: the version could not be applied then.
-    pub(super) fn step_may_come_for(&self, gap_wait: Duration, now: Monotonic) -> Duration {
+    pub(super) fn remaining_gap_wait(&self, gap_wait: Duration, now: Monotonic) -> Duration {
         if self.any_open() {
             return gap_wait;
         }

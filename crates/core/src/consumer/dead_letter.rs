@@ -99,10 +99,10 @@ where
         let now = self.surroundings.now();
         let verdict = {
             let mut attribution = self.attribution();
-            let begun = attribution.applied_count();
+            let applied_at_start = attribution.applied_count();
             attribution.record_failure(
                 DeliveryId::new(&failed.message, None),
-                begun,
+                applied_at_start,
                 &reason,
                 Probing::after(&failed),
                 now,
@@ -209,7 +209,7 @@ where
         if may_have_copy {
             self.remove_copy(&message, key).await;
         }
-        self.attribution().forget_delivery(DeliveryId::new(&message, key).name);
+        self.attribution().forget_delivery(DeliveryId::new(&message, key).hash);
         if let Some(key) = key {
             self.forget_attempts(&message, key);
         }

@@ -76,7 +76,7 @@ where
         let (ended, wakes_held) = {
             let mut attribution = self.attribution();
             if processed == Processed::Applied {
-                attribution.applied_in(round, type_of(&committed.message));
+                attribution.record_applied_after_outages(round, type_of(&committed.message));
             }
             let ended =
                 attribution.record_result(DeliveryId::new(&committed.message, Some(key)), processed, now);
@@ -111,7 +111,7 @@ where
         let attempt = failed.message.delivery_count;
         let now = self.surroundings.now();
         if matches!(failed.error, ProcessError::Gap { .. }) {
-            let left = self.attribution().step_may_come_for(self.settings.gap_wait, now);
+            let left = self.attribution().remaining_gap_wait(self.settings.gap_wait, now);
             if overdue && left.is_zero() && is_enabled(Safeguard::GapEnds) {
                 return self.dead_letter_or_retry(failed, operation, report).await;
             }

@@ -1,6 +1,8 @@
-//! Limits the work that failing messages cause: how many are parked at full speed, and how fast they are retried.
+//! Limits the work that a consumer's failing messages cause. Nothing here decides a message's result.
 //!
-//! Nothing here decides a message's result.
+//! During a run of data errors, the consumer parks each failed message and keeps fetching (see `attribution`).
+//! [`ParkedCount`] limits how many it parks at full speed, and [`RetryBudget`] how fast parked messages are
+//! retried.
 
 use std::time::Duration;
 
@@ -30,12 +32,12 @@ pub(super) struct ParkedCount {
     pub(super) max: u32,
     /// The database's latest count, plus the messages that this process has parked since.
     pub(super) estimate: u32,
-    count_at: Monotonic,
+    next_count_at: Monotonic,
 }
 
 impl Default for ParkedCount {
     fn default() -> Self {
-        Self { max: PARKED_MAX, estimate: 0, count_at: Monotonic::default() }
+        Self { max: PARKED_MAX, estimate: 0, next_count_at: Monotonic::default() }
     }
 }
 
@@ -46,9 +48,9 @@ impl ParkedCount {
 
     /// Returns true if the caller should count now.
     pub(super) fn begin_count(&mut self, now: Monotonic) -> bool {
-        let is_due = self.count_at <= now;
+        let is_due = self.next_count_at <= now;
         if is_due {
-            self.count_at = now.plus(COUNT_EVERY);
+            self.next_count_at = now.plus(COUNT_EVERY);
         }
         is_due
     }
@@ -64,6 +66,7 @@ impl ParkedCount {
 /// to a *debt*, which passing time repays. A retry that succeeds costs nothing, so a recovery runs at full speed.
 #[derive(Debug, Default)]
 pub(super) struct RetryBudget {
+    /// The debt is the time from now until this instant.
     repaid_at: Monotonic,
     /// Once retries had to wait, they stay paced until that debt is repaid.
     paced_until: Monotonic,

@@ -215,9 +215,12 @@ where
             self.report_news(&News::InHand { operation, error: &failed.error, rows: in_memory.len(), tries });
             // If the first delivery can be parked, reading its marker will test whether the database answers.
             let probe = (!failed.stays_with_broker()).then(|| operation.clone());
-            let left = stuck_at.since(self.surroundings.now());
-            let pause =
-                if left.is_zero() { self.retry_delay(tries) } else { self.retry_delay(tries).min(left) };
+            let until_stuck = stuck_at.since(self.surroundings.now());
+            let pause = if until_stuck.is_zero() {
+                self.retry_delay(tries)
+            } else {
+                self.retry_delay(tries).min(until_stuck)
+            };
             // A pause returns false when shutdown begins.
             if !self.surroundings.pause(pause).await {
                 for (failed, ..) in in_memory {
@@ -230,7 +233,7 @@ where
                 Some(operation) => self.inbox.store().marker(&operation).await.is_ok(),
                 None => false,
             };
-            let again = |(failed, operation, handler): Held<AnyReceipt<R, S>, H>| Unit {
+            let again = |(failed, operation, handler): KeptInMemory<AnyReceipt<R, S>, H>| Unit {
                 delivery: failed.again(),
                 operation,
                 handler,
@@ -246,10 +249,10 @@ where
     /// memory. If the database is unavailable, the consumer stops fetching.
     async fn park_stuck<R: Receipt, H>(
         &self,
-        in_memory: Vec<Held<R, H>>,
+        in_memory: Vec<KeptInMemory<R, H>>,
         tries: u32,
         report: &mut Report,
-    ) -> Vec<Held<R, H>> {
+    ) -> Vec<KeptInMemory<R, H>> {
         let mut kept = Vec::new();
         let mut unavailable = false;
         for (failed, operation, handler) in in_memory {
@@ -493,4 +496,4 @@ fn drop_stale<R: Receipt, H>(units: &mut Vec<Unit<R, H>>, report: &mut Report) {
 }
 
 /// A delivery that is kept in memory, with the operation and handler for its retry.
-type Held<R, H> = (Failed<R>, Operation, H);
+type KeptInMemory<R, H> = (Failed<R>, Operation, H);

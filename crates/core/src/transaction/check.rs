@@ -1,4 +1,8 @@
-//! Answers the broker's check-backs.
+//! Answers a *check-back*: the broker's question whether the local transaction of a [transactional message](super)
+//! has committed.
+//!
+//! The transaction's marker row gives the answer. A transaction that has no marker after its time limit is
+//! *fenced*: a rollback marker is inserted under its key, so that it can no longer commit.
 
 use crate::ports::StoreError;
 use crate::transaction::half::Question;

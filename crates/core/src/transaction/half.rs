@@ -1,4 +1,7 @@
-//! The broker interface for half messages and check-backs.
+//! The broker interface for [transactional messages](super).
+//!
+//! The broker hides a *half message* from consumers until the producer sends a commit or rollback. If neither
+//! arrives, the broker asks for the result with a *check-back*.
 
 use std::future::Future;
 

@@ -1,4 +1,11 @@
-//! The producer's steps. Each step consumes the previous one, so none can be skipped or repeated.
+//! The steps of a producer of [transactional messages](super). The caller does the I/O, and passes in each result.
+//!
+//! ```text
+//! half message sent ─► Prepared ─ marker inserted ─► Marked ─ COMMIT or ROLLBACK ─► Ended
+//! ```
+//!
+//! Each step consumes the previous one, so none can be skipped or repeated. If the producer stops midway, the
+//! broker asks for the result with a *check-back*.
 
 use std::time::Duration;
 

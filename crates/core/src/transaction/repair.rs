@@ -1,4 +1,7 @@
 //! Checks that committed messages reached their topics ([`look`]), and resends missing ones ([`repair`]).
+//!
+//! Sending the commit of a [transactional message](super) does not prove that the broker applied it. A committed
+//! transaction is therefore *unconfirmed* until there is evidence that its message is in the topic.
 
 use std::future::Future;
 use std::time::Duration;

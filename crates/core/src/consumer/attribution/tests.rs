@@ -9,7 +9,7 @@ fn at(seconds: u64) -> Monotonic {
 fn of_type<'a>(event_type: &'a str, key: &str) -> DeliveryId<'a> {
     let mut hasher = DefaultHasher::new();
     (event_type, key).hash(&mut hasher);
-    DeliveryId { event_type, name: hasher.finish() }
+    DeliveryId { event_type, hash: hasher.finish() }
 }
 
 fn id(key: &str) -> DeliveryId<'static> {
@@ -151,25 +151,25 @@ fn the_gap_wait_runs_only_while_the_circuit_is_closed() {
     let wait = Duration::from_secs(10);
     let mut attribution = open_circuit();
 
-    let open_circuit = attribution.step_may_come_for(wait, at(1000));
+    let open_circuit = attribution.remaining_gap_wait(wait, at(1000));
     apply(&mut attribution, "good", 1000);
 
     assert_eq!(open_circuit, wait);
-    assert_eq!(attribution.step_may_come_for(wait, at(1004)), Duration::from_secs(6));
-    assert_eq!(attribution.step_may_come_for(wait, at(1010)), Duration::ZERO);
+    assert_eq!(attribution.remaining_gap_wait(wait, at(1004)), Duration::from_secs(6));
+    assert_eq!(attribution.remaining_gap_wait(wait, at(1010)), Duration::ZERO);
 }
 
 #[test]
 fn the_failure_table_is_bounded_and_cleared_when_old() {
     let mut attribution = Attribution::new(START);
-    for name in 0..=REMEMBERED_MAX {
-        attribution.remember_first_failure(name as u64, 0, at(0));
+    for hash in 0..=REMEMBERED_MAX {
+        attribution.remember_first_failure(hash as u64, 0, at(0));
     }
-    assert_eq!([0, REMEMBERED_MAX as u64].map(|name| attribution.failed.get(&name)), [Some(&0), None]);
+    assert_eq!([0, REMEMBERED_MAX as u64].map(|hash| attribution.failed.get(&hash)), [Some(&0), None]);
 
     attribution.remember_first_failure(u64::MAX, 0, START.plus(STALE_AFTER));
 
-    assert_eq!([0, u64::MAX].map(|name| attribution.failed.get(&name)), [None, Some(&0)]);
+    assert_eq!([0, u64::MAX].map(|hash| attribution.failed.get(&hash)), [None, Some(&0)]);
 }
 
 #[test]
