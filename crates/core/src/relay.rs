@@ -5,6 +5,15 @@
 //! them (records their results) in batches. It also *sweeps*: it recovers rows whose lease expired. The rows
 //! and bytes that it holds are bounded, so a slow broker stops further claims.
 //!
+//! The modules add methods to [`Relay`], or hold a part of its state:
+//!
+//! - The path of a row: `claimer` (with `sizing`), `destination`, `publisher`, `judge`, `settler` and `sweeper`.
+//! - Failures: `circuit` for a destination, `route_circuit` and `throttle` for a route, and `unreadable` for a row.
+//! - Order: `chains` in ordered mode, and `rewind`, `stall` and `late_routes` under a leader.
+//! - HTTP destinations: the `provider_*` modules, `evidence`, `throughput` and `recall`.
+//! - Cooperation with other relays: `route_circuits`, `handover` and `reach`.
+//! - Stopping: `pause` and `drain`.
+//!
 //! `is_enabled(Safeguard::…)` is always true in a shipped binary. Mutation tests switch each safeguard off, to show
 //! that the simulator notices.
 
@@ -141,6 +150,7 @@ enum Phase {
 pub struct Relay<D> {
     settings: RelaySettings,
     routes: RouteTable,
+    /// The source of jitter and lease tokens.
     draw: D,
     phase: Phase,
     destinations: BTreeMap<DestinationName, DestinationState>,
@@ -151,6 +161,7 @@ pub struct Relay<D> {
     alone: Option<(Claim, Route)>,
     /// The publish of the `alone` row. Nothing is claimed while it is in flight.
     alone_publish: Option<PublishId>,
+    /// The results that wait for the next batch.
     settlements: Vec<Settlement>,
     /// The number of all settlements since the start.
     queued_settlements: u64,
@@ -160,6 +171,7 @@ pub struct Relay<D> {
     settle_backoff: Backoff,
     /// Batches that failed to settle. They are retried before any new batch.
     unsettled: VecDeque<SettleBatch>,
+    /// The number of rows in the batch that is being written.
     settling: usize,
     settle_began: Monotonic,
     claiming: bool,
@@ -171,6 +183,7 @@ pub struct Relay<D> {
     waits: Waits,
     claim_due: Monotonic,
     claim_backoff: Backoff,
+    /// The current interval between claims.
     poll: Duration,
     sweeping: bool,
     sweep_due: Monotonic,
@@ -343,7 +356,7 @@ impl<D: RandomSource> Relay<D> {
 
     /// Returns the number of rows that the relay has claimed and not yet settled.
     pub fn held(&self) -> usize {
-        self.publishes_in_flight() + self.settlements.len() + self.settling + self.unsettled_rows()
+        self.rows_without_result() + self.settlements.len() + self.settling + self.unsettled_rows()
     }
 
     fn sizes(&self) -> Sizes {
@@ -354,7 +367,8 @@ impl<D: RandomSource> Relay<D> {
         self.unsettled.iter().map(|batch| batch.settlements.len()).sum()
     }
 
-    fn publishes_in_flight(&self) -> usize {
+    /// Returns the number of claimed rows that wait for their publish or are in flight.
+    fn rows_without_result(&self) -> usize {
         self.destinations.values().map(DestinationState::held_rows).sum::<usize>()
             + self.chains.rows()
             + usize::from(self.alone.is_some())
@@ -373,6 +387,7 @@ impl<D: RandomSource> Relay<D> {
         self.route_circuits.reset_all();
     }
 
+    /// Starts all work that is due. It runs after every input.
     fn advance(&mut self, now: Monotonic) {
         let load = Load { has_backlog: self.backlog, held_rows: self.held(), sent_rows: self.totals.sent };
         self.sizing.update(now, load, &self.settings);

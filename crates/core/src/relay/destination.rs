@@ -1,4 +1,6 @@
 //! The relay's state for one destination: its circuit breaker, queued rows and in-flight publishes.
+//!
+//! A *weight* is the size of events in bytes. The *window* is the limit on publishes in flight.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -44,6 +46,7 @@ pub(super) struct DestinationState {
     pub(super) readiness_changed_at: Monotonic,
     /// Set while some route has recently refused an event.
     pub(super) throttle: Option<Throttle>,
+    /// The number of suspected poison messages in flight.
     quarantined: usize,
     stagger: Stagger,
 }

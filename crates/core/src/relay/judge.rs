@@ -3,6 +3,8 @@
 //! A failure counts only if the destination was healthy at the time, so even a long outage dead-letters
 //! nothing. A row is dead-lettered only if it fails again after another event succeeded on the same route
 //! (`route_circuit.rs`). `provider_judge.rs` handles failed HTTP calls, and `throttle.rs` slows down a route that refuses.
+//!
+//! `Transition::Retry` counts the attempt, and `Transition::Release` does not.
 
 use std::time::Duration;
 
@@ -187,6 +189,8 @@ impl<D: RandomSource> Relay<D> {
         self.push_settlement(now, publish.pending.settle(to));
     }
 
+    /// Settles a publish that may or may not have reached the broker. It counts as an attempt only if the event may
+    /// be the cause.
     fn judge_unknown(
         &mut self,
         now: Monotonic,
@@ -197,10 +201,10 @@ impl<D: RandomSource> Relay<D> {
         self.totals.unknown += 1;
         let why = FailureReason::Unknown(&unknown.to_string()).to_string();
         let circuit = &self.destination(name).circuit;
-        let answered = circuit.answered_since(publish.started);
+        let has_answered_others = circuit.answered_since(publish.started);
         let unavailable = circuit.is_unavailable();
-        let alone = !publish.overlapped && publish.healthy_start;
-        let counts = match unknown {
+        let was_alone = !publish.overlapped && publish.healthy_start;
+        let may_be_events_fault = match unknown {
             UnknownReason::Inconclusive(reason) if is_partition_failure(reason) => {
                 return self.wait_for_partition(now, publish, name, why);
             }
@@ -218,10 +222,11 @@ impl<D: RandomSource> Relay<D> {
             // A broker that blocks publishers confirms nothing, and reports the block only after the first
             // publish. Reduced durability also affects every message.
             UnknownReason::ConfirmTimedOut | UnknownReason::Inconclusive(_) => {
-                ((answered || alone) && !unavailable) || !is_enabled(Safeguard::OutageIsNoFault)
+                ((has_answered_others || was_alone) && !unavailable)
+                    || !is_enabled(Safeguard::OutageIsNoFault)
             }
             // A lost connection fails all publishes, so it counts only against a row that was alone.
-            UnknownReason::ConnectionLost(_) => alone,
+            UnknownReason::ConnectionLost(_) => was_alone,
             UnknownReason::Abandoned | UnknownReason::Answered { .. } => false,
         };
         match unknown {
@@ -238,11 +243,12 @@ impl<D: RandomSource> Relay<D> {
                 self.destination(name).circuit.probe_withdrawn(now);
             }
         }
-        // The first event of an outage fails alone too, and would lose its place. The stall decides that later.
+        // The first event of an outage fails alone too. Counting that attempt would let later rows of a leader
+        // overtake it, so `stall.rs` decides later whether the event is the cause.
         let keeps_place = publish.pending.lease.is_in_sequence
             && !matches!(unknown, UnknownReason::ChannelClosed(_))
             && self.keeps_place(now, name, &publish.pending.event);
-        let to = if counts && !keeps_place {
+        let to = if may_be_events_fault && !keeps_place {
             self.attribute_failure(now, &publish, why, DeadLetterWhen::AfterLastAttempt)
         } else {
             let delay = match unknown {

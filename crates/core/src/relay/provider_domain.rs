@@ -39,10 +39,13 @@ pub(super) enum Group {
     Retry,
 }
 
-/// A row's place in the queue of its destination, which is sorted in this order.
+/// A row's priority class. The queue is sorted in this order, and `next_call` in `provider_queue.rs` decides which
+/// class gets a free slot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Turn {
+    /// The row tests the open circuit for new events.
     NewProbe,
+    /// The row tests the backlog's open circuit, or is the probe of a handler that hangs.
     BacklogProbe,
     /// The row has waited for an outage to end.
     OldestFirst,
@@ -58,9 +61,10 @@ pub(super) enum Turn {
 /// How likely a row is to succeed as a probe; the greatest goes first.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Rank {
-    /// Fewest strikes, then the oldest failure, so that every retry gets its turn.
+    /// Fewest strikes (failures while other events succeeded, see `evidence.rs`), then the oldest failure, so that
+    /// every retry becomes the probe at some time.
     Retry(Reverse<(u32, Monotonic)>),
-    /// An event that was never tried. The fields are its order of insertion, or a hash for an arbitrary order.
+    /// An event that was never tried. The fields are [`creation_key_with_id`], or a hash for an arbitrary order.
     Untried(i128, usize, String),
     /// An operator or another relay has made the event due early.
     Requested,
@@ -69,12 +73,15 @@ pub(super) enum Rank {
 impl Rank {
     /// Ranks younger events higher.
     pub(super) fn by_youth(claim: &Claim, lease: Duration) -> Self {
-        let (created, length, id) = insertion_order(claim, lease);
+        let (created, length, id) = creation_key_with_id(claim, lease);
         Self::Untried(created, length, id.into())
     }
 }
 
 /// Whether a domain's failures are its own, or those of the whole destination.
+///
+/// The states follow each other in this order, and a response in the domain itself resets any of them to `Absent`.
+/// `Own` returns to `Retesting` when another domain's outage ends (`provider_state.rs`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Fault {
     /// Nothing has failed since the last response.
@@ -87,7 +94,8 @@ pub(super) enum Fault {
     Own(Monotonic),
 }
 
-/// Decides from which end the backlog is sent.
+/// Decides from which end the backlog is sent. If its oldest rows keep failing, they may begin a batch of bad events,
+/// so the youngest go first for a while.
 #[derive(Debug, Default)]
 struct Direction {
     /// Consecutive failures of the oldest rows.
@@ -374,16 +382,16 @@ fn created(claim: &Claim, lease: Duration) -> i128 {
     nanos(claim.lease.ends.since_origin()) - nanos(lease) - nanos(claim.age)
 }
 
-/// Sorts younger events last.
-pub(super) fn creation_order(claim: &Claim, lease: Duration) -> i128 {
+/// Returns a sort key that puts younger events last. The rows of one INSERT may have equal keys.
+pub(super) fn creation_key(claim: &Claim, lease: Duration) -> i128 {
     claim.event.created_at_micros.map_or_else(|| created(claim, lease), i128::from)
 }
 
-/// Like [`creation_order`], and guesses the order within one INSERT: its ids often count up, and the length puts 9
-/// before 10.
-pub(super) fn insertion_order(claim: &Claim, lease: Duration) -> (i128, usize, &str) {
+/// Like [`creation_key`], but breaks ties by id. The ids of one INSERT often count up, and comparing their lengths
+/// first puts 9 before 10.
+pub(super) fn creation_key_with_id(claim: &Claim, lease: Duration) -> (i128, usize, &str) {
     let id = claim.event.id.as_str();
-    (creation_order(claim, lease), id.len(), id)
+    (creation_key(claim, lease), id.len(), id)
 }
 
 fn nanos(span: Duration) -> i128 {

@@ -130,10 +130,9 @@ impl<D: RandomSource> Relay<D> {
         let provider = &mut self.destination(name).provider;
         provider.schedule.invalidate();
         let domain = &mut provider[call.domain];
-        // Weigh the evidence against the event. `tests_event` means that another event succeeded between this
-        // event's last failure and this call.
+        // Weigh the evidence against the event.
         let strike = sent
-            && call.tests_event
+            && call.provider_works_for_others
             && domain.new_circuit.is_healthy()
             && is_enabled(Safeguard::StrikeCounts);
         let asks_to_wait = failure.retry_after.is_some() && !busy;

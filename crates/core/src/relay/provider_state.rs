@@ -26,6 +26,7 @@ const RELEASED_MAX: usize = 10_000;
 /// A column may round a due time down by this much.
 const DUE_TIME_PRECISION: Duration = Duration::from_secs(1);
 
+/// The index of a failure domain within its destination.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct DomainId(usize);
 
@@ -39,8 +40,9 @@ pub(super) struct Call {
     pub(super) domain: DomainId,
     pub(super) group: Group,
     pub(super) turn: Turn,
-    /// Whether a failure of this call would be a strike (`evidence.rs`).
-    pub(super) tests_event: bool,
+    /// Whether other events showed a working provider between this event's last failure and this call. Only then can
+    /// another failure count against the event (`evidence.rs`).
+    pub(super) provider_works_for_others: bool,
 }
 
 impl Call {
@@ -135,7 +137,8 @@ impl ProviderState {
 
     /// Records the answer to a call that began at `started`. Returns whether rows wait in the table for this recovery.
     pub(super) fn record_response(&mut self, now: Monotonic, call: Call, started: Monotonic) -> bool {
-        // While an endpoint goes down, one type can seem to fail alone.
+        // While an endpoint goes down, one type can seem to fail alone. So the end of an outage also retests the
+        // domains that have failed alone.
         let ends_outage = !self[call.domain].new_circuit.is_healthy();
         let mut has_changed = self[call.domain].record_response(now, call.turn);
         let mut has_waiting_rows = false;
@@ -164,7 +167,8 @@ impl ProviderState {
         }
     }
 
-    /// Returns whether the row was claimed before the time that this relay gave it.
+    /// Returns true, once, if the row was claimed before the due time that this relay gave it. An operator or a
+    /// recall (`recall.rs`) has then made it due.
     pub(super) fn has_returned_early(&mut self, now: Monotonic, claim: &Claim) -> bool {
         self.released.remove(&claim.event.id).is_some_and(|due| now < due)
     }

@@ -40,10 +40,16 @@ pub(super) enum Until {
     Recovery,
 }
 
-/// Decides when to wake the waiting rows of one destination.
+/// Decides when to wake the waiting rows of one destination. A recovery takes these steps:
+///
+/// 1. `record_recovery` asks for a recall, and begins a [`Hold`].
+/// 2. `start_recall` lets the recall run, once the relay has written all of its postponements.
+/// 3. `record_recall` notes that the rows are due.
+/// 4. `record_claim` ends the hold, because the rows are in the queue. Otherwise it ends after [`HOLD_MAX`].
 #[derive(Debug)]
 pub(super) struct Waking {
     wanted: Option<Wanted>,
+    /// The earliest time for the next recall.
     not_before: Monotonic,
     /// Whether the last recall found rows, so that it may have left some.
     has_found_rows: bool,
@@ -59,7 +65,7 @@ enum Wanted {
     Recovery { settlements: u64 },
 }
 
-/// No call starts while the older rows are on their way to the queue.
+/// A pause of all calls while the woken rows are on their way to the queue, so that newer rows do not overtake them.
 #[derive(Debug)]
 struct Hold {
     until: Monotonic,
@@ -77,14 +83,17 @@ impl Waking {
         }
     }
 
-    /// Records the end of an outage, during which this relay has postponed rows with some of its first `settlements`.
+    /// Records the end of an outage. `settlements` counts all that the relay has queued so far. The recall waits
+    /// until they are written, because it would miss a row whose postponement is not in the table yet.
     pub(super) fn record_recovery(&mut self, now: Monotonic, settlements: u64) {
         self.wanted = Some(Wanted::Recovery { settlements });
         self.not_before = now;
         self.hold = Some(Hold { until: now.plus(HOLD_MAX), woken_at: None });
     }
 
-    /// Records a response. An event of some `age` may have been another relay's candidate for a probe.
+    /// Records a response outside a recovery, and asks for a recall if rows may still wait. An event whose `age`
+    /// shows that it has waited may have been released as a probe by another relay, which then has postponed others
+    /// too.
     pub(super) fn record_response(&mut self, age: Duration) {
         if age >= SHORT_WAIT || self.has_found_rows {
             self.wanted.get_or_insert(Wanted::Leftovers);
@@ -154,6 +163,7 @@ impl<D: RandomSource> Relay<D> {
             None => domain.unavailable_reason.clone(),
         };
         let is_paused = now < domain.paused_until || destination.circuit.forbids_probes(now);
+        // Set only if the row gets the mark, so that a recall can wake it.
         let outage = domain.outage(now).filter(|_| self.waits == Waits::UntilWoken && !is_paused);
         let delay = match (outage, until) {
             (None, _) => destination.return_delay(now, wait),
@@ -161,6 +171,7 @@ impl<D: RandomSource> Relay<D> {
             (Some(length), Until::Recovery) => {
                 let least =
                     length.saturating_mul(OUTAGE_MULTIPLE).clamp(POSTPONEMENT_MIN, POSTPONEMENT_MAX / 2);
+                // A random extra delay keeps the rows from all becoming due at once.
                 let spread = least.mul_f64((self.draw.fraction() * DELAY_STEPS).floor() / DELAY_STEPS);
                 spread + if self.draw.fraction() < SAMPLED_SHARE { SHORT_WAIT } else { least }
             }

@@ -84,10 +84,12 @@ impl<D: RandomSource> Relay<D> {
                 return;
             }
             // Hold back other publishes, or their failures could be attributed to the suspect.
-            let held_back = destination.is_quarantining() && !matches!(admission, Admission::Wait(_));
-            if held_back || (full && admission == Admission::Full) {
+            let awaits_quarantine = destination.is_quarantining() && !matches!(admission, Admission::Wait(_));
+            if awaits_quarantine || (full && admission == Admission::Full) {
                 return;
             }
+            // A row that the circuit does not admit goes on to `start`, which releases it. An admitted row may still
+            // be behind a failed row of its aggregate (`rewind.rs`), or have a throttled route.
             let is_admitted = !matches!(admission, Admission::Wait(_));
             let is_behind = is_admitted && destination.holds_back(claim, route);
             let flow = (is_admitted && !is_behind).then(|| destination.flow(now, claim, route));

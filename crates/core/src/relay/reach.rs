@@ -1,4 +1,7 @@
-//! Hands an outbox over to a relay that reaches more brokers. It uses the entries and the standby of `handover.rs`.
+//! Hands an outbox over to a relay that is connected to more brokers.
+//!
+//! A leader that has lost one broker would block that broker's events, although another relay could publish them.
+//! As in `handover.rs`, relays therefore exchange expiring *entries* through the database:
 //!
 //! 1. A relay that has lost a broker writes a *request*, which lists the brokers that it reaches and those that it lacks.
 //! 2. Another relay answers with an *offer* if, for a whole lease, it has reached all of the first list and some of the second.

@@ -73,6 +73,7 @@ impl Recall {
     }
 }
 
+/// [`poll_recall`] sets `Running`, [`finish_recall`] sets `Unclaimed`, and the next successful claim sets `Ready`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum RecallState {
     /// The relay's caller has not offered recalls.
@@ -86,7 +87,9 @@ pub(super) enum RecallState {
 /// How long rows wait in the table during an outage.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Waits {
+    /// A few seconds at a time, because no recall would find the rows.
     Short,
+    /// Up to [`POSTPONEMENT_MAX`], with a mark in `last_error` by which a recall finds them.
     UntilWoken,
 }
 

@@ -9,11 +9,14 @@
 //! claimed A1 B1 A2 ──► A1 is refused ──► A1 and A2 are returned, B1 is published ──► rewind ──► claimed A1 A2
 //! ```
 //!
-//! - In the default mode, a row is returned if its broker failed or its route is late (`late_routes.rs`), and `stall.rs`
-//!   says which rows wait behind it. A row that fails by itself is retried later and is overtaken, and so is a
-//!   failed HTTP call.
+//! - Outside ordered mode, a row is returned if its broker failed or its route is late (`late_routes.rs`), and
+//!   `stall.rs` says which rows wait behind it. A row that fails by itself is retried later and is overtaken, and so
+//!   is a failed HTTP call.
 //! - In ordered mode, the failed row always goes to the retry table, where it blocks its aggregate. The rest of its
 //!   chain is returned (`chains.rs`).
+//!
+//! Only a row whose lease has `is_in_sequence` can be returned. A *lane* is a set of rows that keep their order,
+//! usually an aggregate, and it is *stalled* while its rows wait behind a returned one.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -78,6 +81,7 @@ pub fn withdraw_if_behind<D: RandomSource>(relay: &mut Relay<D>, now: Monotonic,
 }
 
 impl DestinationState {
+    /// Returns whether this row must be returned, because its lane is stalled.
     pub(super) fn holds_back(&self, claim: &Claim, route: &Route) -> bool {
         claim.lease.is_in_sequence
             && self.stall.holds_back(claim.event(), route)
@@ -94,6 +98,8 @@ impl DestinationState {
             })
     }
 
+    /// Returns whether the stalled rows should be read again: their pause is over and the destination takes rows, or
+    /// they no longer keep their place.
     fn is_stall_due(&self, now: Monotonic) -> bool {
         let takes_rows = self.paused.is_none() && !matches!(self.circuit.admission(now), Admission::Wait(_));
         self.stall.due_at().is_some_and(|due| takes_rows && now >= due || self.stall.yields_all(now))
@@ -137,11 +143,12 @@ impl<D: RandomSource> Relay<D> {
         let Transition::Release { delay, why } = settlement.to() else { return };
         let reason = FailureReason::parse(why);
         let is_behind = reason == FailureReason::BehindEarlierEvent;
+        // Such a row was neither published nor postponed for a reason of its own.
         let is_unstarted = settlement.trial() == Trial::Untried && (is_behind || delay.is_zero());
         let route = self.routes.resolve(&event).ok();
-        let stalls =
+        let has_lanes =
             |route: &Route| self.settings.order == Order::Competing && !self.is_provider(&route.destination);
-        let is_returned = match route.filter(stalls) {
+        let is_returned = match route.filter(has_lanes) {
             _ if matches!(reason, FailureReason::RouteOpen(_)) => false,
             Some(route) if is_unstarted || self.keeps_place(now, &route.destination, &event) => {
                 self.stall_behind(now, &event, &route, settlement.trial(), reason);
@@ -151,6 +158,7 @@ impl<D: RandomSource> Relay<D> {
                 self.destination(&route.destination).stall.keep_yielding(now, &event);
                 false
             }
+            // Ordered mode, an HTTP call, or no route: no stalled lane will ask for the rewind.
             None => {
                 self.rewind.is_pending |= is_unstarted;
                 is_unstarted
@@ -161,7 +169,8 @@ impl<D: RandomSource> Relay<D> {
         }
     }
 
-    /// Returns the rows that wait for a quarantine behind a returned row, which they would overtake.
+    /// Returns suspected poison messages to their table if their lane is stalled. They wait to be published alone (in
+    /// *quarantine*), and would then overtake the returned row.
     pub(super) fn return_stalled_suspects(&mut self, now: Monotonic, name: &DestinationName) {
         let is_held_back = |(claim, route): &mut (Claim, Route)| {
             route.destination == *name && self.destinations[name].holds_back(claim, route)
@@ -175,8 +184,8 @@ impl<D: RandomSource> Relay<D> {
         }
         let (held_back, free): (VecDeque<_>, _) = std::mem::take(suspects).into_iter().partition(
             |InFlight { pending, route, overlapped, .. }| {
-                // Only later rows are returned beside a lone publish. Without its quarantine, a poison message would be
-                // the probe of an open circuit for ever.
+                // If a publish was alone in flight, the returned rows of its lane are all later ones, so it stays.
+                // Without its quarantine, a poison message would be the probe of an open circuit for ever.
                 *overlapped && pending.lease.is_in_sequence && stall.holds_back(&pending.event, route)
             },
         );
@@ -187,6 +196,7 @@ impl<D: RandomSource> Relay<D> {
         }
     }
 
+    /// Stalls the lane of a returned row, or all lanes, depending on why the row was returned.
     fn stall_behind(
         &mut self,
         now: Monotonic,
@@ -196,7 +206,8 @@ impl<D: RandomSource> Relay<D> {
         reason: FailureReason<'_>,
     ) {
         self.rewind.returned_rows += 1;
-        // The leader lists the returned rows in each read, unless it can leave out their types.
+        // Each read lists the returned rows to leave them out, and that list has a limit. Beyond it, the leader stops
+        // reading, also for the other destinations.
         let starves_others = self.rewind.returned_rows > LISTED_MAX && self.destinations.len() > 1;
         let DestinationState { stall, circuit, throttle, late_routes, .. } =
             self.destination(&route.destination);
@@ -241,6 +252,7 @@ impl<D: RandomSource> Relay<D> {
         if !self.rewind.is_pending || self.claiming {
             return;
         }
+        // Queued rows of stalled lanes must go back first, or they would be published once the stall is lifted.
         let held_back: Vec<Claim> =
             self.destinations.values_mut().flat_map(DestinationState::take_held_back).collect();
         for claim in held_back {

@@ -60,7 +60,7 @@ struct Failed {
 pub(super) struct OpenCircuit {
     pub(super) timer: ProbeTimer,
     /// Whether this relay has requested the next probe from the other relays.
-    pub(super) asked: bool,
+    pub(super) has_requested_probe: bool,
     /// Since when this relay may send a probe.
     pub(super) may_probe_since: Option<Monotonic>,
     /// Start of the current round, in which each event may probe once.
@@ -68,7 +68,7 @@ pub(super) struct OpenCircuit {
     /// The latest error.
     pub(super) why: String,
     /// When this relay learned that the circuit is open.
-    learnt: Monotonic,
+    learned_at: Monotonic,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -165,7 +165,7 @@ impl RouteCircuit {
     ) -> RouteAdmission {
         let Some(open) = &mut self.open else { return RouteAdmission::Admit };
         let Some(may_probe_since) = open.may_probe_since else {
-            return if open.timer.is_due(now) && !open.asked {
+            return if open.timer.is_due(now) && !open.has_requested_probe {
                 RouteAdmission::ProbeDue
             } else {
                 RouteAdmission::Wait
@@ -203,7 +203,7 @@ impl RouteCircuit {
         let paused = failure.and_then(|failure| Some((failure, failure.paused?)));
         let Some((failure, left)) = paused else {
             // A circuit that opened after the query started cannot be in its result.
-            return self.open.take_if(|open| open.learnt < asked_at).is_some();
+            return self.open.take_if(|open| open.learned_at < asked_at).is_some();
         };
         let since = asked_at.minus(failure.since);
         // This relay has a later success that it has not shared yet. A circuit that is open locally is
@@ -215,7 +215,7 @@ impl RouteCircuit {
         // Zero means that the probe is due, and may have been for a long time.
         open.timer.due_at = if left.is_zero() { open.timer.due_at.min(now) } else { now.plus(left) };
         open.timer.open_since = open.timer.open_since.min(since);
-        open.asked = false;
+        open.has_requested_probe = false;
         // Keep the permission to probe until it is used, because all rows may be waiting to retry.
         open.may_probe_since = open.may_probe_since.or(failure.probe.then_some(now));
         false
@@ -225,14 +225,21 @@ impl RouteCircuit {
 impl OpenCircuit {
     fn new(since: Monotonic, now: Monotonic, why: &str) -> Self {
         let timer = ProbeTimer::start(since, now);
-        Self { timer, asked: false, may_probe_since: None, round: now, why: why.into(), learnt: now }
+        Self {
+            timer,
+            has_requested_probe: false,
+            may_probe_since: None,
+            round: now,
+            why: why.into(),
+            learned_at: now,
+        }
     }
 
     /// Records another failure. The probe interval grows with the age of the outage, within bounds.
     fn failed_again(&mut self, now: Monotonic, why: &str) {
         self.timer.postpone(now, self.timer.backoff(now, PROBE_INTERVAL_MAX));
         self.why = why.into();
-        self.asked = false;
+        self.has_requested_probe = false;
         self.may_probe_since = None;
     }
 

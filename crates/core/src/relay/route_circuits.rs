@@ -171,7 +171,7 @@ impl RouteCircuits {
         let admission = circuit.admission(now, &event.id, probe_timeout);
         if let (RouteAdmission::ProbeDue, Some(open)) = (admission, &mut circuit.open) {
             open.may_probe_since = alone.then_some(now);
-            open.asked = !alone;
+            open.has_requested_probe = !alone;
             if alone {
                 return circuit.admission(now, &event.id, probe_timeout) == RouteAdmission::Admit;
             }
@@ -253,7 +253,7 @@ impl RouteCircuits {
         self.notes.retain(|_, (_, note)| !matches!(note, SystemicFailureNote::Probe { .. }));
         for circuit in self.known.values_mut().flat_map(BTreeMap::values_mut) {
             if let Some(open) = &mut circuit.open {
-                open.asked = false;
+                open.has_requested_probe = false;
             }
         }
         let lasting = matches!(error, StoreError::Schema(_));

@@ -75,7 +75,8 @@ impl<D: RandomSource> Relay<D> {
         }
     }
 
-    /// Returns whether the results are all of HTTP calls, and more rows than that still wait for the same destination.
+    /// Returns whether all results are of calls to one HTTP destination, and its queue has more rows than there are
+    /// results. The destination then has work while the results linger.
     fn has_queued_calls(&self) -> bool {
         let mut names = self.settlements.iter().map(|settlement| Some(&settlement.ending()?.destination));
         names.next().flatten().is_some_and(|name| {
@@ -117,7 +118,7 @@ impl<D: RandomSource> Relay<D> {
         let batch_rows = self.sizes().batch_rows as usize;
         let full = self.settlements.len() >= batch_rows;
         // Rows in chains are waiting for this settle, so do not wait for them.
-        let idle = self.publishes_in_flight() == self.chains.rows();
+        let idle = self.rows_without_result() == self.chains.rows();
         if self.settlements.is_empty() || !(full || (idle || due) && now >= self.lingers_until()) {
             return None;
         }

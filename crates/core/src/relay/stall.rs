@@ -1,12 +1,22 @@
-//! The rows that wait in their table for one destination, outside ordered mode. `rewind.rs` has the overview.
+//! Decides which rows of one destination wait behind a failed row, and for how long, outside ordered mode.
 //!
-//! A failed publish stalls its *lane*: the events with its aggregate id, or without one, those with its route key. An
-//! unavailable or paused destination stalls all lanes. A row of a route that `throttle.rs` has paused stalls its lane too.
-//! A lane stays stalled until none of its events is in flight, because each of those may still fail.
+//! A leader keeps the order by leaving such rows pending in their table. A later *rewind* reads the table from its
+//! first pending row again (`rewind.rs`). Rows wait by *lane*: the events with one aggregate id, or without one,
+//! those with one route key.
+//!
+//! | Cause | Method | Stalls |
+//! |---|---|---|
+//! | a publish has failed | `stall_lane` | its lane |
+//! | a route is paused after refusals (`throttle.rs`) | `await_route` | the row's lane |
+//! | a topic or binding does not exist yet (`late_routes.rs`) | `await_late_route` | the row's lane |
+//! | the destination is unavailable or paused | `stall_all` | all lanes |
+//!
+//! The stalled lanes share one timer. When it is due, the rewind calls `lift`. A lane stays stalled until none of its
+//! events is in flight, because each of those may still fail.
 //!
 //! An event that keeps failing while others succeed is the cause of its own failure, and must not hold its lane for
-//! ever. The event types that have failed then *yield*: their failed rows lose their place and are retried later, as those of
-//! a table without an order do. Other types keep their order.
+//! ever. A [`Series`] detects that. The event types that have failed then *yield*: their failed rows are retried
+//! later, and are overtaken. Other types keep their order.
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::time::Duration;
@@ -25,12 +35,14 @@ pub(super) const PATIENCE: Duration = Duration::from_mins(1);
 /// The bounds of the pause before a stalled lane is tried again.
 const PAUSE_MIN: Duration = Duration::from_millis(100);
 const PAUSE_MAX: Duration = Duration::from_secs(5);
-/// How long the other lanes get to provide the probe of an open circuit, once the first ones have failed for long.
+/// After long failures, stalled lanes are retried this long after the circuit's probe is due, so that an event of
+/// another lane can be the probe.
 const PROBE_HEAD_START: Duration = Duration::from_secs(1);
-/// Rewinds may keep the leader from the end of the table for this long. The next one then waits for that end, for at
-/// most [`PAUSE_MAX`], because healthy rows may lie behind the stalled ones.
+/// Frequent rewinds can keep the leader from reaching healthy rows at the end of the table. After this long, the next
+/// rewind waits until the leader has read to the end, for at most [`PAUSE_MAX`].
 const UNREAD_MAX: Duration = Duration::from_secs(2);
-/// The shortest pause between rewinds for refusing routes grows up to this, however many such routes there are.
+/// Many paused routes would cause one rewind after the other, so those rewinds have a minimum interval. It grows with
+/// the age of the failures, up to this value.
 const ROUTE_PAUSE_FLOOR_MAX: Duration = Duration::from_secs(1);
 /// Maximum number of event types that reads leave out, or that yield one by one.
 const TYPES_MAX: usize = 1024;
@@ -44,7 +56,8 @@ fn pause(age: Duration) -> Duration {
     (age / 4).clamp(PAUSE_MIN, PAUSE_MAX)
 }
 
-/// The failures since the event `first` failed, until that event is confirmed.
+/// A run of failures, from the failure of the event `first` until that event is confirmed. If other events succeed
+/// for [`PATIENCE`] meanwhile, `first` is the cause.
 #[derive(Debug)]
 struct Series {
     first: EventId,
@@ -70,16 +83,17 @@ impl Series {
 
 #[derive(Debug, Default)]
 pub(super) struct Stall {
-    /// Set while all lanes are stalled, to the event types that are known to have this destination.
-    types: Option<BTreeSet<String>>,
+    /// Set while all lanes are stalled. It collects the event types that are known to have this destination, so that
+    /// the leader's reads can leave them out.
+    total_stall_types: Option<BTreeSet<String>>,
     /// The stalled lanes, each with the event that probes a late route for it, if one does.
     lanes: HashMap<String, Option<EventId>>,
     /// When `lanes` are tried again.
-    lanes_until: Monotonic,
+    retry_lanes_at: Monotonic,
     /// When the first of `lanes` began to wait for a paused route.
     awaits_route_since: Option<Monotonic>,
     /// The key of that route, unless the lanes wait for several.
-    awaited_key: Option<String>,
+    awaited_route_key: Option<String>,
     /// Since when lanes have stalled without the leader reaching the end of the table.
     unread_since: Option<Monotonic>,
     series: Option<Series>,
@@ -90,7 +104,7 @@ pub(super) struct Stall {
 
 impl Stall {
     pub(super) fn is_active(&self) -> bool {
-        self.types.is_some() || self.has_stalled_lanes()
+        self.total_stall_types.is_some() || self.has_stalled_lanes()
     }
 
     pub(super) fn has_stalled_lanes(&self) -> bool {
@@ -98,17 +112,17 @@ impl Stall {
     }
 
     pub(super) const fn is_total(&self) -> bool {
-        self.types.is_some()
+        self.total_stall_types.is_some()
     }
 
     pub(super) fn types(&self) -> impl Iterator<Item = &String> {
-        self.types.iter().flatten()
+        self.total_stall_types.iter().flatten()
     }
 
     /// Returns whether an earlier event of this one's lane waits in the table.
     pub(super) fn holds_back(&self, event: &Event, route: &Route) -> bool {
         let is_behind = |probe: &Option<EventId>| probe.as_ref() != Some(&event.id);
-        self.types.is_some() || self.lanes.get(lane(event, route)).is_some_and(is_behind)
+        self.total_stall_types.is_some() || self.lanes.get(lane(event, route)).is_some_and(is_behind)
     }
 
     /// Returns whether this event's lane is stalled for a row of its own, and not only for a probe.
@@ -130,7 +144,7 @@ impl Stall {
         self.series = None;
     }
 
-    /// Records a failed row that has lost its place.
+    /// Prolongs the yielding of this event's type, because another of its rows has failed and lost its place.
     pub(super) fn keep_yielding(&mut self, now: Monotonic, event: &Event) {
         if self.yields_all(now) {
             self.yield_all(now);
@@ -144,7 +158,7 @@ impl Stall {
         let types = self.series.take().into_iter().flat_map(|series| series.types);
         self.yielding_types.retain(|_, until| now < *until);
         self.yielding_types.extend(types.map(|event_type| (event_type, now.plus(PATIENCE))));
-        self.lanes_until = now;
+        self.retry_lanes_at = now;
         if self.yielding_types.len() >= TYPES_MAX {
             self.yield_all(now);
         }
@@ -152,14 +166,14 @@ impl Stall {
 
     /// Stalls all lanes, because the destination could not take this event.
     pub(super) fn stall_all(&mut self, now: Monotonic, event: &Event) {
-        self.types.get_or_insert_default();
+        self.total_stall_types.get_or_insert_default();
         self.record_waiting(now, event);
     }
 
     /// Records a row that waits behind others.
     pub(super) fn record_waiting(&mut self, now: Monotonic, event: &Event) {
-        if let Some(types) = &mut self.types
-            // Otherwise the type may be routed to another destination.
+        if let Some(types) = &mut self.total_stall_types
+            // An event that names its own destination does not show where the rest of its type goes.
             && event.destination.is_none()
             && types.len() < TYPES_MAX
             && !types.contains(&event.event_type)
@@ -186,15 +200,15 @@ impl Stall {
             series.record_type(event);
         }
         self.awaits_route_since.get_or_insert(now);
-        self.awaited_key.take_if(|key| *key != route.key);
+        self.awaited_route_key.take_if(|key| *key != route.key);
         if self.lanes.is_empty() {
-            self.awaited_key = Some(route.key.clone());
-            self.lanes_until = until;
-        } else if trial == Trial::Tried && self.awaited_key.is_some() && now < self.lanes_until {
+            self.awaited_route_key = Some(route.key.clone());
+            self.retry_lanes_at = until;
+        } else if trial == Trial::Tried && self.awaited_route_key.is_some() && now < self.retry_lanes_at {
             // This refusal may have paused the route, so that an earlier rewind would publish nothing.
-            self.lanes_until = until;
+            self.retry_lanes_at = until;
         } else {
-            self.lanes_until = self.lanes_until.min(until);
+            self.retry_lanes_at = self.retry_lanes_at.min(until);
         }
         self.lanes.insert(lane(event, route).to_owned(), None);
     }
@@ -206,12 +220,13 @@ impl Stall {
     /// Stalls the lane of a row whose route has been late for `age` (`late_routes.rs`).
     pub(super) fn await_late_route(&mut self, now: Monotonic, event: &Event, route: &Route, age: Duration) {
         if self.lanes.is_empty() {
-            self.lanes_until = now.plus(pause(age));
+            self.retry_lanes_at = now.plus(pause(age));
         }
         self.lanes.insert(lane(event, route).to_owned(), None);
     }
 
-    /// Stalls the rows behind an event that is published to a late route, which could appear between two of them.
+    /// Makes this event the only one of its lane that is published to a late route. If the route appeared between two
+    /// publishes, the second event would overtake the first.
     pub(super) fn probe_late_route(&mut self, now: Monotonic, event: &Event, route: &Route, age: Duration) {
         self.await_late_route(now, event, route, age);
         self.lanes.insert(lane(event, route).to_owned(), Some(event.id.clone()));
@@ -219,10 +234,11 @@ impl Stall {
 
     /// Shortens the pause of the stalled lanes, because its cause has ended.
     pub(super) fn retry_soon(&mut self, now: Monotonic) {
-        self.lanes_until = self.lanes_until.min(now.plus(PAUSE_MIN));
+        self.retry_lanes_at = self.retry_lanes_at.min(now.plus(PAUSE_MIN));
     }
 
-    /// Records that so many rows wait that the leader cannot read on. The rows behind them would have succeeded, if others did.
+    /// Records that so many rows wait that the leader cannot read past them. No other event can succeed then, so
+    /// earlier successes are assumed to continue. Otherwise the series would never yield.
     pub(super) fn record_blocked_reading(&mut self, now: Monotonic) {
         if let Some(Series { others_succeeded: Some((_, last)), .. }) = &mut self.series {
             *last = now;
@@ -242,10 +258,13 @@ impl Stall {
         }
     }
 
+    /// Returns `retry_lanes_at`, or a later time if the leader must first read on (see [`UNREAD_MAX`]).
     fn lanes_due_at(&self) -> Monotonic {
         match self.unread_since.map(|since| since.plus(UNREAD_MAX)) {
-            Some(overdue) if overdue <= self.lanes_until => self.lanes_until.max(overdue.plus(PAUSE_MAX)),
-            Some(_) | None => self.lanes_until,
+            Some(overdue) if overdue <= self.retry_lanes_at => {
+                self.retry_lanes_at.max(overdue.plus(PAUSE_MAX))
+            }
+            Some(_) | None => self.retry_lanes_at,
         }
     }
 
@@ -273,11 +292,11 @@ impl Stall {
         let is_events_fault = series.lane == lane(event, route)
             && series.others_succeeded.is_some_and(|(first, last)| last.since(first) >= PATIENCE);
         if self.lanes.is_empty() {
-            self.lanes_until = now.plus(pause(age));
+            self.retry_lanes_at = now.plus(pause(age));
         }
         // If the first event always probed, a fault of its own would keep the circuit open for all.
         if let Some(probe_at) = probe_at.filter(|_| age >= PATIENCE / 2) {
-            self.lanes_until = probe_at.plus(PROBE_HEAD_START);
+            self.retry_lanes_at = probe_at.plus(PROBE_HEAD_START);
         }
         self.lanes.insert(lane(event, route).to_owned(), None);
         if is_events_fault && SourceSafeguard::StallYields.is_enabled() {
@@ -295,7 +314,7 @@ impl Stall {
 
     /// Forgets what was learned about single events, because the adapter has lost or regained its connection.
     pub(super) fn record_connection_change(&mut self, now: Monotonic) {
-        self.lanes_until = now;
+        self.retry_lanes_at = now;
         if let Some(series) = &mut self.series {
             series.last_seen = now;
             series.others_succeeded = None;
@@ -305,7 +324,7 @@ impl Stall {
 
     /// Returns from when some stalled rows are worth reading again, provided that the destination takes them.
     pub(super) fn due_at(&self) -> Option<Monotonic> {
-        if self.types.is_some() {
+        if self.total_stall_types.is_some() {
             Some(Monotonic::default())
         } else {
             self.has_stalled_lanes().then(|| self.lanes_due_at())
@@ -314,16 +333,16 @@ impl Stall {
 
     /// Ends the stalls that are due. Only a rewind may do that.
     pub(super) fn lift<'a>(&mut self, now: Monotonic, in_flight: impl Iterator<Item = &'a InFlight>) {
-        self.types = None;
-        if now >= self.lanes_until || self.yields_all(now) {
+        self.total_stall_types = None;
+        if now >= self.retry_lanes_at || self.yields_all(now) {
             let in_flight =
                 in_flight.filter(|publish| publish.pending.lease.is_in_sequence && !self.yields_all(now));
             let busy: HashSet<&str> =
                 in_flight.map(|publish| lane(&publish.pending.event, &publish.route)).collect();
             self.lanes.retain(|lane, _| busy.contains(lane.as_str()));
-            self.lanes_until = now.plus(self.pause_of_series(now));
+            self.retry_lanes_at = now.plus(self.pause_of_series(now));
             self.awaits_route_since = None;
-            self.awaited_key = None;
+            self.awaited_route_key = None;
             self.unread_since.take_if(|since| now.since(*since) >= UNREAD_MAX + PAUSE_MAX);
         }
     }

@@ -27,9 +27,9 @@ const PAUSE_MIN: Duration = Duration::from_millis(200);
 const PAUSE_MAX: Duration = Duration::from_secs(5);
 /// The longest pause after minutes of refusals.
 const LASTING_PAUSE_MAX: Duration = Duration::from_secs(30);
-/// A route's window grows by one for this many accepted events. The whole window is refused when the queue fills up
-/// again, so this is also the number of events for each duplicate.
-const ACCEPTED_PER_PLACE: usize = 8;
+/// A route's *window*, its limit on publishes in flight, grows by one for this many accepted events. When the queue
+/// fills up again, the whole window is refused, so there is about one duplicate for this many accepted events.
+const ACCEPTED_PER_SLOT: usize = 8;
 const REFUSALS_TO_SET_ASIDE: u32 = 3;
 /// Maximum number of events that are set aside between two pauses of a route.
 const SET_ASIDE_MAX: usize = FAILURES_TO_OPEN - 1;
@@ -51,6 +51,8 @@ pub(super) enum Flow {
     PausedUntil(Monotonic),
 }
 
+/// A route that has refused an event. It is paused until `resumes_at`, then probes while `accepted` is 0, and then
+/// widens its window. The next refusal pauses it again.
 #[derive(Clone, Copy, Debug)]
 struct ThrottledRoute {
     pause: Duration,
@@ -71,7 +73,7 @@ impl ThrottledRoute {
     /// The pause grows while the route accepts little, and shrinks again when it accepts more.
     fn paused_again(self, now: Monotonic) -> Self {
         let refusing_since = if self.accepted == 0 { self.refusing_since } else { now };
-        let pause = if self.accepted < ACCEPTED_PER_PLACE { self.pause * 2 } else { self.pause / 2 };
+        let pause = if self.accepted < ACCEPTED_PER_SLOT { self.pause * 2 } else { self.pause / 2 };
         Self::paused(now, pause.clamp(PAUSE_MIN, longest_pause(now.since(refusing_since))), refusing_since)
     }
 }
@@ -162,14 +164,14 @@ impl Throttle {
         if let Some(until) = self.paused_until(now, event, route) {
             return Flow::PausedUntil(until);
         }
-        let window = 1 + throttled.accepted / ACCEPTED_PER_PLACE;
+        let window = 1 + throttled.accepted / ACCEPTED_PER_SLOT;
         let is_on_route = |other: &&InFlight| {
             other.route.key == route.key && other.pending.event.event_type == event.event_type
         };
         let is_full = in_flight.len() >= window && in_flight.filter(is_on_route).count() >= window;
-        let lacks_probe = throttled.accepted == 0
+        let has_used_all_probes = throttled.accepted == 0
             && self.probing.len() + self.recent_failed_probes(now) >= FAILED_PROBES_MAX;
-        if (is_full || lacks_probe) && SourceSafeguard::RouteWindow.is_enabled() {
+        if (is_full || has_used_all_probes) && SourceSafeguard::RouteWindow.is_enabled() {
             Flow::AwaitOutcome
         } else {
             Flow::Publish
@@ -181,8 +183,9 @@ impl Throttle {
         let throttled = self.routes.get(&route_id(event, route))?;
         let set_aside = self.events.get(&event.id).filter(|refused| refused.is_set_aside());
         let of_event = set_aside.map(|refused| refused.resumes_at());
-        let lacks_probe = throttled.accepted == 0 && self.recent_failed_probes(now) >= FAILED_PROBES_MAX;
-        let of_destination = lacks_probe.then_some(self.period_ends);
+        let has_used_all_probes =
+            throttled.accepted == 0 && self.recent_failed_probes(now) >= FAILED_PROBES_MAX;
+        let of_destination = has_used_all_probes.then_some(self.period_ends);
         let of_route = Some(throttled.resumes_at).filter(|_| SourceSafeguard::RoutePause.is_enabled());
         of_route.max(of_event).max(of_destination).filter(|until| now < *until)
     }
@@ -254,6 +257,7 @@ impl Throttle {
             None => ThrottledRoute::paused(now, PAUSE_MIN, now),
             Some(throttled) if publish.started < throttled.resumes_at => throttled,
             Some(throttled) => {
+                // Count each event once between two pauses. If too many are refused, the route is the cause.
                 let is_counted = earlier.is_some_and(|earlier| earlier.last >= throttled.resumes_at);
                 let set_aside = throttled.set_aside + usize::from(!is_counted);
                 if refused.is_set_aside() && set_aside <= SET_ASIDE_MAX {

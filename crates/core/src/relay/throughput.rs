@@ -30,11 +30,11 @@ pub(super) struct Throughput {
     total: Duration,
     last_success: Monotonic,
     /// Until when claims wait for the first answer of this measurement.
-    awaited_until: Option<Monotonic>,
+    first_answer_deadline: Option<Monotonic>,
     /// When the provider will have time for the next surplus row.
-    next_turn: Monotonic,
+    next_slot: Monotonic,
     /// The due time of the latest surplus rows. Rows share it, so that one statement can update them all.
-    step: Monotonic,
+    shared_due_at: Monotonic,
     /// Whether a recall has found the last surplus row. At first, the table may have those of an earlier relay.
     is_all_recalled: bool,
     /// When `is_all_recalled` expires.
@@ -55,6 +55,7 @@ impl Throughput {
         self.durations.push_back(duration);
         self.total += duration;
         self.last_success = now;
+        // A row that the last recall missed may still be postponed.
         if (self.recall_again_at..self.postponed_until).contains(&now) {
             self.is_all_recalled = false;
         }
@@ -71,21 +72,24 @@ impl Throughput {
         self.is_all_recalled = has_found_all;
         self.recall_again_at = self.last_success.plus(RECALL_AGAIN_AFTER);
         if has_found_all {
-            self.next_turn = Monotonic::default();
-            self.step = Monotonic::default();
+            self.next_slot = Monotonic::default();
+            self.shared_due_at = Monotonic::default();
         }
     }
 
-    /// Returns the delay of the next surplus row. The rows in the relay's queue last for the time `queued`.
+    /// Returns the delay of the next surplus row. The provider takes one row per `interval`, and needs the time
+    /// `queued` for the rows that the relay has queued.
     fn schedule(&mut self, now: Monotonic, interval: Duration, queued: Duration) -> Duration {
         self.is_all_recalled = false;
-        let turn = self.next_turn.max(now.plus(queued / 2)).min(now.plus(POSTPONEMENT_MAX));
-        if turn.since(self.step) >= queued / 4 {
-            self.step = turn;
+        // The first surplus row is due when half of the queue is sent, so that the queue does not run empty.
+        let slot = self.next_slot.max(now.plus(queued / 2)).min(now.plus(POSTPONEMENT_MAX));
+        // About a quarter of a queue shares one due time.
+        if slot.since(self.shared_due_at) >= queued / 4 {
+            self.shared_due_at = slot;
         }
-        self.next_turn = turn.plus(interval);
-        self.postponed_until = self.postponed_until.max(self.step);
-        self.step.since(now)
+        self.next_slot = slot.plus(interval);
+        self.postponed_until = self.postponed_until.max(self.shared_due_at);
+        self.shared_due_at.since(now)
     }
 }
 
@@ -95,7 +99,7 @@ impl<D: RandomSource> Relay<D> {
         if self.is_provider(name) {
             let throughput = &mut self.destination(name).throughput;
             throughput.record(now, now.since(started));
-            if throughput.awaited_until.take().is_some() {
+            if throughput.first_answer_deadline.take().is_some() {
                 self.wake(now);
             }
         }
@@ -137,7 +141,8 @@ impl<D: RandomSource> Relay<D> {
         let destination = self.destination(name);
         if destination.throughput.durations.is_empty() {
             // Otherwise claims would pass through the whole backlog before its schedule is known.
-            let until = *destination.throughput.awaited_until.get_or_insert(now.plus(FIRST_ANSWER_WAIT));
+            let until =
+                *destination.throughput.first_answer_deadline.get_or_insert(now.plus(FIRST_ANSWER_WAIT));
             self.claim_due = self.claim_due.max(until);
             return None;
         }
