@@ -1,13 +1,16 @@
-//! Ordered mode: decides which rows of a page may be published, and remembers the aggregates that must wait.
+//! Ordered mode on a source table: decides which rows of a *page*, the result of one read, may be published, and
+//! remembers the aggregates that must wait. `page.rs` calls [`Aggregates::admit`] for each page.
 //!
-//! The relay engine publishes the rows that it holds one after the other. So a row may go to the engine if every earlier
-//! unsent event of its aggregate is there too. An earlier event may instead be in the retry table, or in the source
-//! table as a row that is scheduled, was skipped, or committed behind the cursor. The row then stays in the table, and
-//! its aggregate is *blocked* at least until the next pass.
+//! The relay engine publishes the rows of an aggregate one after the other. So a row may go to the engine if every
+//! earlier unsent event of its aggregate is there too. An earlier event may instead be in the retry table, or in the
+//! source table as a row that is scheduled, was skipped, or committed behind the cursor. The row then stays in the
+//! table, and its aggregate is *blocked* at least until the next *pass*, the next scan from the first pending row.
 //!
-//! A row joins the retry table without having failed in two cases. One that has a dead letter replaces it, and
-//! `copies` keeps that copy in its place. In a table that does not keep its rows, a row queues behind a dead letter,
-//! where operators see it.
+//! A row joins the retry table without having failed in two cases:
+//!
+//! - The retry table has a dead letter with the row's id. The row replaces it, and `copies.rs` checks its order.
+//! - The source table does not keep its rows, and the aggregate has a dead letter. The row queues behind it, where
+//!   operators see it.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
@@ -24,7 +27,7 @@ use super::{LISTED_MAX, Table};
 const CHAIN_MAX: usize = 250;
 /// How long an aggregate stays blocked before the leader looks again, unless its copy is settled earlier.
 const RECHECK: Duration = Duration::from_secs(1);
-/// Looking again reads a row of each aggregate, so every this many aggregates add another [`RECHECK`].
+/// A recheck reads a row of each blocked aggregate, so the wait grows by [`RECHECK`] for this many of them.
 const RECHECKS_PER_INTERVAL: usize = 2000;
 
 /// An aggregate's type and id, as the retry table stores them.
@@ -78,18 +81,19 @@ impl Blockers {
             return HashSet::new();
         }
         let in_page: HashSet<_> = rows.iter().map(|row| (&row.key.id, row.key.aggregate.as_ref())).collect();
-        let mut behind = HashSet::new();
+        // `pending` is in the table's order. A row is in place if it precedes its aggregate's first gap in the page.
+        let mut aggregates_with_gap = HashSet::new();
         let mut in_place = HashSet::new();
         for (id, aggregate) in &self.pending {
             if !in_page.contains(&(id, Some(aggregate))) {
-                behind.insert(aggregate);
-            } else if !behind.contains(aggregate) {
+                aggregates_with_gap.insert(aggregate);
+            } else if !aggregates_with_gap.contains(aggregate) {
                 in_place.insert(id);
             }
         }
         // A row that has changed since the read is not listed, and so its place is unknown.
         let overtakes = |key: &&RowKey| {
-            key.aggregate.as_ref().is_some_and(|aggregate| behind.contains(aggregate))
+            key.aggregate.as_ref().is_some_and(|aggregate| aggregates_with_gap.contains(aggregate))
                 && !in_place.contains(&key.id)
         };
         rows.iter().map(|row| &row.key).filter(overtakes).map(|key| Arc::clone(&key.id)).collect()
@@ -120,7 +124,8 @@ pub(super) struct Aggregates {
     blocked: BTreeMap<OrderKey, Until>,
     /// The blocked aggregates that wait for the retry table.
     behind_copies: HashMap<AggregateName, OrderKey>,
-    /// The aggregates that have been blocked since a pass whose rows may have been published before.
+    /// The aggregates whose rows remain possible duplicates: they were blocked, and so not read, during the pass that
+    /// flagged all rows as such (`duplicates.rs`).
     pub(super) maybe_published: HashSet<OrderKey>,
     /// Whether this pass has left rows behind whose aggregate did not fit into `blocked`.
     pub(super) has_overflowed: bool,
@@ -157,10 +162,10 @@ impl Aggregates {
     }
 
     /// Records the end of a complete pass. It has not seen the rows of the blocked aggregates.
-    pub(super) fn complete_pass(&mut self, is_repeating: bool) {
+    pub(super) fn complete_pass(&mut self, may_have_duplicates: bool) {
         let Self { blocked, maybe_published, .. } = self;
         maybe_published.retain(|aggregate| blocked.contains_key(aggregate));
-        if is_repeating {
+        if may_have_duplicates {
             maybe_published.extend(blocked.keys().cloned());
         }
     }
@@ -191,7 +196,7 @@ impl Aggregates {
         let mut admitted = Admitted::default();
         let mut in_page = HashMap::<OrderKey, usize>::with_capacity(rows.len());
         let mut replaced = HashSet::new();
-        let mut stopped = HashMap::new();
+        let mut newly_blocked = HashMap::new();
         for row in rows {
             let Some(aggregate) = row.key.aggregate.clone() else {
                 admitted.rows.push(row);
@@ -203,14 +208,14 @@ impl Aggregates {
                     replaced.insert(aggregate);
                     admitted.enqueued.push(row);
                 } else {
-                    stopped.insert(aggregate, recheck);
+                    newly_blocked.insert(aggregate, recheck);
                     admitted.rows.push(row);
                 }
                 continue;
             }
             // A replacement makes the pass begin again, so it need not block its aggregate.
             if replaced.contains(&aggregate)
-                || stopped.contains_key(&aggregate)
+                || newly_blocked.contains_key(&aggregate)
                 || self.blocked.contains_key(&aggregate)
             {
                 continue;
@@ -218,38 +223,39 @@ impl Aggregates {
             let name =
                 row.event.as_ref().ok().filter(|_| !in_retry_table.is_empty()).and_then(aggregate_name);
             // The retry table may have no column for the aggregate's type.
-            let retried = (name.as_ref())
+            let retry_state = (name.as_ref())
                 .and_then(|name| {
                     in_retry_table.get(name).or_else(|| in_retry_table.get(&(None, name.1.clone())))
                 })
                 .copied();
-            let joins_retry_table = !table.keeps_rows && retried == Some(RetryState::Dead);
+            let joins_retry_table = !table.keeps_rows && retry_state == Some(RetryState::Dead);
             let page_rows = in_page.entry(Arc::clone(&aggregate)).or_default();
             let held = *page_rows + self.held.get(&aggregate).copied().unwrap_or(0);
             if overtaking.contains(&*row.key.id) {
-                stopped.insert(aggregate, recheck);
+                newly_blocked.insert(aggregate, recheck);
             } else if row.event.is_err() {
-                stopped.insert(aggregate, recheck);
+                // `page.rs` skips the unreadable row for a while, and later rows must not overtake it.
+                newly_blocked.insert(aggregate, recheck);
                 admitted.rows.push(row);
             } else if joins_retry_table && held > 0 {
                 // If a held row failed, its copy would get a later place than this one.
-                stopped.insert(aggregate, Until::Held(0));
+                newly_blocked.insert(aggregate, Until::Held(0));
             } else if joins_retry_table {
                 admitted.enqueued.push(row);
             } else if let Some(name) =
-                name.filter(|_| retried.is_some() && SourceSafeguard::BehindCopy.is_enabled())
+                name.filter(|_| retry_state.is_some() && SourceSafeguard::BehindCopy.is_enabled())
             {
                 self.behind_copies.insert(name, Arc::clone(&aggregate));
-                stopped.insert(aggregate, recheck);
+                newly_blocked.insert(aggregate, recheck);
             } else if held >= CHAIN_MAX {
-                stopped.insert(aggregate, Until::Held(CHAIN_MAX / 2));
+                newly_blocked.insert(aggregate, Until::Held(CHAIN_MAX / 2));
             } else {
                 *page_rows += 1;
                 admitted.rows.push(row);
             }
         }
-        if self.blocked.len() + stopped.len() <= LISTED_MAX {
-            self.blocked.extend(stopped);
+        if self.blocked.len() + newly_blocked.len() <= LISTED_MAX {
+            self.blocked.extend(newly_blocked);
         } else {
             self.has_overflowed = true;
         }

@@ -1,4 +1,8 @@
-//! Compares the claim of a copy with its row in the source table, which is the truth.
+//! Decides whether a retry of a source table's row is still wanted, and which content it publishes.
+//!
+//! If a table keeps its rows, a failed row stays pending, and the retry table gets a *copy* of it. An *entry* links
+//! the two (`follow.rs`). The application may edit, cancel or delete the row meanwhile, so the store passes each
+//! claim from the retry table to [`SourceLeader::review_retries`], which compares the copy with its row:
 //!
 //! | The row is | The claim |
 //! |---|---|
@@ -129,25 +133,27 @@ struct HeldCopy {
     checksum: Option<i64>,
 }
 
+/// What the leader remembers about claimed copies. The checksum of an edited row moves through these fields in their
+/// order: at the claim, when the settle begins, and when it ends.
 #[derive(Debug, Default)]
 pub(super) struct Copies {
     held: HashMap<EventId, HeldCopy>,
     /// The edits whose settle is in progress.
     settling: HashMap<EventId, SettledEdit>,
     /// The confirmed contents of finished settles, with the time. The update of their rows may have failed.
-    unfollowed: HashMap<EventId, (i64, Monotonic)>,
+    confirmed_edits: HashMap<EventId, (i64, Monotonic)>,
 }
 
 impl Copies {
-    fn of(&self, settlement: &Settlement) -> Option<&HeldCopy> {
+    fn held_copy(&self, settlement: &Settlement) -> Option<&HeldCopy> {
         self.held.get(settlement.id()).filter(|held| held.token == settlement.token().bits())
     }
 
     pub(super) fn begin_settle(&mut self, settlement: &Settlement) {
-        if !self.unfollowed.is_empty() {
-            self.unfollowed.remove(settlement.id());
+        if !self.confirmed_edits.is_empty() {
+            self.confirmed_edits.remove(settlement.id());
         }
-        if let Some(checksum) = self.of(settlement).and_then(|held| held.checksum) {
+        if let Some(checksum) = self.held_copy(settlement).and_then(|held| held.checksum) {
             let is_confirmed = matches!(settlement.to(), Transition::Sent(_));
             self.settling.insert(settlement.id().clone(), SettledEdit { checksum, is_confirmed });
         }
@@ -159,9 +165,9 @@ impl Copies {
             && let Some((id, SettledEdit { checksum, is_confirmed: true })) =
                 self.settling.remove_entry(settlement.id())
         {
-            self.unfollowed.insert(id, (checksum, now));
+            self.confirmed_edits.insert(id, (checksum, now));
         }
-        self.of(settlement)?;
+        self.held_copy(settlement)?;
         let is_final = matches!(settlement.to(), Transition::Sent(_) | Transition::Dead { .. });
         self.held.remove(settlement.id())?.aggregate.filter(|_| is_final)
     }
@@ -169,14 +175,14 @@ impl Copies {
     /// Returns the edit with which a copy is being settled, or was settled recently.
     pub(super) fn settled_edit(&self, id: &EventId) -> Option<SettledEdit> {
         self.settling.get(id).copied().or_else(|| {
-            let &(checksum, _) = self.unfollowed.get(id)?;
+            let &(checksum, _) = self.confirmed_edits.get(id)?;
             Some(SettledEdit { checksum, is_confirmed: true })
         })
     }
 
     /// Records that the rows of all copies which were settled before `began` are up to date.
     pub(super) fn all_followed(&mut self, began: Monotonic) {
-        self.unfollowed.retain(|_, (_, settled_at)| *settled_at >= began);
+        self.confirmed_edits.retain(|_, (_, settled_at)| *settled_at >= began);
     }
 }
 
@@ -240,6 +246,7 @@ impl SourceLeader {
         self.turns.end_retry_turn(now, self.order, &mut claimed);
         let claims = std::mem::take(&mut claimed.claims);
         let mut review = Review { claimed, ..Review::default() };
+        // The engine settles whatever is in `claimed.malformed` without publishing it, so postponed claims go there.
         let mut found = match found {
             Ok(found) => found,
             Err(error) => {
@@ -251,12 +258,13 @@ impl SourceLeader {
                 return review;
             }
         };
-        let mut stopped = HashSet::new();
+        // In ordered mode, the later claims of these aggregates must wait too.
+        let mut stopped_aggregates = HashSet::new();
         let mut published = HashSet::new();
         for claim in claims {
             let id = claim.event().id.clone();
             let aggregate = aggregate_name(claim.event()).filter(|_| self.is_ordered());
-            if aggregate.as_ref().is_some_and(|aggregate| stopped.contains(aggregate)) {
+            if aggregate.as_ref().is_some_and(|aggregate| stopped_aggregates.contains(aggregate)) {
                 review.claimed.malformed.push(claim.release(LOOKUP_DELAY, FailureReason::BehindEarlierEvent));
                 continue;
             }
@@ -273,7 +281,7 @@ impl SourceLeader {
                 }
                 Verdict::Postpone(delay, why) => {
                     review.claimed.malformed.push(claim.release(delay, why));
-                    stopped.extend(aggregate);
+                    stopped_aggregates.extend(aggregate);
                 }
                 Verdict::Withdraw => {
                     let why = "its row in the source table is not pending, or has to wait for an earlier row";
@@ -293,7 +301,7 @@ impl SourceLeader {
                     review.decided.push(claim.dead(GONE));
                     review.detached.push(id);
                     let blocks = self.order == Order::PerAggregate { dead: DeadHead::Block };
-                    stopped.extend(aggregate.filter(|_| blocks));
+                    stopped_aggregates.extend(aggregate.filter(|_| blocks));
                 }
             }
         }

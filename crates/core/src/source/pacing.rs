@@ -1,4 +1,8 @@
-//! Chooses how many rows a read asks for, and how long the leader pauses after a slow read.
+//! Chooses how many rows a leader's read asks for, and how long the leader pauses after a slow read, so that polling
+//! does not overload the application's database.
+//!
+//! A *pass* is one scan of the pending rows, in one or more reads (`pass.rs`). Exclusive mode (`leader/sequence.rs`)
+//! uses only the pause between passes.
 
 use std::ops::Range;
 use std::time::Duration;
@@ -13,6 +17,8 @@ pub const MEDIUM_BYTES: Range<usize> = 4096..128 << 10;
 
 /// A first read that takes longer has to step over many deleted or skipped rows.
 const QUICK_READ: Duration = Duration::from_millis(5);
+/// The pause after a slow pass is this many times its excess over [`QUICK_READ`].
+const PAUSE_FACTOR: u32 = 4;
 const PAUSE_MAX: Duration = Duration::from_secs(1);
 /// Without an index, each poll of an idle table reads all of its sent rows, possibly on several cores. The pause
 /// after such a poll is this many times as long.
@@ -23,13 +29,14 @@ const IDLE_PAUSE_MAX: Duration = Duration::from_mins(1);
 pub(crate) struct Pacing {
     /// Lower than the request's limit while rows are large, because the server works on every row that it returns.
     limit: u32,
+    /// Whether the largest row of the last read was within [`MEDIUM_BYTES`].
     pub(super) expects_medium_rows: bool,
     /// The earliest time for the next read.
     pub(crate) next_read: Monotonic,
     /// The number of passes in a row that found nothing.
     empty_passes: u8,
-    last_first_read: Duration,
-    recent_reads: [Duration; 3],
+    last_pass_took: Duration,
+    recent_read_times: [Duration; 3],
 }
 
 impl Default for Pacing {
@@ -39,8 +46,8 @@ impl Default for Pacing {
             expects_medium_rows: false,
             next_read: Monotonic::default(),
             empty_passes: 0,
-            last_first_read: Duration::ZERO,
-            recent_reads: [Duration::ZERO; 3],
+            last_pass_took: Duration::ZERO,
+            recent_read_times: [Duration::ZERO; 3],
         }
     }
 }
@@ -68,19 +75,20 @@ impl Pacing {
         if is_first && !read.is_filled_by(page) {
             self.pause_after_pass(now, page.took);
         }
-        // Several slow polls in a row are no coincidence, and no aftermath of a backlog.
-        self.recent_reads.rotate_left(1);
-        self.recent_reads[0] = page.took;
-        let took = self.recent_reads.into_iter().min().unwrap_or_default();
+        // Use the fastest recent read, because a single one may be slow by chance, or just after a backlog.
+        self.recent_read_times.rotate_left(1);
+        self.recent_read_times[0] = page.took;
+        let took = self.recent_read_times.into_iter().min().unwrap_or_default();
         if may_lack_index && self.is_idle() && took > QUICK_READ {
             self.next_read = now.plus((IDLE_PAUSE_FACTOR * took).min(IDLE_PAUSE_MAX));
         }
     }
 
-    /// Gives slow passes that find few rows at most about a fifth of the time. One slow pass may be a coincidence.
+    /// Pauses so that slow passes take at most about a fifth of the time. The faster of the last two passes counts,
+    /// because one may be slow by chance.
     pub(crate) fn pause_after_pass(&mut self, now: Monotonic, took: Duration) {
-        let took = took.min(std::mem::replace(&mut self.last_first_read, took));
-        self.next_read = now.plus((4 * took.saturating_sub(QUICK_READ)).min(PAUSE_MAX));
+        let took = took.min(std::mem::replace(&mut self.last_pass_took, took));
+        self.next_read = now.plus((PAUSE_FACTOR * took.saturating_sub(QUICK_READ)).min(PAUSE_MAX));
     }
 
     /// Expects the next rows to be as large as those of `page`.

@@ -1,8 +1,10 @@
-//! The writes of a settle. The caller runs each [`Write`] of a [`Settling`], lets the retry table settle the remaining
-//! results, and then calls [`SourceLeader::finish_settle`].
+//! Plans the writes that record the engine's results for a source table.
 //!
-//! - A sent row is marked or deleted, or named in a receipt.
-//! - A row that the engine returns needs no write, and is read again after the engine's next rewind.
+//! The store calls [`SourceLeader::begin_settle`], runs each [`Write`] of the [`Settling`], lets the retry table
+//! settle the remaining results, and then calls [`SourceLeader::finish_settle`].
+//!
+//! - A sent row is marked or deleted, or named in a *receipt*, a list of rows to delete later (`leftovers.rs`).
+//! - A row that the engine *returns* unsent needs no write. It stays pending, and is read again (`returned.rs`).
 //! - Any other row goes to the retry table as a claimed event. Retries, dead letters and the responses of HTTP calls
 //!   therefore have one implementation.
 
@@ -74,7 +76,8 @@ pub struct Settling {
     writes: VecDeque<Write>,
     /// The answer to each settlement that the retry table does not get.
     answers: Vec<Option<Settled>>,
-    /// The answer for a row that stays pending. In ordered mode, it must stop the row's chain.
+    /// The answer for a row that stays pending. In ordered mode that is `Fenced`, so that the engine does not publish
+    /// the later events of its aggregate.
     if_still_pending: Settled,
 }
 
@@ -125,7 +128,8 @@ impl SourceLeader {
             return settling;
         };
         let mut sent = Write::new(Action::Finish);
-        // A row of an earlier pass may lie ahead of the cursor, where it would be read again.
+        // A row in a receipt still looks pending, so it must lie behind the cursor of the current scan (`pass.rs`). A
+        // row of an earlier pass may lie ahead of the cursor, where it would be read again.
         let mut may_write_receipt =
             self.table.takes_receipts && !is_ordered && term.pass.phase == Phase::InBacklog;
         for (place, one) in batch.settlements.iter().enumerate().filter(|(_, one)| !one.is_returned) {

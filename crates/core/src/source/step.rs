@@ -1,4 +1,7 @@
 //! The protocol of a claim. The store runs each [`Step`], and passes its [`Answer`] to `SourceLeader::resume`.
+//!
+//! `claim.rs` chooses the steps, and gives their order. They refer to *copies* (failed rows in the retry table,
+//! `follow.rs`), *receipts* (lists of sent rows to delete later) and *skipped* rows (both in `leftovers.rs`).
 
 use std::sync::Arc;
 
