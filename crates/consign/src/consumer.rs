@@ -178,7 +178,7 @@ where
         // shutdown only through `stopped`, after the source has stopped.
         let (halt, halted) = watch::channel(None);
         let (source_stopped, stopped) = crate::shutdown::shutdown();
-        let (resting, rest) = watch::channel(false);
+        let (resting, intake_suspended) = watch::channel(false);
         let bounds = Bounds { rows: self.settings.batch, bytes: self.settings.batch_bytes };
         let store = Arc::new(self.inbox.store().clone());
         let parked =
@@ -222,7 +222,7 @@ where
             partial_since: None,
             retries: 0,
             source_stopped,
-            rest,
+            intake_suspended,
         };
         let end = running.run(source, parked, shutdown, halted).await;
         stop_reporting.request();
@@ -241,7 +241,7 @@ async fn report_problems<S: InboxStore>(consumer: String, progress: Progress, st
 }
 
 /// The deliveries that wait for a worker. Each came from the broker or from the table of parked messages.
-type Held<Q, S, H> = WorkerQueues<AnyReceipt<<Q as Source>::Receipt, S>, H>;
+type Lanes<Q, S, H> = WorkerQueues<AnyReceipt<<Q as Source>::Receipt, S>, H>;
 
 /// The result of a worker task.
 struct Finished {
@@ -258,7 +258,7 @@ struct Running<Q: Source, S: InboxStore, C: Interpret<S::Transaction>, D, F> {
     worker: Arc<Worker<S, D, F, Process>>,
     consumer: Arc<C>,
     store: Arc<S>,
-    lanes: Held<Q, S, C::Handler>,
+    lanes: Lanes<Q, S, C::Handler>,
     /// Spawned tasks, so that no transaction is cancelled before its COMMIT or ROLLBACK.
     working: FuturesUnordered<JoinHandle<Finished>>,
     totals: ConsumerTotals,
@@ -269,7 +269,7 @@ struct Running<Q: Source, S: InboxStore, C: Interpret<S::Transaction>, D, F> {
     /// Notifies the workers that the source has stopped.
     source_stopped: ShutdownTrigger,
     /// True while the consumer must not take new deliveries.
-    rest: watch::Receiver<bool>,
+    intake_suspended: watch::Receiver<bool>,
 }
 
 impl<Q, S, C, D, F> Running<Q, S, C, D, F>
@@ -294,21 +294,20 @@ where
         let mut ended = false;
         let mut unstarted = Vec::new();
         while !ended || !self.working.is_empty() || !self.lanes.idle() {
-            let full = self.lanes.full() || *self.rest.borrow_and_update();
+            let full = self.lanes.full() || *self.intake_suspended.borrow_and_update();
             let linger_until = self.linger_until();
-            // A consumer pauses itself during a systemic failure. It then takes only an occasional delivery,
-            // as a probe, and only while no other is in progress.
+            // While its circuit breaker is open, a consumer may take only an occasional delivery, as a probe, and
+            // only while no other is in progress.
             let probe_at = self.worker.next_probe_at().filter(|_| !stopping);
             let probe_at = probe_at.map(|moment| self.worker.surroundings.clock.instant(moment));
             let idle = self.working.is_empty() && self.lanes.idle();
-            // Whether the consumer wants another delivery now.
-            let wanted = !full && probe_at.is_none_or(|moment| idle && moment <= Instant::now());
+            let wants_delivery = !full && probe_at.is_none_or(|moment| idle && moment <= Instant::now());
             let retry_at = self.worker.next_retry_at();
             let limit = if probe_at.is_some() { 1 } else { self.retries_to_lease(retry_at.is_some()) };
             // Not biased: a parked delivery may stay due while it waits for a message still at the broker.
             tokio::select! {
                 Some(finished) = self.working.next(), if !self.working.is_empty() => self.finished(finished),
-                delivery = source.next(), if !ended && (wanted || !full && source.holds_up_others()) => match delivery {
+                delivery = source.next(), if !ended && (wants_delivery || !full && source.holds_up_others()) => match delivery {
                     Some(delivery) => {
                         self.accept(delivery);
                         // Add deliveries that have already arrived, so that they can share the transaction.
@@ -322,14 +321,14 @@ where
                     }
                     None => ended = true,
                 },
-                // Take leased deliveries even while paused, to park them again for other processes.
-                (delivery, until) = parked.next(limit, retry_at), if !stopping && (wanted && limit > 0 || !full && parked.holds_some()) => {
+                // Take leased deliveries even between probes, to park them again for other processes.
+                (delivery, until) = parked.next(limit, retry_at), if !stopping && (wants_delivery && limit > 0 || !full && parked.holds_some()) => {
                     self.accept_parked(delivery, until);
                 }
                 // These three branches only wake the loop, so that it evaluates its conditions again.
-                () = sleep_until(probe_at.unwrap_or_else(Instant::now)), if idle && !wanted && probe_at.is_some() => {}
+                () = sleep_until(probe_at.unwrap_or_else(Instant::now)), if idle && !wants_delivery && probe_at.is_some() => {}
                 () = sleep_until(linger_until.unwrap_or_else(Instant::now)), if linger_until.is_some() => {}
-                Ok(()) = self.rest.changed() => {}
+                Ok(()) = self.intake_suspended.changed() => {}
                 () = shutdown.requested(), if !stopping => {
                     stopping = true;
                     source.stop().await;

@@ -1,7 +1,8 @@
 //! What the relays of several outboxes share in one process. Each outbox still has its own relay engine.
 //!
-//! This file names the outbox in each message. `budget` bounds the bytes that all relays hold, and `leaders` spreads
-//! the leaderships over the processes.
+//! Every claim of a relay passes through its `Member`, which limits the claim's bytes, and can add the outbox's
+//! name to each claimed event. `budget` bounds the bytes that all relays hold, and `leaders` spreads the
+//! leaderships over the processes.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};

@@ -140,11 +140,11 @@ where
         let operations: Vec<_> = group.members.iter().map(|&index| self.work[index].operation).collect();
         let markers = self.store.markers(&operations).await;
         let markers =
-            markers.map_err(|error| transaction::located(operations.len(), None, classify(error)))?;
-        let mut rest = Vec::with_capacity(group.members.len());
+            markers.map_err(|error| transaction::halt_for_error(operations.len(), None, classify(error)))?;
+        let mut without_marker = Vec::with_capacity(group.members.len());
         for (&index, marker) in group.members.iter().zip(markers) {
             let Some(marker) = marker else {
-                rest.push(index);
+                without_marker.push(index);
                 continue;
             };
             let Work { operation, message, .. } = self.work[index];
@@ -161,7 +161,7 @@ where
             };
             self.results[index] = Some(result.map(Success::from).map_err(Failure::from));
         }
-        group.members = rest;
+        group.members = without_marker;
         Ok(())
     }
 

@@ -52,7 +52,7 @@ where
         Ok(()) => Ok(()),
         Err(CommitError::RolledBack(_)) if !is_enabled(Safeguard::RollbackIsNotCommitted) => Ok(()),
         Err(CommitError::Unknown(_)) if !is_enabled(Safeguard::UnknownIsNotCommitted) => Ok(()),
-        Err(CommitError::RolledBack(error)) => Err(located(work.len(), None, classify(error))),
+        Err(CommitError::RolledBack(error)) => Err(halt_for_error(work.len(), None, classify(error))),
         Err(CommitError::Unknown(error)) => Err(Halt::Whole(ProcessError::CommitUnknown(error))),
     }
 }
@@ -65,7 +65,7 @@ async fn insert_markers<Tx: InboxTransaction, H>(tx: &mut Tx, work: &[Work<'_, H
     match mark(tx, work).await {
         Ok(Mark::Inserted) => Ok(()),
         Ok(Mark::Taken) => Err(Halt::Taken),
-        Err(error) => Err(located(work.len(), None, classify(error))),
+        Err(error) => Err(halt_for_error(work.len(), None, classify(error))),
     }
 }
 
@@ -99,7 +99,7 @@ async fn apply_changes<Tx: InboxTransaction, H: Handler<Tx>>(
         {
             return Err(blame_operation(work.len(), at, Failure { error, cause: Cause::Statement }));
         }
-        return Err(located(work.len(), at, error));
+        return Err(halt_for_error(work.len(), at, error));
     }
     save_progress(tx, work, &advances).await
 }
@@ -145,7 +145,7 @@ async fn check_guards<'a, Tx: InboxTransaction, H: Handler<Tx>>(
     let Some(first) = work.first().filter(|_| !stored.is_empty()) else { return Ok(advances) };
     let aggregates: Vec<&str> = stored.keys().copied().collect();
     let locked = tx.lock_progress(&first.operation.consumer, &aggregates).await;
-    let locked = locked.map_err(|error| located(work.len(), None, classify(error)))?;
+    let locked = locked.map_err(|error| halt_for_error(work.len(), None, classify(error)))?;
     for (progress, found) in stored.values_mut().zip(locked) {
         *progress = found;
     }
@@ -176,7 +176,11 @@ async fn check_guards<'a, Tx: InboxTransaction, H: Handler<Tx>>(
     Ok(advances)
 }
 
-/// Returns the result of an operation whose key is new and whose version is not, or `None` to apply it all the same.
+/// Returns the result of an operation whose key is new and whose version is not, or `None` to apply it all the
+/// same.
+///
+/// An older version is skipped. With `has_last_version`, the operation reuses the aggregate's current version,
+/// which the handler may treat as a conflict. Such a conflict is applied once an operator has reprocessed it.
 async fn judge_stale<Tx: InboxTransaction, H: Handler<Tx>>(
     tx: &mut Tx,
     work: &Work<'_, H>,
@@ -215,12 +219,12 @@ async fn save_progress<Tx: InboxTransaction, H>(
         })
         .collect();
     let saved = tx.save_progress(&first.operation.consumer, &rows).await;
-    saved.map_err(|error| located(work.len(), None, classify(error)))
+    saved.map_err(|error| halt_for_error(work.len(), None, classify(error)))
 }
 
 /// Attributes an error either to one operation or to the database as a whole. `operations` is the size of the
 /// batch, and `at` is the index of the failed operation, if known.
-pub(super) fn located(operations: usize, at: Option<usize>, error: ProcessError) -> Halt {
+pub(super) fn halt_for_error(operations: usize, at: Option<usize>, error: ProcessError) -> Halt {
     let concerns_all = match &error {
         ProcessError::Store(StoreError::Mismatch(_)) => operations == 1,
         // One handler's statement may need a column that the others do not use.

@@ -1,4 +1,7 @@
 //! Transaction markers: the rows that record whether each local transaction committed.
+//!
+//! They belong to [transactional messages](super), and are unrelated to a consumer's markers. A marker answers the
+//! broker's *check-back*, its question whether to deliver or discard the transaction's message.
 
 use std::future::Future;
 use std::time::Duration;

@@ -162,7 +162,8 @@ impl<B: Backend> RelaySpec<B> {
         service.spawn_support(TaskKind::RelaySupport, renewing.boxed());
     }
 
-    /// Starts the task that reports the outbox's faults, and stores its and the destinations' problems for `status` and `doctor`.
+    /// Starts the task that logs the faults of the outbox's tables, and stores the problems of the relay and its
+    /// destinations for `status` and `doctor`.
     fn start_reporting(&self, service: &mut Service, stalls: Arc<Stalls>, shutdown: Shutdown) {
         let name = self.options.outbox_name.clone();
         let outbox = self.outbox.clone();
@@ -189,7 +190,7 @@ impl<B: Backend> RelaySpec<B> {
             };
             let outage = watch::Sender::new(None::<String>);
             let watching = async {
-                // Such rows wait without a write, so no table shows their error.
+                // In these modes, rows wait out an outage without a write, so no table shows their error.
                 let keeps_rows_in_place = || source.is_some() || outbox.reads_in_sequence();
                 let mut stop = shutdown.clone();
                 tokio::select! {
