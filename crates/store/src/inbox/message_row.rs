@@ -1,4 +1,8 @@
 //! Finds and writes the row of a message among a consumer's parked messages or dead letters.
+//!
+//! All deliveries of a message share one row, whose unique key is a digest. A message has several possible digests,
+//! and uses a later one if a different message has taken the earlier ones; see
+//! `operators/record/draft/identity.rs`.
 
 use futures_util::future::BoxFuture;
 

@@ -1,5 +1,10 @@
-//! The purge [cut-off](super::cutoff) of a handler that gets its events straight from an outbox. The handler does not
-//! check it, so the relay does before each push.
+//! Keeps the relay from pushing an event whose marker may have been purged, which the handler would apply again.
+//!
+//! A purge records a [cut-off](super::cutoff), the time before which markers may be gone. An HTTP handler that gets
+//! its events straight from an outbox does not check that time, so the relay does before each push. An older event
+//! is held until an operator *releases* it.
+//!
+//! The cut-off is in the database of the markers. An outbox in another database is a *shard*.
 
 use std::time::{Duration, Instant};
 
@@ -28,6 +33,7 @@ const SHARD_AGE_MIN: Duration = Duration::from_hours(1);
 pub struct PushCutoff {
     /// The database of the markers.
     home: Database,
+    /// The consumer name under which the handler's markers and their cut-off are stored.
     marker_name: String,
     outbox: String,
     /// The outbox's database, if that is not `home`.
@@ -37,6 +43,7 @@ pub struct PushCutoff {
     shard_time: Mutex<Option<Reading<Duration>>>,
 }
 
+/// A cached result of a query.
 #[derive(Clone, Copy, Debug)]
 struct Reading<T> {
     value: T,

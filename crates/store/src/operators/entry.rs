@@ -1,4 +1,8 @@
-//! Entries of `consign_process` that belong to no process. A version keeps concurrent writers from undoing each other.
+//! Stores small pieces of state that all processes share, such as the progress of continuous verification.
+//!
+//! Each *entry* is a row of `consign_process`, which otherwise holds the leases of single processes; see
+//! `process.rs`. Writes use optimistic locking: each stores a random version in the column `holder`, and succeeds
+//! only if the row still has the version that was read.
 
 use std::time::Duration;
 

@@ -1,5 +1,10 @@
 //! Looks up keys in one indexed column of any table: the marker table, or a table in which a consumer of the user
 //! records its messages.
+//!
+//! Reconciliation uses this to check whether given events were consumed, without the full scan of `walk.rs`.
+//! `row_lookup.sql` is written for the marker table, so its names are mapped to those of the actual table:
+//! `business_key` to the searched column, `event_id` to the optional second column (the *detail*), and
+//! `consumer_name` to the column of [`Rows::only`].
 
 use std::collections::{HashMap, HashSet};
 
@@ -139,7 +144,7 @@ impl KeyLookup {
         let stored = stored.map_err(|error| self.database.classify_sql(&error))?;
         let mut found: Vec<_> = keys.iter().map(|key| stored.get(key.as_bytes()).cloned()).collect();
         if found.contains(&None) {
-            // The database has matched the remaining rows with another spelling of their key.
+            // The database has matched the remaining rows with another spelling of their key, such as another case.
             let requested: HashSet<&[u8]> = keys.iter().map(|key| key.as_bytes()).collect();
             let remaining = stored.iter().filter(|(key, _)| !requested.contains(key.as_slice()));
             let remaining: HashMap<_, _> =

@@ -4,6 +4,11 @@
 //! `consign reconcile` uses this for markers and for the application's own tables. [`Database::walk`] picks a
 //! unique key, and each page then selects the rows after the previous page's last key, its [`Position`]. The
 //! query is built at run time: quoted words in `row_walk.sql`, such as `'range'`, are replaced with SQL.
+//!
+//! A page reads a fixed number of rows, and the scan's conditions are a column of the result, not a WHERE clause.
+//! So each page costs the same however few rows match, and a page without matches is not the end of the table.
+//!
+//! The scan of an outbox, in `outbox/walk.rs`, shares [`Page`] and [`Position`], and returns [`OutboxRow`]s.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -30,7 +35,11 @@ pub(crate) use cell::Form;
 use cell::StorageClass;
 pub use cell::{Cell, plain_number};
 
-/// Number of result columns that precede the table's own: whether the row matches, and its age in seconds.
+/// The result column that says whether the row matches the scan's conditions.
+const MATCHES_COLUMN: usize = 0;
+/// The result column with the row's age in seconds.
+const AGE_COLUMN: usize = 1;
+/// Number of result columns that precede the table's own.
 const LEADING_COLUMNS: usize = 2;
 
 /// What a driver declares for table scans. The functions take a column's declared type in lower case.
@@ -160,6 +169,12 @@ struct ScannedColumn {
     form: Form,
 }
 
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Locking {
+    None,
+    ForUpdate,
+}
+
 impl Database {
     /// Prepares a scan. Fails if the table or a column does not exist, or if the table has no suitable key.
     pub async fn walk(&self, rows: Rows) -> Result<TableWalk, StoreError> {
@@ -239,7 +254,8 @@ impl Database {
     }
 }
 
-/// Chooses a unique key whose sort order matches its comparisons, and prefers the primary key.
+/// Chooses a unique key whose sort order matches its comparisons, and prefers the primary key. The key must cover
+/// all rows and whole values: `characters` is the length of an indexed prefix, or 0.
 fn choose_key(dialect: Dialect, shape: &TableShape, indexes: &[Index]) -> Option<Vec<String>> {
     let can_page_by = |column: &Column| {
         let is_ordered = (dialect.scanning.is_ordered)(&column.declared.to_ascii_lowercase());
@@ -270,8 +286,10 @@ impl TableWalk {
     pub async fn typed_page(&self, behind: &Position, rows: u32) -> Result<Page<TypedRow>, StoreError> {
         let (range, indexes_in_key) =
             if behind.is_empty() { ("TRUE".into(), Vec::new()) } else { self.after_position() };
-        let values =
-            indexes_in_key.into_iter().map(|index| self.bind(behind, index)).collect::<Result<_, _>>()?;
+        let values = indexes_in_key
+            .into_iter()
+            .map(|index| self.bind_key_column(behind, index))
+            .collect::<Result<_, _>>()?;
         self.fetch(&range, values, rows).await
     }
 
@@ -313,12 +331,14 @@ impl TableWalk {
         });
         let columns = self.columns.iter().map(|column| column.form.select_expressions(dialect, &column.name));
         let columns: Vec<String> = key.chain(columns).collect();
-        let select = self.select(&columns.join(", "), range, false).bind_all(values).bind(rows).once();
+        let select =
+            self.select(&columns.join(", "), range, Locking::None).bind_all(values).bind(rows).once();
         let found =
             self.database.read(|session| async { Ok(select.fetch_all(session).await?) }.boxed()).await?;
         let mut page = Page::default();
         for row in &found {
-            let (position, kept) = self.row(row).map_err(|error| self.database.classify_sql(&error))?;
+            let (position, kept) =
+                self.decode_row(row).map_err(|error| self.database.classify_sql(&error))?;
             page.add(position, kept);
         }
         Ok(page)
@@ -341,29 +361,34 @@ impl TableWalk {
         session: &mut Session<'_>,
         lacking: &LackingEvent,
     ) -> Result<Vec<u8>, UnitError> {
+        // Insert the config's expression after rendering, so that it is not taken for a template. The line break
+        // ends a trailing comment.
         let cast = self.database.dialect().rendering().render("@bytes(@text('payload'))");
         let payload = cast.replace("'payload'", &format!("({}\n)", lacking.payload));
         let same: Vec<String> = self.key.iter().map(|column| format!("{} = ?", column.name)).collect();
-        let values = (0..self.key.len()).map(|index| self.bind(&lacking.row, index));
+        let values = (0..self.key.len()).map(|index| self.bind_key_column(&lacking.row, index));
         let values: Vec<_> = values.collect::<Result<_, _>>()?;
-        let select = self.select(&payload, &same.join(" AND "), true).bind_all(values).bind(1);
+        let select = self.select(&payload, &same.join(" AND "), Locking::ForUpdate).bind_all(values).bind(1);
         let reason = match select.fetch_optional(session).await? {
-            Some(row) if row.get(0)? => match (age(&row, 1)?, row.get(LEADING_COLUMNS)?) {
-                (Some(age), Some(payload)) if age <= lacking.age_max => return Ok(payload),
-                (_, Some(_)) => {
-                    "the row has no timestamp, or is older than replay_horizon_days: its event may have \
-                     been purged"
+            Some(row) if row.get(MATCHES_COLUMN)? => {
+                match (age(&row, AGE_COLUMN)?, row.get(LEADING_COLUMNS)?) {
+                    (Some(age), Some(payload)) if age <= lacking.age_max => return Ok(payload),
+                    (_, Some(_)) => {
+                        "the row has no timestamp, or is older than replay_horizon_days: its event may have \
+                         been purged"
+                    }
+                    (_, None) => "the payload of the row is NULL",
                 }
-                (_, None) => "the payload of the row is NULL",
-            },
+            }
             Some(_) | None => "the row is gone, or no longer meets the condition",
         };
         Err(StoreError::Data(reason.into()).into())
     }
 
-    /// Builds the query, and binds the values that precede those of `range`. The caller binds those, and then
-    /// the limit. With `locked`, it is a locking read.
-    fn select(&self, columns: &str, range: &str, locked: bool) -> Query {
+    /// Builds the query for the select list `columns` and the WHERE condition `range`. It binds the values of
+    /// `only` and `key_prefix`. The caller then binds the values of `range`, and last the limit.
+    fn select(&self, columns: &str, range: &str, locking: Locking) -> Query {
+        let locked = locking == Locking::ForUpdate;
         let dialect = self.database.dialect();
         let dated = self.names.get("at").is_some();
         let flags: BTreeSet<String> = enabled_flags([(Flag::DATED, dated), (Flag::LOCKED, locked)]).collect();
@@ -374,7 +399,7 @@ impl TableWalk {
             // A condition may end with a comment.
             format!("{}({condition}\n)", by.unwrap_or_default())
         };
-        // Substitute from last to first, so that SQL from the config is never searched for markers.
+        // Substitute from last to first, so that SQL from the config is never searched for the quoted words.
         let sql = template.replacen("'limit'", "?", 1).replacen("'key'", &self.key_names(), 1).replacen(
             "'range'",
             &with_equality(&self.key_prefix, range),
@@ -397,12 +422,12 @@ impl TableWalk {
             let row = format!("({}) > ({})", self.key_names(), vec!["?"; indexes_in_key.len()].join(", "));
             return (row, indexes_in_key.collect());
         }
-        let step = |last: usize| {
+        let greater_in_column = |last: usize| {
             let same = self.key[..last].iter().map(|column| format!("{} = ?", column.name));
             same.chain([format!("{} > ?", self.key[last].name)]).collect::<Vec<_>>().join(" AND ")
         };
         (
-            indexes_in_key.clone().map(step).collect::<Vec<_>>().join(" OR "),
+            indexes_in_key.clone().map(greater_in_column).collect::<Vec<_>>().join(" OR "),
             indexes_in_key.flat_map(|last| 0..=last).collect(),
         )
     }
@@ -412,7 +437,7 @@ impl TableWalk {
     }
 
     /// Converts one column of a position to a bind value.
-    fn bind<'v>(&self, position: &'v Position, index: usize) -> Result<Bind<'v>, StoreError> {
+    fn bind_key_column<'v>(&self, position: &'v Position, index: usize) -> Result<Bind<'v>, StoreError> {
         let column = &self.key[index];
         let value = &position[index];
         // Only a position from SQLite has the extra element with storage classes.
@@ -429,7 +454,7 @@ impl TableWalk {
 
     /// Decodes a row into its position, and its values if it matches the conditions. Each column of the table
     /// takes two columns of the result; see [`Form::select_expressions`].
-    fn row(&self, row: &Row) -> Result<(Position, Option<TypedRow>), sqlx::Error> {
+    fn decode_row(&self, row: &Row) -> Result<(Position, Option<TypedRow>), sqlx::Error> {
         let mut result_columns = (LEADING_COLUMNS..).step_by(2);
         let mut position = Position::new();
         let mut classes = Vec::new();
@@ -443,13 +468,13 @@ impl TableWalk {
             });
         }
         position.extend((!classes.is_empty()).then_some(classes));
-        if !row.get::<bool>(0)? {
+        if !row.get::<bool>(MATCHES_COLUMN)? {
             return Ok((position, None));
         }
         let cells = self.columns.iter().zip(result_columns);
         let cells = cells.map(|(column, index)| column.form.read(self.database.dialect(), row, index));
         let cells = cells.collect::<Result<_, _>>()?;
-        Ok((position.clone(), Some(TypedRow { position, cells, age: age(row, 1)? })))
+        Ok((position.clone(), Some(TypedRow { position, cells, age: age(row, AGE_COLUMN)? })))
     }
 }
 

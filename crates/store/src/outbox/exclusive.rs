@@ -63,7 +63,7 @@ struct Schedule {
 pub(super) struct Table {
     prepared: Arc<Prepared>,
     leader_lease: LeaderLease,
-    /// Selects due ids, with a full scan (0) or from the bookmark (1).
+    /// Selects due ids, with a full scan (0) or from the *bookmark* (1), where the last read ended; see `bookmark.rs`.
     ids: [Sql; 2],
     /// Locks the listed rows, and reads them with their checksums.
     rows: Sql,
@@ -182,6 +182,8 @@ impl<D: Backend> ExclusiveOutbox<D> {
         self.settle_selection(&batch.into()).await
     }
 
+    /// Like [`Self::settle`], for a part of a batch. A result may need no write: an unclaimed row that returns
+    /// after a broker failure is still NEW. Such a result counts as applied.
     pub(super) async fn settle_selection(&self, batch: &Selection<'_>) -> Result<Vec<Settled>, StoreError> {
         let needs_write: Vec<bool> = {
             let mut leader = self.leadership.leader();

@@ -1,4 +1,8 @@
 //! An outbox whose claims never take an event before an earlier event of the same aggregate.
+//!
+//! `order.rs` explains why the order holds, and defines *head* and *chain*. This file has the shared state and the
+//! statements. `claim` runs a claim, `partition` leases the partitions, and `followers` wakes the events that
+//! waited for an earlier one. `findings`, `scheduled` and `status` serve operators.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -39,7 +43,8 @@ mod status;
 
 use followers::{FollowerStatements, Scan, can_mark};
 
-/// From this payload size, measuring the spare rows of a page is a large part of a claim's cost.
+/// A claim usually reads more rows than it can take, because some will be blocked. From this payload size it does
+/// not, because measuring the extra payloads would be a large part of its cost.
 const LARGE_ROW_BYTES: usize = 128 << 10;
 
 /// An outbox that keeps the events of each aggregate in order; see [`crate::outbox::order`]. Clones share all state.
@@ -216,7 +221,7 @@ impl Statements {
     ) -> Result<Self, UnitError> {
         let dialect = session.dialect();
         let shape = &prepared.shape;
-        let repeats = prepared.repeated_ids.is_some();
+        let ids_may_repeat = prepared.repeated_ids.is_some();
         let mut names = mapping.names().clone();
         let index = aggregate_index(session, mapping, shape).await?;
         let page = if index.is_some() { ORDERED_PAGE } else { ORDERED_SCAN };
@@ -225,7 +230,7 @@ impl Statements {
             names.insert("idx_aggregate", index);
         }
         let render = |file, option: Option<Flag>| {
-            let flags = [(Flag::BLOCK, settings.dead == DeadHead::Block), (Flag::REPEATS, repeats)];
+            let flags = [(Flag::BLOCK, settings.dead == DeadHead::Block), (Flag::REPEATS, ids_may_repeat)];
             let flags = flags.into_iter().chain(option.map(|flag| (flag, true)));
             Sql::with_flags(dialect, file, &names, shape, prepared.table_flags().chain(flags))
         };
@@ -235,7 +240,7 @@ impl Statements {
             page_shared: render(page, Some(Flag::SHARED)),
             chains: if !indexed {
                 ChainStatements::Scanned(text(ORDERED_SCAN_CHAINS))
-            } else if !repeats && has_lateral(session).await? {
+            } else if !ids_may_repeat && has_lateral(session).await? {
                 // This statement finds the rows of a chain by their ids, which must be unique.
                 ChainStatements::Together(text(ORDERED_CHAINS))
             } else {
@@ -244,7 +249,7 @@ impl Statements {
             lock: text(ORDERED_LOCK),
             defer_lock: text(ORDERED_DEFER_LOCK),
             defer: text(ORDERED_DEFER),
-            followers: (indexed && !repeats && can_mark(shape)).then(|| FollowerStatements {
+            followers: (indexed && !ids_may_repeat && can_mark(shape)).then(|| FollowerStatements {
                 defer: render(ORDERED_DEFER, Some(Flag::WAKEABLE)),
                 first_page: text(FOLLOWER_PAGE),
                 next_page: render(FOLLOWER_PAGE, Some(Flag::BEHIND)),

@@ -80,6 +80,7 @@ const REPORT_WAITING_AFTER: Duration = Duration::from_secs(3);
 /// A source table and its retry table, which one leader publishes. Clones share all state.
 #[derive(Clone, Debug)]
 pub struct SourceOutbox<D = Database> {
+    /// The leader lease, which covers both tables.
     leadership: Arc<Leadership>,
     /// Claims from the retry table in the default mode, and settles its events.
     retries: ExclusiveOutbox<D>,
@@ -91,6 +92,7 @@ pub struct SourceOutbox<D = Database> {
 
 #[derive(Debug)]
 struct Shared {
+    /// The state machine that plans the reads and writes of the source table.
     leader: Mutex<SourceLeader>,
     /// Locked while source rows are brought up to date with their copies, so that no attempt counts twice. It holds
     /// the row key up to which the failed copies were last checked.
@@ -98,6 +100,7 @@ struct Shared {
     adoption_warning: Once,
     /// See [`take_marking_failure`].
     marking_failure: Mutex<Option<String>>,
+    /// Counts the rows that another program, such as the old poller, has marked while this relay published them.
     foreign_marks: Mutex<ForeignMarks>,
 }
 
@@ -219,24 +222,28 @@ impl<D: Backend> SourceOutbox<D> {
 
     /// Records the results of publishes. Unlike an ordinary settle, it may commit several times.
     pub async fn settle(&self, batch: &SettleBatch) -> Result<Vec<Settled>, StoreError> {
+        // First write to the source table: mark or delete the sent rows, and transfer failed ones to the retry
+        // table.
         let mut settling = self.shared.leader().begin_settle(batch, self.leadership.token());
-        let mut without_claims = None;
+        let mut claims_lock = None;
         while let Some(write) = settling.next_write() {
             let Some(leased) = self.leased().await? else { break };
-            if matches!(write.action, Action::Transfer(_)) && without_claims.is_none() {
+            if matches!(write.action, Action::Transfer(_)) && claims_lock.is_none() {
                 // A claim from the retry table would take the transferred rows for those of another relay.
-                without_claims = Some(self.leadership.exclude_claims().await);
+                claims_lock = Some(self.leadership.exclude_claims().await);
             }
             let mut marked_by_others = 0;
             settling.record(&write, &leased.run(&write, &mut marked_by_others).await?);
             self.record_foreign_marks(marked_by_others);
         }
-        let rest = Selection { settlements: settling.for_retry_table(batch), repeat: batch.repeat };
+        // Then settle the events that are in the retry table, including those that were just transferred.
+        let for_retry_table =
+            Selection { settlements: settling.for_retry_table(batch), repeat: batch.repeat };
         let mut retried = Vec::new();
-        if !rest.settlements.is_empty() {
-            retried = self.retries.settle_selection(&rest).await?;
-            drop(without_claims);
-            self.follow_settled(&rest).await;
+        if !for_retry_table.settlements.is_empty() {
+            retried = self.retries.settle_selection(&for_retry_table).await?;
+            drop(claims_lock);
+            self.follow_settled(&for_retry_table).await;
         }
         Ok(self.shared.leader().finish_settle(self.now(), batch, settling, retried))
     }

@@ -1,5 +1,12 @@
 //! Compares the rows of a source table with its settings. `consign init` asks about each contradiction, and
 //! `consign doctor` reports it, until the settings use the column or list it in `accepted`.
+//!
+//! The checks are heuristics on a sample of pending and sent rows, from `outbox/source/sample.rs`. [`check`]
+//! chooses the rules for a column by its *role*, the meaning that the config gives it. A column without a role may
+//! be one that the application's old *poller* reads or writes, and that the relay would ignore.
+//!
+//! A *flag* is a column with only true and false values, in any spelling. A value is *set* unless it is NULL, a
+//! false flag, or a *zero time* such as the year 1.
 
 use consign_core::finding::Finding;
 use consign_core::ports::StoreError;
@@ -13,6 +20,8 @@ use crate::{ColumnValue, SourceTable};
 /// Clocks may differ by minutes, whereas time zones differ by at least half an hour and at most 26 hours.
 pub(crate) const CLOCK_SKEW_SECONDS_MAX: i64 = 600;
 const ZONE_SECONDS_MAX: i64 = 26 * 3600;
+/// A longer Unix time is taken for milliseconds.
+const UNIX_SECONDS_DIGITS_MAX: usize = 11;
 
 /// A column whose values suggest that the settings are wrong or incomplete.
 #[derive(Clone, Debug)]
@@ -32,24 +41,21 @@ pub enum ContradictionKind {
     FutureTime,
     /// Rows have the level or the length of a delay, for which the relay does not wait.
     UnusedDelay,
+    /// Pending rows have a creation time that stands for "not set".
     ImpossibleCreationTime,
     /// Rows count as sent because of a `value` that cannot be the time of sending.
-    ImpossibleSentTime {
-        value: String,
-    },
+    ImpossibleSentTime { value: String },
     /// A flag or a time may hold back some pending rows. The other rows have one of the `usual` values.
-    HeldRows {
-        usual: Vec<String>,
-    },
+    HeldRows { usual: Vec<String> },
     /// All sent rows have a value that no pending row has, and the relay does not write it.
-    UnwrittenMarker {
-        value: String,
-    },
+    UnwrittenMarker { value: String },
     /// Another column than the marker may show which rows are sent.
     SecondStatus,
+    /// No sampled payload looks like JSON or XML.
     NoDocument,
 }
 
+/// The result of one rule: the contradiction and its text, if there is one.
 type Found = Option<(ContradictionKind, String)>;
 
 /// Returns at most one contradiction for each column, from a sample of the rows. With `searches_all`, it also searches
@@ -106,6 +112,8 @@ fn is_ahead(cell: &Cell, seconds: i64) -> bool {
     matches!(cell.time, Some(Time::SecondsAhead(ahead)) if ahead > seconds)
 }
 
+/// Finds creation times that are ahead by no more than a time zone explains. That cannot be the cause if the value
+/// has its own zone or is a Unix time.
 fn time_zone(sampled: &Sampled) -> Found {
     let cell = sampled.cells().find(|cell| is_ahead(cell, CLOCK_SKEW_SECONDS_MAX))?;
     let is_absolute = sampled.column.declared.ends_with("with time zone") || cell.text.parse::<i64>().is_ok();
@@ -144,6 +152,7 @@ fn future_delivery(sampled: &Sampled) -> Found {
     holds_times(sampled).then_some((ContradictionKind::FutureTime, text))
 }
 
+/// Finds positive numbers in a column such as `delay_seconds`, while the config delays no row.
 fn unused_delay(table: &SourceTable, sampled: &Sampled) -> Found {
     let may_delay = |name: &str| TimePurpose::of(name) != TimePurpose::Bookkeeping;
     let name = sampled.column.name.to_ascii_lowercase();
@@ -191,6 +200,8 @@ fn unset_sent_flag(sampled: &Sampled) -> Found {
     Some((ContradictionKind::SecondStatus, text.into()))
 }
 
+/// Finds a column with usual words for both pending and sent. One of the two is enough if it is named like a
+/// status.
 fn second_status(sampled: &Sampled) -> Found {
     let find = |words: &str| {
         sampled.cells().find(|cell| {
@@ -218,8 +229,8 @@ fn holds_flags(sampled: &Sampled) -> bool {
     sampled.cells().all(|cell| truth(&cell.text).is_some())
 }
 
-/// Returns false for NULL, for a flag that is false, and for a zero time.
-fn set_cells(sampled: &Sampled, cells: &[Option<Cell>]) -> Vec<bool> {
+/// Returns for each cell whether it is set: not NULL, a false flag or a zero time.
+fn which_are_set(sampled: &Sampled, cells: &[Option<Cell>]) -> Vec<bool> {
     let is_flag_or_time = holds_flags(sampled) || holds_times(sampled);
     let is_zero =
         |cell: &Cell| is_flag_or_time && (cell.time == Some(Time::Zero) || truth(&cell.text) == Some(false));
@@ -232,16 +243,19 @@ fn constant(cells: &[Option<Cell>]) -> Option<&str> {
     cells.iter().all(|cell| cell.as_ref().is_some_and(|cell| cell.text == *first)).then_some(first)
 }
 
+/// Finds a column that the poller seems to write when it sends a row. Either it is set in all sent rows and in no
+/// pending row, like `sent_at`, or it changes from one constant to another, like a status.
 fn unwritten_marker(sampled: &Sampled) -> Found {
     let Sampled { pending, sent, column, .. } = sampled;
     let first = sent.first()?.as_ref()?;
     let is_time = holds_times(sampled) && first.time.is_some();
     let is_expiry = is_time && sent.iter().flatten().any(|cell| is_ahead(cell, CLOCK_SKEW_SECONDS_MAX));
     // A poller that keeps up leaves no pending row to compare with. Then only an expiry time stands out.
-    let is_set_when_sent = !set_cells(sampled, sent).contains(&false)
-        && !set_cells(sampled, pending).contains(&true)
+    let is_set_when_sent = !which_are_set(sampled, sent).contains(&false)
+        && !which_are_set(sampled, pending).contains(&true)
         && (!pending.is_empty() || is_expiry && column.nullable);
-    // Any column may differ between two single rows.
+    // Any column may differ between two single rows. So require several rows on each side, or that the pending rows
+    // have the column's default.
     let changes_when_sent = constant(pending).zip(constant(sent)).is_some_and(|(before, after)| {
         before != after && (column.default.as_deref() == Some(before) || pending.len().min(sent.len()) > 1)
     });
@@ -249,11 +263,11 @@ fn unwritten_marker(sampled: &Sampled) -> Found {
     if !is_set_when_sent && !is_state {
         return None;
     }
+    // Suggest the value for the config's `sent`.
     let value = if is_time {
-        let unit = first
-            .text
-            .parse::<i64>()
-            .map(|_| if first.text.len() > 11 { "_UNIX_MILLIS" } else { "_UNIX_SECONDS" });
+        let unit = first.text.parse::<i64>().map(|_| {
+            if first.text.len() > UNIX_SECONDS_DIGITS_MAX { "_UNIX_MILLIS" } else { "_UNIX_SECONDS" }
+        });
         format!("NOW{}{}", unit.unwrap_or_default(), if is_expiry { " + 1 day" } else { "" })
     } else {
         constant(sent).filter(|value| !value.is_empty()).unwrap_or("VALUE").into()
@@ -263,10 +277,14 @@ fn unwritten_marker(sampled: &Sampled) -> Found {
     Some((ContradictionKind::UnwrittenMarker { value }, text.into()))
 }
 
+/// Finds a flag or a time, such as `is_ready` or `cancelled_at`, by which the poller may hold rows back.
+///
+/// The sent rows, or else the column's default, show whether the column is usually set in a row that may be
+/// published. A pending row that differs from that may be held back.
 fn held_rows(sampled: &Sampled) -> Found {
     let column = &sampled.column;
-    let pending = set_cells(sampled, &sampled.pending);
-    let sent = set_cells(sampled, &sampled.sent);
+    let pending = which_are_set(sampled, &sampled.pending);
+    let sent = which_are_set(sampled, &sampled.sent);
     let is_flag = holds_flags(sampled);
     // A flag such as `is_ready` holds a row back while it is false.
     let is_usually_set = if sent.is_empty() {
@@ -287,6 +305,7 @@ fn held_rows(sampled: &Sampled) -> Found {
     let held = &sampled.pending[pending.iter().position(|is_set| may_hold && *is_set != is_usually_set)?];
     let held = held.as_ref().map_or("NULL", |cell| &cell.text);
 
+    // Suggest the values for the config's `pending`, in the column's own spelling.
     let value = if is_flag {
         let stored = sampled.cells().find(|cell| truth(&cell.text) == Some(is_usually_set));
         stored.map(|cell| cell.text.clone()).or_else(|| opposite(held)).or_else(|| column.default.clone())

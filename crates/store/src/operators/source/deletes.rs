@@ -5,7 +5,7 @@
 //! inserts would also grow with each rollback.
 //!
 //! The server's counter starts at an unknown *baseline*, and may count a delete late. So [`DeleteWatch`]
-//! keeps an upper bound on that baseline. If the server's count less the leader's exceeds the bound, another
+//! keeps an upper bound on that baseline. If the server's count minus the leader's exceeds the bound, another
 //! program has deleted rows:
 //!
 //! ```text
@@ -130,8 +130,8 @@ impl DeleteWatch {
         let certainly_counted = if self.sent.len() > COUNTED_AFTER { self.sent.pop_front() } else { None };
         // Wait for the server's delay first, because it may still be counting the previous leader's deletes.
         if Self::EVERY * self.looks >= count.delay {
-            // Raise the bound by the rows just reported, and lower it if the deletes that are certainly
-            // counted allow it.
+            // The rows just reported become part of the baseline. The server's count minus this relay's certainly
+            // counted deletes is also an upper bound on the baseline, so keep the lower of the two.
             let known = self.baseline_max.map_or(i128::MAX, |max| max + i128::from(foreign));
             self.baseline_max = Some(known.min(excess(certainly_counted.unwrap_or(0))));
         }

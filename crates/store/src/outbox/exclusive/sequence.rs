@@ -1,7 +1,13 @@
-//! Fetches the leader's rows by `sequence`, in a table with the order index. `core/src/leader/sequence.rs` decides.
+//! Fetches the rows for the leader in exclusive mode, in the order of their `sequence`. The table must have the
+//! *order index*, which lists its NEW rows in that order; `take.rs` serves all other tables.
 //!
-//! A claim reads one page without locks. Usually the engine gets that page as it is. If a row may be locked, has a
-//! large payload or needs a claim, a transaction locks the page's rows and reads them again.
+//! Each request of the relay engine reads one page without locks. Usually the engine gets that page as it is, and
+//! the rows stay NEW. If a row may be locked, has a large payload or needs a claim, a transaction locks the page's
+//! rows and reads them again.
+//!
+//! [`InSequence`] makes the decisions, and `core/src/leader/sequence.rs` explains its terms. In short, a *pass* is
+//! one scan of the due rows, and its *horizon* is the sequence at which it ends. A *stray claim* is a SENDING row
+//! that this leader has not claimed.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
@@ -35,9 +41,11 @@ const NO_SEQUENCE: i64 = i64::MIN;
 /// The statements that read by sequence.
 #[derive(Debug)]
 pub(super) struct Statements {
+    /// Finds the highest sequence of the NEW rows.
     horizon: Sql,
     /// Indexed by whether the read has a horizon, and whether it leaves out event types.
     read: [[Sql; 2]; 2],
+    /// Counts the listed rows that no other transaction has locked.
     unlocked: Sql,
     /// Reads the listed rows with payloads of any size.
     large_rows: Sql,
@@ -134,6 +142,8 @@ impl Fetch {
         InSequence(&mut self.leadership.leader()).plan_read(self.leadership.now(), &self.request)
     }
 
+    /// Follows the leader's plans until one gives a page or says to wait. Takes the page's rows unless they need
+    /// locks.
     async fn without_locks(&self, session: &mut Session<'_>, mut plan: Plan) -> Result<Found, UnitError> {
         let page = loop {
             match plan {
@@ -159,7 +169,7 @@ impl Fetch {
         Ok(Found::Rows(Fetched { last, ..fetched }))
     }
 
-    /// Returns the rows that fit the request, or `None` if the page is discarded.
+    /// Returns the rows that fit the request, or `None` if the page is discarded because it may lack an earlier row.
     async fn read_page(
         &self,
         session: &mut Session<'_>,
@@ -167,6 +177,7 @@ impl Fetch {
     ) -> Result<Option<Candidates>, UnitError> {
         let Self { leadership, request, .. } = self;
         let prepared = &*self.table.prepared;
+        // Each of these lists gets a value that matches no row, so that it is never empty.
         let excluded = [&read.excluded[..], &[NO_SEQUENCE]].concat();
         let tokens: Vec<String> = read.own_claims.iter().chain([&0]).map(|token| hex(*token)).collect();
         let text = &self.statements.read[usize::from(read.horizon.is_some())]
@@ -215,6 +226,7 @@ impl Fetch {
         Ok(Some(Candidates { read, rows, more }))
     }
 
+    /// Returns whether the page has to go through [`Self::with_locks`].
     async fn needs_locks(&self, session: &mut Session<'_>, page: &Candidates) -> Result<bool, UnitError> {
         let rejected = self.table.prepared.rejected_rows.skipped();
         let is_plain =
@@ -225,6 +237,7 @@ impl Fetch {
         if session.dialect().shows_row_locks {
             return Ok(false);
         }
+        // This database does not show locks to a plain read, so count the rows that can be locked.
         let keys: Vec<_> = page
             .rows
             .iter()
@@ -255,11 +268,16 @@ impl Fetch {
         let wanted: Vec<&Candidate> = page.rows.iter().filter(|row| !self.must_skip(row, rejected)).collect();
         let ids: Vec<&str> = wanted.iter().map(|row| row.due.id.as_str()).collect();
         let mut current = lock_due_rows(session, &self.table, &self.leadership, &ids).await?;
-        let locked: Vec<i64> =
+        let locked_by_others: Vec<i64> =
             wanted.iter().filter(|row| !current.contains_key(&row.due.id)).map(|row| row.sequence).collect();
-        let end = InSequence(&mut self.leadership.leader()).awaited_lock(self.leadership.now(), &locked);
-        let passed = &page.rows[..page.rows.partition_point(|row| end.is_none_or(|end| row.sequence < end))];
-        if let Some(row) = passed.iter().rfind(|row| locked.binary_search(&row.sequence).is_ok())
+        // The page ends before the first locked row that the leader still waits for. Earlier locked rows are
+        // skipped.
+        let awaited =
+            InSequence(&mut self.leadership.leader()).awaited_lock(self.leadership.now(), &locked_by_others);
+        let before_awaited =
+            &page.rows[..page.rows.partition_point(|row| awaited.is_none_or(|end| row.sequence < end))];
+        if let Some(row) =
+            before_awaited.iter().rfind(|row| locked_by_others.binary_search(&row.sequence).is_ok())
             && self.statements.last_logged_lock.fetch_max(row.sequence, Ordering::Relaxed) < row.sequence
         {
             tracing::warn!(
@@ -272,12 +290,12 @@ impl Fetch {
             let (due, checksum) = current.remove(&row.due.id)?;
             Some(Candidate { due, checksum, ..*row })
         };
-        let mut rows: Vec<Candidate> = passed.iter().filter_map(reread).collect();
-        let skipped = passed.len() - rows.len();
+        let mut rows: Vec<Candidate> = before_awaited.iter().filter_map(reread).collect();
+        let skipped = before_awaited.len() - rows.len();
         let unread = rows.iter_mut().map(|row| &mut row.due).collect();
         read_unclaimed(session, &self.table.prepared, &self.statements.large_rows, unread).await?;
-        let fetched = self.hand_over(session, &page.read, rows, page.more || end.is_some()).await?;
-        Ok(Fetched { last: passed.last().map(|row| row.sequence), skipped, ..fetched })
+        let fetched = self.hand_over(session, &page.read, rows, page.more || awaited.is_some()).await?;
+        Ok(Fetched { last: before_awaited.last().map(|row| row.sequence), skipped, ..fetched })
     }
 
     /// Claims the rows that need it, and converts all of them for the engine.

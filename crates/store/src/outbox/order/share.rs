@@ -1,4 +1,7 @@
 //! Decides which partitions a relay keeps, acquires and releases.
+//!
+//! In ordered mode, each aggregate belongs to one *partition*, and a relay claims only from the partitions that it
+//! has leased. This file does no I/O: `ordered/partition.rs` reads the leases and applies the changes.
 
 use std::collections::BTreeSet;
 

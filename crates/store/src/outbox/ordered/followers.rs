@@ -1,10 +1,15 @@
-//! Wakes *followers*, the events that a claim has postponed behind an earlier event, once that event no longer waits.
+//! Wakes *followers*: the events that an ordered claim has postponed behind an earlier event of their aggregate.
 //!
-//! Plain SQL can delete or reschedule the earlier event, so no command can do this reliably. Instead, a claim marks its
-//! long postponements, and sweeps scan the events that are not due, one page each. A follower that still has to wait is not
-//! written. A table that cannot hold the mark gets only short postponements.
+//! If the *head*, the aggregate's earliest NEW event, is due in an hour, a claim postpones its followers by an hour
+//! too. If the head is then deleted or rescheduled, they must become due again. Plain SQL can make that change, so
+//! consign has to poll for it:
 //!
-//! A claim postpones only due events, so waking a follower cuts short neither its own schedule, nor a backoff or a pause.
+//! - A claim *marks* each long postponement, by setting `locked_until` to the new due time. A table that cannot
+//!   hold this mark gets only short postponements.
+//! - Sweeps scan the events that are not due, one page per sweep. A marked event is woken if its head is due, or is
+//!   itself only a marked follower. Other rows are not written.
+//!
+//! A claim postpones only due events, so waking a follower never cuts short its own schedule, a backoff or a pause.
 
 use std::collections::BTreeSet;
 use std::sync::{MutexGuard, PoisonError};
@@ -34,7 +39,8 @@ pub(super) struct FollowerStatements {
     pub(super) wake: Sql,
 }
 
-/// The progress of the scan.
+/// The progress of the scan. A full page leads to `After`, and any other result to `Ended`. The next scan begins
+/// [`SCAN_INTERVAL`] after that.
 #[derive(Clone, Debug, Default)]
 pub(super) enum Scan {
     #[default]
@@ -58,7 +64,7 @@ impl<D: Backend> OrderedOutbox<D> {
         self.shared.scan.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Scans the next page if a scan is due, and wakes the followers in it that are free.
+    /// Scans the next page if a scan is due, and wakes the followers in it that no longer have to wait.
     pub(super) async fn wake_followers(&self) -> Result<(), StoreError> {
         let scan = self.scan().clone();
         if matches!(scan, Scan::Ended(at) if at.elapsed() < SCAN_INTERVAL) {
@@ -84,22 +90,23 @@ impl<D: Backend> OrderedOutbox<D> {
             store.transact(purpose, |session| async { Ok(select.fetch_all(session).await?) }.boxed()).await?;
         let read =
             |row: &Row| Ok((ids.find(row, "event_id")?, row.get("due_at")?, ids.find(row, "free_head")?));
-        let mut free = BTreeSet::new();
+        let mut to_wake = BTreeSet::new();
         for row in &rows {
             let (Some(id), Some(due_at), head) = read(row).map_err(|error| store.classify_sql(&error))?
             else {
                 continue;
             };
-            // The head may be in another page, and a claim would postpone its followers again.
-            free.extend(head.into_iter().flat_map(|head| [head, id.clone()]));
+            // `head` is set only if this row can be woken. Wake the head too: it may be a marked row in another
+            // page, and a claim would postpone this row behind it again.
+            to_wake.extend(head.into_iter().flat_map(|head| [head, id.clone()]));
             if rows.len() == PAGE_ROWS as usize {
                 *self.scan() = Scan::After { due_at, id };
             }
         }
-        if free.is_empty() {
+        if to_wake.is_empty() {
             return Ok(());
         }
-        let lock = query(&statements.defer_lock).list("ids", free.iter().map(|id| ids.bind(id)));
+        let lock = query(&statements.defer_lock).list("ids", to_wake.iter().map(|id| ids.bind(id)));
         let wake = query(&followers.wake);
         let waking = store.transact(Purpose::Settle, move |session| {
             async move {

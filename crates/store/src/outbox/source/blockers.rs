@@ -1,4 +1,8 @@
-//! Ordered mode: finds the earlier events of some aggregates, in the retry table and in the source table.
+//! Finds the earlier events that rows of a source table must wait for in ordered mode.
+//!
+//! An earlier event of the same aggregate may have failed, and be in the retry table. Or it may be a pending row
+//! that the leader's read has left out, for example because it is scheduled for later. This file only runs the
+//! searches. `SourceLeader` in `consign_core` decides which rows wait; see `claim.rs`.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -18,7 +22,8 @@ use crate::sql;
 use crate::statement::flag::Flag;
 
 impl Leased {
-    /// Searches the retry table. With `blocks_behind_dead`, dead letters count as unfinished.
+    /// Returns the unfinished events that these aggregates have in the retry table. With `blocks_behind_dead`, dead
+    /// letters count as unfinished.
     pub(super) async fn find_retries(
         &self,
         mut aggregate_ids: Vec<String>,
@@ -28,6 +33,7 @@ impl Leased {
         let has_unsent = match self.any_retry(blocks_behind_dead).await? {
             None => return Ok(UnfinishedRetries::default()),
             Some(RetryState::Unsent) => true,
+            // The query returns only one row, so ask again without dead letters.
             Some(RetryState::Dead) => self.any_retry(false).await?.is_some(),
         };
         aggregate_ids.sort_unstable();
@@ -53,13 +59,14 @@ impl Leased {
         outbox.reset_if_stale(probing.await)
     }
 
-    /// Searches the source table.
+    /// Returns the id and the aggregate of the pending rows that the search selects in the source table, in order.
     pub(super) async fn find_earlier_rows(
         &self,
         search: RowSearch,
     ) -> Result<Vec<(Arc<str>, OrderKey)>, StoreError> {
         let layout = &self.layout;
         let flags = [
+            // A row whose sequence is NULL cannot be the end of a range.
             (Flag::BOUNDED, search.up_to.sequence.is_some() || !layout.has_flag(Flag::SEQUENCE)),
             (Flag::EXCLUDING, !search.excluded_ids.is_empty()),
         ];
@@ -70,13 +77,13 @@ impl Leased {
         let store = self.source.outbox.store();
         let rows =
             store.transact(purpose, |session| async { Ok(select.fetch_all(session).await?) }.boxed()).await?;
-        let pending: Result<_, _> = rows.iter().map(|row| decode_place(layout, row)).collect();
+        let pending: Result<_, _> = rows.iter().map(|row| decode_id_and_aggregate(layout, row)).collect();
         pending.map_err(|error| StoreError::Schema(error.to_string()))
     }
 }
 
 impl Intake {
-    /// Reads the first pending rows in their order, if the table can schedule rows.
+    /// Reads the first pending rows in their order for `status` and `trace`, if the table can schedule rows.
     pub(in crate::outbox) async fn sample_schedule(&self, limit: u32) -> Result<Vec<SampledRow>, StoreError> {
         if self.table.available_at.is_none() {
             return Ok(Vec::new());
@@ -105,7 +112,7 @@ impl Intake {
                 let mut latest = HashMap::new();
                 let mut predecessors = HashMap::new();
                 let take = &mut |row| {
-                    let (id, aggregate) = decode_place(&layout, &row)?;
+                    let (id, aggregate) = decode_id_and_aggregate(&layout, &row)?;
                     let earlier = latest.insert(aggregate, Arc::clone(&id));
                     predecessors
                         .extend(earlier.filter(|_| wanted.contains(&id)).map(|earlier| (id, earlier)));
@@ -126,6 +133,6 @@ fn decode_state(row: &Row) -> Result<RetryState, sqlx::Error> {
 }
 
 /// Decodes a row of `source_blockers.sql`.
-fn decode_place(layout: &Layout, row: &Row) -> Result<(Arc<str>, OrderKey), sqlx::Error> {
+fn decode_id_and_aggregate(layout: &Layout, row: &Row) -> Result<(Arc<str>, OrderKey), sqlx::Error> {
     Ok((layout.key.read_id(row)?.into(), row.get::<Vec<u8>>("order_key")?.into()))
 }

@@ -1,4 +1,12 @@
-//! Looks up what has become of the source rows of copies, so that the leader can treat the row as the truth.
+//! Compares the events in the retry table with the source rows that they were copied from.
+//!
+//! If a source table keeps its rows, a row that fails gets a *copy* in the retry table. An *entry* in
+//! `consign_copy` links the two, and has the row's checksum from that time; see `copies.rs`. The application may
+//! still edit, reschedule, cancel or delete the row, and a retry must respect that (invariant 17 in
+//! ARCHITECTURE.md).
+//!
+//! So before claimed copies are published, `claim.rs` gets their [`CopyFacts`] from here. `SourceLeader` in
+//! `consign_core` decides what happens to each copy, and [`Intake::drop_copies`] removes those that it gives up.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -22,7 +30,8 @@ use crate::statement::flag::Flag;
 use crate::statement::rendered::Sql;
 use crate::{Backend, Outbox, sql};
 
-/// Records whether the outbox's relay has an HTTP destination.
+/// Records whether the outbox's relay has an HTTP destination. Without one, the relay need not be able to read the
+/// table of in-doubt calls.
 pub fn set_makes_calls<D: Backend>(outbox: &Outbox<D>, makes_calls: bool) {
     outbox.shared.makes_no_calls.store(!makes_calls, Ordering::Relaxed);
 }
@@ -51,6 +60,7 @@ impl Intake {
         claims: &[Claim],
     ) -> Result<Vec<(EventId, CopyFacts)>, StoreError> {
         let retries = self.outbox.prepared().await?;
+        // Read the entries. A claimed event without an entry is not a copy.
         let listed = claims.iter().filter_map(|claim| layout.key.row_key(claim.event().id.as_str()));
         let select = on_retry_table(layout, &retries, sql::COPY_ORIGIN, &[]).list("row_keys", listed);
         let decode = |row: &Row| {
@@ -69,6 +79,7 @@ impl Intake {
         if entries.is_empty() {
             return Ok(Vec::new());
         }
+        // Compare the checksums, and read only the edited rows in full.
         let mut rows = self.read_checksums(layout, entries.clone(), &[]).await?;
         let shared_ids = remove_shared_ids(&mut rows);
         let predecessors = self.find_predecessors(layout, &rows).await?;
@@ -83,13 +94,14 @@ impl Intake {
         let decode = |row: &Row| Ok((layout.key.read_id(row)?, decode_state(row)?));
         let states: HashMap<String, RowState> = self.list(select, decode).await?.into_iter().collect();
         let state = |entry: &RowKey| states.get(&*entry.id).copied().unwrap_or(RowState::Gone);
-        let is_usual = |entry: &&RowKey| {
+        // An in-doubt HTTP call matters only if its copy might be changed, delayed or dropped.
+        let is_publishable_as_copied = |entry: &&RowKey| {
             state(entry) == RowState::Due
                 && !edits.contains_key(&entry.id)
                 && !predecessors.contains_key(&entry.id)
         };
-        let unusual = entries.iter().filter(|entry| !is_usual(entry));
-        let in_doubt = self.in_doubt(unusual.map(|entry| &*entry.id).collect()).await?;
+        let needs_decision = entries.iter().filter(|entry| !is_publishable_as_copied(entry));
+        let in_doubt = self.in_doubt(needs_decision.map(|entry| &*entry.id).collect()).await?;
         let known = entries.iter().zip(origins).filter(|(entry, _)| !shared_ids.contains(&entry.id));
         let facts = known.map(|(entry, origin)| {
             let row = state(entry);
@@ -121,7 +133,8 @@ impl Intake {
         }
     }
 
-    /// Deletes the `withdrawn` copies if they are NEW, and the entries of the `detached` ones.
+    /// Deletes the `withdrawn` copies if they are NEW. The `detached` copies lose only their entries, and so become
+    /// ordinary events of the retry table.
     pub(super) async fn drop_copies(
         &self,
         withdrawn: &[EventId],
@@ -152,7 +165,7 @@ impl Intake {
         Ok(())
     }
 
-    /// Returns the ids of edited rows, among up to [`ROWS_MAX`] waiting copies.
+    /// Returns the ids of edited rows, among up to [`ROWS_MAX`] waiting copies, for `consign doctor`.
     pub(crate) async fn outdated_copies(&self) -> Result<Vec<String>, StoreError> {
         let layout = self.layout().await?;
         if !self.table.keeps_rows() {
@@ -164,9 +177,13 @@ impl Intake {
         Ok(edited_rows(&entries, rows).into_iter().map(|row| row.id.to_string()).collect())
     }
 
-    /// Checks the next failed copies after the row key `after`, in a table that has no marker for failed rows. Such a
-    /// copy keeps its pending row from being published again, and must not hide any other row with that id.
-    /// Returns the key after which the next check begins.
+    /// Lets the leader read the rows of dead letters again, if the application has changed those rows.
+    ///
+    /// In a table that cannot mark a row as failed, the row of a dead letter stays pending, and only its entry
+    /// hides it from the leader. That must end once the row is edited, deleted or no longer pending.
+    ///
+    /// One call checks a page of entries after the row key `after`. It returns the key for the next call, which is
+    /// empty after the last page.
     pub(super) async fn uncover_changed_rows(
         &self,
         layout: &Arc<Layout>,

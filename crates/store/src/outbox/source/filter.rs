@@ -1,4 +1,8 @@
-//! The conditions of `pending` that select consign's rows, for example in a table that it shares with another job.
+//! Finds the *row filters* of a source table: the conditions that say which rows are meant for consign at all.
+//!
+//! With `pending = { status = "new", channel = "kafka" }`, the relay writes `status`, and `channel` may only select
+//! its rows in a shared table. Such a condition is a filter if the config also lists its column in `accepted`. The
+//! rows that a filter excludes are not reported as stuck.
 
 use std::collections::BTreeMap;
 
@@ -24,14 +28,15 @@ pub fn row_filters(table: &SourceTable) -> Vec<RowFilter> {
         .collect()
 }
 
-/// Returns `@passes_filters` for a table whose other settings are not known yet.
+/// Returns the SQL condition for the filters, `@passes_filters`, for a table whose other settings are not known
+/// yet.
 pub(super) async fn condition(
     database: &Database,
     name: &Identifier,
     filters: &[RowFilter],
 ) -> Result<String, StoreError> {
     let table = SourceTable::minimal(name.clone(), filters.to_vec(), WhenSent::Delete);
-    // The values become literals.
+    // The values become SQL literals, so they must be validated.
     table.validate().map_err(|invalid| unfit(&table, format!("has an invalid setting: {invalid}")))?;
     let actual = database.table_columns(name.clone()).await?;
     let mut columns = BTreeMap::new();

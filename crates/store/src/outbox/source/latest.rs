@@ -1,5 +1,9 @@
 //! Reads the latest events of an outbox, sent or not, for `consign preview`. Nothing here writes, and nothing needs
 //! consign's own tables.
+//!
+//! The preview should also show rare events without reading every payload. So a search first lists the ids, types
+//! and route keys of many rows, newest first. It then reads the newest rows in full, and an older row only if it
+//! has a new *kind*: a type or a route key that no newer row has.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -65,6 +69,14 @@ struct Listed {
     kinds: [Option<Vec<u8>>; 2],
 }
 
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum ListOrder {
+    NewestFirst,
+    /// The fallback if sorting the table times out.
+    Unsorted,
+}
+
+/// The table to read, with its definition: a source table, or an ordinary outbox.
 enum Reader {
     Source(Intake, Arc<Layout>),
     Outbox(Outbox, Arc<Prepared>),
@@ -84,6 +96,7 @@ pub async fn latest_events(
     };
     let expression = source.and_then(|table| table.expression("payload"));
     latest.payload_varies = expression.is_some_and(SqlExpression::reads_changing_state);
+    // Reading one row twice reveals other changing expressions, such as a random value.
     if let Some(first) = expression.and_then(|_| latest.rows.iter().find_map(|row| row.event.as_ref().ok())) {
         let again = reader.read(&[first.id.as_str()]).await?;
         latest.payload_varies |=
@@ -104,16 +117,17 @@ impl Reader {
         };
         let Some(table) = table else { return Ok(None) };
         let source = outbox.intake(table);
-        let layout = source.read_layout(false).await?;
+        let layout = source.read_unmigrated_layout().await?;
         Ok(Some(Self::Source(source, Arc::new(layout))))
     }
 
     async fn search(&self) -> Result<LatestEvents, StoreError> {
-        let listed = match self.list(false).await {
-            Err(StoreError::Contended(_)) => self.list(true).await?,
+        let listed = match self.list(ListOrder::NewestFirst).await {
+            Err(StoreError::Contended(_)) => self.list(ListOrder::Unsorted).await?,
             listed => listed?,
         };
         let mut rows = Vec::new();
+        // The types and the route keys so far, as in `Listed::kinds`.
         let mut seen = [HashSet::new(), HashSet::new()];
         let mut bytes = 0;
         for chunk in listed.chunks(UNMEASURED_ROWS_MAX) {
@@ -145,8 +159,8 @@ impl Reader {
             && !matches!(layout.table.type_source, TypeSource::Constant(_))
     }
 
-    async fn list(&self, is_unsorted: bool) -> Result<Vec<Listed>, StoreError> {
-        let flags = [(Flag::UNSORTED, is_unsorted)];
+    async fn list(&self, order: ListOrder) -> Result<Vec<Listed>, StoreError> {
+        let flags = [(Flag::UNSORTED, order == ListOrder::Unsorted)];
         let decode =
             |id, row: &Row| Ok(Listed { id, kinds: [row.get("event_type")?, row.get("route_key")?] });
         match self {

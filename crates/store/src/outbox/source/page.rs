@@ -1,10 +1,15 @@
-//! Runs one read: the next rows of a source table, within a limit of rows and of bytes.
+//! Reads a *page* for the leader: the next pending rows of a source table, within a limit of rows and of bytes.
 //!
-//! Usually a read takes only small payloads. It measures the others, and a second query fetches those that fit. The
-//! server must convert a JSON value to text for each of these steps, so while the payloads are known to be of medium
-//! size, a read takes them all at once.
+//! There are two ways to read the payloads without exceeding that limit by much:
 //!
-//! A page has no gap. It ends before a row that changes between two queries, so that no later row overtakes that one.
+//! - Usually the query returns only small payloads, and *measures* the others: it returns their size. A second
+//!   query then fetches those that fit the page.
+//! - The server must convert a JSON value to text for both of those queries. So while the leader expects payloads
+//!   of medium size, one *unmeasured* query returns them all, truncated to a fixed length. If a payload reaches
+//!   that length, the page is read again in the usual way.
+//!
+//! A page has no gap. It ends before a row that changes between two queries, so that no later row overtakes that
+//! one.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -30,11 +35,12 @@ pub(super) const UNMEASURED_ROWS_MAX: usize = 32;
 struct Rows {
     found: Vec<Found>,
     bytes: usize,
+    /// Whether the page leaves out rows that the query has found.
     is_cut_short: bool,
 }
 
 impl Rows {
-    /// Adds a row, unless it exceeds the limit of bytes. Returns whether further rows may be added.
+    /// Adds a row if it fits the limit of bytes or is the first. Returns whether it was added.
     fn push(&mut self, row: Found, bytes_max: usize) -> bool {
         self.bytes = self.bytes.saturating_add(row.key.bytes);
         self.is_cut_short = self.bytes > bytes_max && !self.found.is_empty();
@@ -44,7 +50,7 @@ impl Rows {
         !self.is_cut_short
     }
 
-    fn cut(&mut self, place: Option<usize>) {
+    fn end_before(&mut self, place: Option<usize>) {
         if let Some(place) = place {
             self.found.truncate(place);
             self.is_cut_short = true;
@@ -63,25 +69,28 @@ impl Rows {
 
 pub(super) async fn read(session: &mut Session<'_>, layout: &Layout, read: &Read) -> Result<Page, UnitError> {
     let began = Instant::now();
-    let cut = read.expects_medium_rows.then(|| layout.unmeasured_bytes(MEDIUM_BYTES.end)).flatten();
-    let mut rows = match select(session, layout, read, cut, &[]).await? {
+    let truncate_at = read.expects_medium_rows.then(|| layout.unmeasured_bytes(MEDIUM_BYTES.end)).flatten();
+    let mut rows = match select(session, layout, read, truncate_at, &[]).await? {
         Some(rows) => rows,
         None => select(session, layout, read, None, &[]).await?.expect("no payload is cut"),
     };
     let took = began.elapsed();
+    // Replace each measured row with the whole row. The fetch keeps the order, and leaves out rows that have
+    // changed.
     let large: Vec<RowKey> =
         rows.found.iter().filter(|row| row.is_partial).map(|row| row.key.clone()).collect();
     let mut fetched =
         layout.fetch_with_flags(session, &large, &[layout.unmeasured_flag()]).await?.into_iter().peekable();
-    let changed = rows.found.iter_mut().position(|row| {
+    let first_changed = rows.found.iter_mut().position(|row| {
         row.is_partial
             && fetched.next_if(|whole| whole.key.id == row.key.id).map(|whole| *row = whole).is_none()
     });
-    rows.cut(changed);
+    rows.end_before(first_changed);
     Ok(rows.into_page(took))
 }
 
-/// Repeats a read that an SQL expression has failed. It lists the rows first, and then evaluates a few at a time.
+/// Repeats a read in which an SQL expression from the config has failed. It lists the rows without the expressions,
+/// and then evaluates a few rows at a time, so that only the rows at fault are returned as unreadable.
 pub(super) async fn read_isolating(
     session: &mut Session<'_>,
     layout: &Layout,
@@ -106,25 +115,25 @@ pub(super) async fn read_isolating(
     Ok(Rows { is_cut_short: listed.is_cut_short, ..rows }.into_page(Duration::ZERO))
 }
 
-/// Runs the query. With `cut`, it takes that many bytes of each payload, and returns `None` if one is that long.
+/// Runs the query. With `truncate_at`, it is unmeasured, and the result is `None` if a payload has that many bytes.
 async fn select(
     session: &mut Session<'_>,
     layout: &Layout,
     read: &Read,
-    cut: Option<usize>,
+    truncate_at: Option<usize>,
     flags: &[(Flag, bool)],
 ) -> Result<Option<Rows>, UnitError> {
     let mut rows = Rows::default();
-    let mut has_cut_payload = false;
+    let mut has_truncated_payload = false;
     let take = &mut |row| {
-        if !rows.is_cut_short && !has_cut_payload {
+        if !rows.is_cut_short && !has_truncated_payload {
             let found = layout.decode_row(&row)?;
-            has_cut_payload = cut.is_some_and(|cut| found.read_bytes >= cut);
+            has_truncated_payload = truncate_at.is_some_and(|truncate_at| found.read_bytes >= truncate_at);
             rows.push(found, read.bytes_max);
         }
         Ok(())
     };
-    query(layout, read, cut, flags).each(session, take).await?;
+    query(layout, read, truncate_at, flags).each(session, take).await?;
     if !layout.has_unique_id {
         // The engine can hold only one row with each id.
         let mut ids = HashSet::new();
@@ -132,10 +141,10 @@ async fn select(
         rows.found.retain(|row| ids.insert(Arc::clone(&row.key.id)));
         rows.is_cut_short |= rows.found.len() < count;
     }
-    Ok((!has_cut_payload).then_some(rows))
+    Ok((!has_truncated_payload).then_some(rows))
 }
 
-fn query(layout: &Layout, read: &Read, cut: Option<usize>, more_flags: &[(Flag, bool)]) -> Query {
+fn query(layout: &Layout, read: &Read, truncate_at: Option<usize>, more_flags: &[(Flag, bool)]) -> Query {
     let table = &layout.table;
     // No condition may contain an SQL expression, or parse a payload.
     let has_type_column = table.type_source == TypeSource::Column && table.column("event_type").is_some();
@@ -146,7 +155,7 @@ fn query(layout: &Layout, read: &Read, cut: Option<usize>, more_flags: &[(Flag, 
         (Flag::EXCLUDING_TYPES, has_type_column && !read.excluded_types.is_empty()),
         (Flag::EXCLUDING_AGGREGATES, !read.excluded_aggregates.is_empty()),
         (Flag::SKIPPING, read.has_skipped_rows),
-        (Flag::UNMEASURED, cut.is_some()),
+        (Flag::UNMEASURED, truncate_at.is_some()),
     ];
     let select = layout.query(sql::SOURCE_READ, &[&flags, more_flags].concat()).set("limit", read.limit);
     let select =
@@ -156,8 +165,8 @@ fn query(layout: &Layout, read: &Read, cut: Option<usize>, more_flags: &[(Flag, 
     if let Some(sequence) = &table.sequence {
         select = select.set("horizon", bind_text(read.horizon.clone(), layout.columns[sequence].kind));
     }
-    if let Some(cut) = cut {
-        select = select.set("cut", cut as u64);
+    if let Some(truncate_at) = truncate_at {
+        select = select.set("cut", truncate_at as u64);
     }
     match &read.after {
         Some(cursor) => layout.bind_cursor(select, cursor),

@@ -1,4 +1,10 @@
 //! Converts a row of a source table to an event.
+//!
+//! Invalid content does not fail the query: the row is returned with the reason, so that the leader can skip only
+//! that row. Each row also gets a checksum of its content, by which a later write detects that the application has
+//! edited it.
+//!
+//! A query may only *measure* a large payload: it returns the size, and `page.rs` fetches the payload afterwards.
 
 use std::fmt;
 use std::time::Duration;
@@ -34,10 +40,12 @@ pub(super) enum Field {
     AggregateVersion,
 }
 
+/// A decoded row of a source table.
 pub(super) struct Found {
     pub(super) key: RowKey,
     /// The event, or why the row cannot be read.
     pub(super) event: Result<Event, String>,
+    /// The time since the row was created; zero if the table does not record that.
     pub(super) age: Duration,
     /// The time since the row became due, in microseconds. It is negative for a row that is scheduled for later.
     pub(super) overdue_micros: i64,
@@ -64,6 +72,7 @@ pub(super) enum Origin {
 }
 
 impl Origin {
+    /// Returns what the config maps to a `standard` column name, such as `event_type`.
     pub(super) fn of(table: &SourceTable, standard: &str) -> Option<Self> {
         match table.expression(standard) {
             Some(sql) => Some(Self::Expression { setting: format!("columns.{standard}"), sql: sql.clone() }),
@@ -115,9 +124,9 @@ impl Layout {
         let event_id = self.key.read_id(row)?;
         let id = event_id.as_str().into();
         let payload = row.get::<Option<Vec<u8>>>("payload")?;
-        let measured = row.get::<Option<i64>>("payload_bytes")?.map(count);
+        let measured_bytes = row.get::<Option<i64>>("payload_bytes")?.map(count);
         let read_bytes = payload.as_ref().map_or(0, Vec::len);
-        let size = measured.unwrap_or(read_bytes as u64);
+        let size = measured_bytes.unwrap_or(read_bytes as u64);
         let texts: Vec<Option<Vec<u8>>> =
             (0..self.text_fields.len()).map(|place| row.get(place)).collect::<Result<_, _>>()?;
         let checksum = match row.get("checksum")? {
@@ -133,8 +142,8 @@ impl Layout {
             let created_at_micros = optional("created_at_micros", has_created_at)?;
             StoredRow { event_id, payload, created_at_micros, ..StoredRow::default() }
         };
-        let mut event = self.event(stored, texts, measured.is_some());
-        let unread = measured.map_or(0, |bytes| usize::try_from(bytes).unwrap_or(usize::MAX / 2));
+        let mut event = self.event(stored, texts, measured_bytes.is_some());
+        let unread_bytes = measured_bytes.map_or(0, |bytes| usize::try_from(bytes).unwrap_or(usize::MAX / 2));
         let age_micros = optional("age_micros", has_created_at)?.unwrap_or(0).max(0);
         let overdue_micros = optional("overdue_micros", self.table.has_due_times())?;
         // As a header, the due time also reaches the row's copies in the retry table.
@@ -145,7 +154,7 @@ impl Layout {
             id,
             checksum,
             tries: row.get::<Option<i64>>("tries")?.unwrap_or(0),
-            bytes: event.as_ref().map_or(0, |event| event.weight() + unread),
+            bytes: event.as_ref().map_or(0, |event| event.weight() + unread_bytes),
             aggregate: aggregate.map(Into::into),
             has_dead_copy: optional("copy_failed", self.has_flag(Flag::COPIES))?.is_some(),
         };
@@ -155,7 +164,7 @@ impl Layout {
             overdue_micros: overdue_micros.map_or(age_micros, |overdue| overdue.min(age_micros)),
             sequence: if self.has_flag(Flag::SEQUENCE) { row.get("sequence_text")? } else { None },
             read_bytes,
-            is_partial: measured.is_some() && event.is_ok(),
+            is_partial: measured_bytes.is_some() && event.is_ok(),
             event,
         })
     }
@@ -184,12 +193,16 @@ impl Layout {
         Ok(content ^ hash_expressions(&self.table).unwrap_or(0))
     }
 
+    /// Builds the event from `stored`, which has the id and the payload, and from `texts`, the values of the
+    /// layout's `text_fields`. With `is_partial`, the payload is still to be read. The error says why the row is
+    /// unreadable.
     fn event(
         &self,
         mut stored: StoredRow,
         texts: Vec<Option<Vec<u8>>>,
         is_partial: bool,
     ) -> Result<Event, String> {
+        // Fail if the payload is too large.
         stored.unread.take().map_or(Ok(()), Err)?;
         if self.key.ids.key(&stored.event_id).is_none() {
             return Err(format!("the id is not {}: correct it", self.key.ids.kind().describe_type()));
@@ -237,6 +250,7 @@ impl Layout {
             TypeSource::Column | TypeSource::PayloadField(_) => {}
         }
         let mut event = stored.event()?;
+        // A header with its own column or expression overrides the same name in the column `headers`.
         event.headers.retain(|(name, _)| headers.iter().all(|(own, _)| own != name));
         event.headers.extend(headers);
         Ok(event)

@@ -370,9 +370,14 @@ impl Intake {
         Some(self.layout.peek()?.render(sql::SOURCE_POLL, &[]))
     }
 
+    /// Reads the definition for a command that may run before `consign migrate` has created consign's tables.
+    pub(super) async fn read_unmigrated_layout(&self) -> Result<Layout, StoreError> {
+        self.read_layout(false).await
+    }
+
     /// Reads the definition without the cache. `is_migrated` is false if consign's own tables may not exist
     /// yet.
-    pub(super) async fn read_layout(&self, is_migrated: bool) -> Result<Layout, StoreError> {
+    async fn read_layout(&self, is_migrated: bool) -> Result<Layout, StoreError> {
         let table = (*self.table).clone();
         let payload_bytes_max = self.outbox.shared.payload_bytes_max.load(Ordering::Relaxed);
         let options = ReadOptions { payload_bytes_max, is_ordered: self.is_ordered, is_migrated };

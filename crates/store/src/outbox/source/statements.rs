@@ -60,8 +60,9 @@ impl Layout {
             .set("cut", self.bytes_max() + 1)
     }
 
-    /// Returns the flag of `source_read.sql` that takes payloads without measuring them. SQLite measures cheaply,
-    /// and its checksum depends on how a payload is read.
+    /// Returns the flag for a read that returns payloads without checking their size first; see `page.rs`. It is
+    /// off for a computed payload, and for SQLite, where the check is cheap and the checksum depends on how a
+    /// payload is read.
     pub(super) fn unmeasured_flag(&self) -> (Flag, bool) {
         (Flag::UNMEASURED, self.dialect.computes_checksums && !self.has_flag(Flag::COMPUTED))
     }

@@ -80,7 +80,7 @@ impl Database {
         // An `Intake` runs the queries on a source table. Its retry table is a placeholder that is never
         // read.
         let source = Outbox::new(self.clone(), OutboxMapping::default(), "").intake(table.clone());
-        let layout = source.read_layout(false).await?;
+        let layout = source.read_unmigrated_layout().await?;
         let no_limit = i64::MAX.unsigned_abs();
         let first = layout.query(sql::SOURCE_READ, &[]).set("limit", 1);
         let first =

@@ -18,18 +18,19 @@ pub async fn has_ignored_row(source: &Intake, id: &str) -> Result<bool, StoreErr
 }
 
 impl Intake {
-    /// Corrects what the view of a table's kept rows says about a row whose type cannot be read. The view then has
-    /// no type or fails, and only the relay's decoder knows the reason.
+    /// Adds the reason to the trace of a row whose event type cannot be read. `in_view` is the trace from the
+    /// *view*, which presents the source table as an ordinary outbox; see `kept.rs`. For such a row, the view
+    /// returns an empty type or fails, so this reads the row again as the relay does.
     pub(super) async fn explain_unreadable_row(
         &self,
         id: &str,
         in_view: Result<Option<TracedEvent>, StoreError>,
     ) -> Result<Option<TracedEvent>, StoreError> {
-        let is_suspect = match &in_view {
+        let may_be_unreadable = match &in_view {
             Ok(traced) => traced.iter().flat_map(|it| &it.event).any(|event| event.event_type.is_empty()),
             Err(error) => matches!(error, StoreError::Data(_)),
         };
-        if !is_suspect {
+        if !may_be_unreadable {
             return in_view;
         }
         let Some(event @ Err(_)) = self.read_event(id).await? else { return in_view };

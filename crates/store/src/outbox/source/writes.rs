@@ -1,5 +1,12 @@
-//! Runs the leader's writes: it marks or deletes sent rows, or names them in a receipt, and passes other rows to the retry
-//! table. A row that allows neither is skipped for a growing time, and recorded in `consign_passed_by`.
+//! Runs the leader's writes to a source table. `SourceLeader` in `consign_core` chooses among three:
+//!
+//! - *Finish* sent rows: mark them as sent, or delete them.
+//! - List sent rows in a *receipt*, where deleting is slow. A later claim deletes them.
+//! - *Transfer* rows to the retry table: copy them if the source table keeps its rows, and otherwise move them.
+//!
+//! These writes require the leader lease, and leave a row alone if its checksum has changed since it was read. A
+//! row that is locked, or whose write the database rejects, is *skipped*: it is recorded in `consign_passed_by`,
+//! and tried again with backoff.
 
 use std::collections::{BTreeMap, HashSet, VecDeque};
 use std::fmt::Write as _;
@@ -35,6 +42,9 @@ const MOVE_BYTES_MAX: usize = 1 << 20;
 const RECEIPT_BYTES_MAX: usize = 512 << 10;
 /// The wait before a row is tried again doubles up to 2 to the power of this, in seconds.
 const DOUBLINGS_MAX: i64 = 8;
+/// Limits of the texts that are stored in `consign_passed_by`.
+const EVENT_ID_BYTES_MAX: usize = 255;
+const REASON_BYTES_MAX: usize = 1024;
 const DELETE_IGNORED: &str = "the row cannot be deleted: the DELETE succeeded but left it in the table, so check the \
     table's row security policies, rules and triggers";
 pub(super) const UPDATE_IGNORED: &str = "the UPDATE succeeded but left the row pending, so check the table's row \
@@ -146,6 +156,9 @@ impl Leased {
 
     /// Writes the rows that are still unsent and unchanged, and skips those that cannot be written. It is safe to
     /// repeat.
+    ///
+    /// Each group of rows is one transaction. `foreign_marks`, if given, is raised by the number of rows that
+    /// another program has finished first.
     pub(super) async fn write_rows(
         &self,
         rows: &[RowKey],
@@ -155,20 +168,24 @@ impl Leased {
         let mut groups = groups(&self.layout, rows, how);
         let mut writer = Writer::new(self);
         let mut skipped: Vec<(RowKey, String)> = Vec::new();
-        let mut edited = Vec::new();
+        let mut still_pending = Vec::new();
         let keeps_order = how == WriteKind::Transfer(Transfer::Enqueue);
-        // In ordered mode: the aggregates with a row that has stayed behind.
-        let mut blocked = HashSet::new();
+        // In ordered mode: the aggregates with a row that was not transferred. Their later rows must not overtake
+        // it.
+        let mut blocked_aggregates = HashSet::new();
         while let Some(mut group) = groups.pop_front() {
-            blocked
+            blocked_aggregates
                 .extend(skipped.iter().filter(|_| keeps_order).filter_map(|(row, _)| row.aggregate.clone()));
-            group.retain(|row| row.aggregate.as_ref().is_none_or(|aggregate| !blocked.contains(aggregate)));
+            group.retain(|row| {
+                row.aggregate.as_ref().is_none_or(|aggregate| !blocked_aggregates.contains(aggregate))
+            });
             if group.is_empty() {
                 continue;
             }
             let result = writer.write(|leased| leased.write_group(group.clone(), how)).await;
+            // After an error or an incomplete write, check for causes outside the rows: a changed table, a lost
+            // lease, or another program that publishes the same table.
             if result != Ok(group.len()) {
-                // The table's columns may have changed.
                 self.source.layout.clear();
                 if !self.is_leader().await? {
                     return Ok(Written::LeaseLost);
@@ -180,13 +197,17 @@ impl Leased {
                 }
             }
             match result.map(|written| written == group.len()) {
+                // Find the sent rows that are still pending. Even a complete write is checked now and then, because
+                // a trigger may have undone it.
                 Ok(all) if how == WriteKind::Finish && (!all || self.source.sent_read_back.is_due()) => {
-                    skipped.extend(writer.leased.read_back(group, &mut edited).await?);
+                    skipped.extend(writer.leased.read_back(group, &mut still_pending).await?);
                 }
+                // A row has changed, so `transfer_in` has transferred none of the group.
                 Ok(false) if keeps_order => {
-                    blocked.extend(group.into_iter().filter_map(|row| row.aggregate));
+                    blocked_aggregates.extend(group.into_iter().filter_map(|row| row.aggregate));
                 }
                 Ok(_) => self.forget_skipped(&group).await?,
+                // Halve a rejected group until the row at fault is alone, and then skip that row.
                 Err(error) if is_rejection(&error) && group.len() > 1 => bisect(group, &mut groups),
                 Err(error) if is_rejection(&error) => {
                     skipped.push((
@@ -194,22 +215,25 @@ impl Leased {
                         format!("the row cannot be {}: {error}", self.describe(how)),
                     ));
                 }
-                // A paused leader may keep its rows locked for hours. Its copies lock no source row.
+                // Copying locks no source row, so the lock is on a copy. An earlier leader whose process is paused
+                // may hold that lock for hours.
                 Err(StoreError::Contended(_))
                     if how != WriteKind::Finish && self.layout.table.keeps_rows() =>
                 {
                     skipped.extend(group.into_iter().map(|row| (row, format!("{LOCKED}'s copy"))));
                 }
-                // Looking for locks needs a privilege that the account may lack, and the caller then simply tries again.
+                // Skip the locked rows, and write the others again. Looking for locks needs a privilege that the
+                // account may lack. If it fails or finds no lock, the caller tries again.
                 Err(error @ StoreError::Contended(_)) => {
                     let select = self.layout.list_query(sql::SOURCE_IDS, &group, &[(Flag::UNLOCKED, true)]);
-                    let Ok(free) = self.source.list(select, |row| self.layout.key.read_id(row)).await else {
+                    let Ok(unlocked) = self.source.list(select, |row| self.layout.key.read_id(row)).await
+                    else {
                         return Err(error);
                     };
-                    if free.len() == group.len() {
+                    if unlocked.len() == group.len() {
                         return Err(error);
                     }
-                    let locked = group.extract_if(.., |row| free.iter().all(|id| *id != *row.id));
+                    let locked = group.extract_if(.., |row| unlocked.iter().all(|id| *id != *row.id));
                     skipped.extend(locked.map(|row| (row, LOCKED.to_owned())));
                     groups.push_front(group);
                 }
@@ -225,7 +249,7 @@ impl Leased {
             *self.shared.marking_failure() = first.map(|(row, reason)| format!("event {}: {reason}", row.id));
         }
         self.skip(&skipped).await?;
-        Ok(Written::Except(skipped.into_iter().map(|(row, _)| row.id).chain(edited).collect()))
+        Ok(Written::Except(skipped.into_iter().map(|(row, _)| row.id).chain(still_pending).collect()))
     }
 
     /// Counts the rows that any program has marked as sent, claimed or, if sent rows are deleted, removed.
@@ -287,12 +311,12 @@ impl Leased {
         Ok(usize::try_from(self.bind_leader(write).execute(session).await?).unwrap_or(usize::MAX))
     }
 
-    /// Returns the sent rows that are still pending and unchanged, which the next read would publish again. Adds the
-    /// ids of those that are pending with another content to `edited`.
+    /// Returns the sent rows that are still pending and unchanged, which the next read would publish again. Adds
+    /// the ids of all rows that are still pending, edited or not, to `still_pending`.
     async fn read_back(
         &self,
         rows: Vec<RowKey>,
-        edited: &mut Vec<Arc<str>>,
+        still_pending: &mut Vec<Arc<str>>,
     ) -> Result<Vec<(RowKey, String)>, StoreError> {
         let layout = Arc::clone(&self.layout);
         let listed = rows.clone();
@@ -307,7 +331,7 @@ impl Leased {
         if !remaining.is_empty() {
             self.source.sent_read_back.record_fault();
         }
-        edited.extend(pending.into_iter().map(|(id, _)| id));
+        still_pending.extend(pending.into_iter().map(|(id, _)| id));
         self.forget_skipped(&gone).await?;
         let reason = if self.layout.table.keeps_rows() {
             format!("the row cannot be marked as sent: {UPDATE_IGNORED}")
@@ -372,8 +396,8 @@ impl Leased {
             rows.iter().filter_map(|row| Some((self.layout.key.row_key(&row.0.id)?, row))).collect();
         let delay = |row: &RowKey| micros(Duration::from_secs(1 << (row.tries + 1).clamp(1, DOUBLINGS_MAX)));
         let insert = (self.layout.query(sql::SKIPPED_INSERT, &[]).list("row_keys", rows.keys()))
-            .list("event_ids", rows.values().map(|(row, _)| cut(&row.id, 255)))
-            .list("reasons", rows.values().map(|(_, reason)| Bind::lossy(cut(reason, 1024))))
+            .list("event_ids", rows.values().map(|(row, _)| cut(&row.id, EVENT_ID_BYTES_MAX)))
+            .list("reasons", rows.values().map(|(_, reason)| Bind::lossy(cut(reason, REASON_BYTES_MAX))))
             .list("tries", rows.values().map(|(row, _)| row.tries + 1))
             .list("delays", rows.values().map(|(row, _)| delay(row)));
         self.shared.leader().expect_skipped_rows();
