@@ -108,8 +108,9 @@ struct Plan {
     first_written: Option<ReplayEvent>,
     /// A selected HTTP call that relays will not send again, and the reason.
     withheld: Option<(EventId, String)>,
-    /// A change of a consumer that hides the marker of a selected event.
-    crossed: Option<String>,
+    /// Set if a consumer's name or key has changed since a selected event. The consumer would not find that event's
+    /// marker, and would apply it again.
+    consumer_change: Option<String>,
 }
 
 /// The progress of a replay.
@@ -155,7 +156,7 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
             ));
         }
     }
-    if let Some(reason) = plan.crossed.as_ref().filter(|_| arguments.force) {
+    if let Some(reason) = plan.consumer_change.as_ref().filter(|_| arguments.force) {
         output::print_note(reason);
     }
     let refusal = refusal(&config, &plan).filter(|_| !arguments.force);
@@ -204,12 +205,13 @@ fn outbox<'a>(config: &'a Config, selection: &Selection) -> anyhow::Result<&'a O
     }
 }
 
-/// Returns why the replay needs `--force`. A change is always named, because the flag overrides it too.
+/// Returns why the replay needs `--force`. A consumer's change is named beside any other reason, because the flag
+/// overrides both.
 fn refusal(config: &Config, plan: &Plan) -> Option<String> {
-    let crossed = plan.crossed.as_ref().map(|reason| {
+    let consumer_change = plan.consumer_change.as_ref().map(|reason| {
         format!("{reason}; select only events that were written after the change, or give --force")
     });
-    crossed
+    consumer_change
         .into_iter()
         .chain(repeat_refusal(config, plan))
         .reduce(|one, other| format!("{one}. Also, {other}"))
@@ -322,10 +324,11 @@ impl Replay {
             if plan.withheld.is_none() {
                 plan.withheld = effects::withheld(config, &self.outbox, &ids).await?.into_iter().min();
             }
-            if plan.crossed.is_none() {
+            if plan.consumer_change.is_none() {
                 let earlier = page.chosen.iter().filter(|event| self.changes.may_precede(event.age));
                 let earlier: Vec<&str> = earlier.map(|event| event.event_id.as_str()).collect();
-                plan.crossed = self.changes.check_replay(config, &self.name, &self.outbox, &earlier).await?;
+                plan.consumer_change =
+                    self.changes.check_replay(config, &self.name, &self.outbox, &earlier).await?;
             }
             for event in page.chosen {
                 plan.events += 1;

@@ -39,10 +39,13 @@ pub async fn section(
         return Ok(false);
     }
     let mut rows = Rows::read(draft, database).await?;
+    // A column with route keys makes the question for the destination unnecessary. On RabbitMQ its name must say
+    // that it holds queues, because a routing key still needs an exchange.
     let is_named_by_column = rows.key_column.as_ref().is_some_and(|name| {
         (broker != Broker::RabbitMq || name.to_lowercase().contains("queue"))
             && (rows.is_in_use || !rows.keys().is_empty())
     });
+    // A table that is in use probably has consumers, so even `--yes` does not give it a new destination.
     let must_ask = rows.is_in_use || rows.exists && !arguments.yes;
     if !flags.names_destination() && !is_named_by_column && !must_ask {
         return Ok(false);
@@ -63,10 +66,12 @@ pub async fn section(
         None | Some("") => plan_routes(draft, &flags, &rows, broker)?,
         Some(column) => {
             let routes = exchanges::plan_routes(draft, &flags, &rows, column).await?;
+            // The column has become the event type in the draft, so the rows now give other events.
             rows = Rows::read(draft, database).await?;
             routes
         }
     };
+    // Check the routes against the rows, unless `--column route_key=…` has said which column names destinations.
     if arguments.column.iter().all(|(standard, _)| standard != "route_key") {
         rows.reject_overridden(&routes)?;
         rows.reject_unused_destinations(draft, &routes).await?;
@@ -123,6 +128,7 @@ fn plan_routes(
 ) -> anyhow::Result<Vec<Route>> {
     let common_exchange = flags.exchange.clone().unwrap_or_default();
     let mut routes = Vec::new();
+    // `--route TYPE=NAME` gives a route key. On RabbitMQ, the name can also be `exchange:EXCHANGE[/KEY]`.
     for (event_type, name) in &flags.route {
         let (exchange, key) = match name.strip_prefix("exchange:").filter(|_| broker == Broker::RabbitMq) {
             None => (common_exchange.as_str(), Some(name.clone())),
@@ -135,7 +141,7 @@ fn plan_routes(
         routes.push(Route { event_type: event_type.clone(), exchange: exchange.into(), key });
     }
     let key = match flags.common_key() {
-        // Without an exchange for them, the keys of other types would be taken for queues.
+        // Add no route for the other types: it would use the default exchange, which reads their keys as queue names.
         _ if broker == Broker::RabbitMq
             && flags.exchange.is_none()
             && flags.queue.is_none()

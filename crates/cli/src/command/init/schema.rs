@@ -1,4 +1,14 @@
 //! Offers a separate schema on PostgreSQL, where a migration tool does not see consign's tables and so leaves them alone.
+//!
+//! `init` calls [`offer`] before it chooses the outbox table. The first case that applies decides:
+//!
+//! 1. The database is not PostgreSQL, or its URL names a schema: no setting is written.
+//! 2. This service's schema already has consign's tables: that schema is written.
+//! 3. consign's tables are on the search path: they stay there.
+//! 4. The outbox may exist already: [`Undecided`] postpones the offer until that table is known.
+//! 5. Otherwise the user chooses. The default is a separate schema only if a migration tool is found.
+//!
+//! `names` always lists the database's tables. A table outside the search path appears as `schema.table`.
 
 use std::collections::BTreeSet;
 
@@ -85,7 +95,7 @@ pub async fn offer(
         draft.notes.push(format!(
             "{} Your service must name that schema, as in {name}.outbox_event. docs/guides/migrations.md shows how \
              your tool can create them.",
-            announce(draft, &names, &name)
+            schema_note(draft, &names, &name)
         ));
     }
     Ok(None)
@@ -137,6 +147,8 @@ impl Undecided {
     /// Offers the schema for a source table. Any other outbox must be where consign's other tables are.
     pub async fn offer_for_existing_table(self, draft: &mut Draft) -> anyhow::Result<()> {
         let Self { names, store_end } = self;
+        // Only a source table has a survey. It gets the offer if the user has named a schema or uses a migration
+        // tool.
         if draft.survey.is_none() || draft.schema.is_none() && find_tool(&names).is_none() {
             return share_schema(draft, &names);
         }
@@ -152,7 +164,9 @@ impl Undecided {
             names.iter().map(|it| it.strip_prefix(&own_prefix).unwrap_or(it)).collect();
         if visible?.iter().all(|it| expected.contains(it.as_str())) {
             *draft = changed;
-            draft.notes.push(format!("{} Your own table stays where it is.", announce(draft, &names, &name)));
+            draft
+                .notes
+                .push(format!("{} Your own table stays where it is.", schema_note(draft, &names, &name)));
             return Ok(());
         }
         let problem = format!(
@@ -201,7 +215,7 @@ fn choose(draft: &Draft, names: &[String]) -> anyhow::Result<Option<String>> {
     Ok(Some(name).filter(|name| name != NONE))
 }
 
-fn announce(draft: &Draft, names: &[String], schema: &str) -> String {
+fn schema_note(draft: &Draft, names: &[String], schema: &str) -> String {
     let tool = find_tool(names).filter(|_| draft.schema.is_none());
     let why =
         tool.map(|tool| format!(", because {tool} manages this database (--schema {NONE} prevents that)"));

@@ -1,4 +1,8 @@
 //! Compares the delay that the poller asked of the broker with the time for which consign holds the event back.
+//!
+//! `difference` uses this for `consign preview --compare`. The poller's delay is in a header or property
+//! ([`FIELDS`]), while consign usually leaves the event in its table until it is due. So the two are compared as
+//! durations.
 
 use std::time::Duration;
 
@@ -41,7 +45,7 @@ enum Unit {
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Timing {
     destination_type: &'static str,
-    /// The time from the event's creation, if it is known.
+    /// How long after the event's creation the message is due, if that is known.
     delay: Option<Duration>,
     created_at_micros: Option<i64>,
 }
@@ -70,7 +74,8 @@ impl Timing {
         fields.filter_map(|(name, value)| Some((name.as_str(), text(value)?)))
     }
 
-    /// Returns `None` if the value is no number, or is a time and the event has no creation time.
+    /// Converts one of the old message's delay fields to a duration. Returns `None` if the value is no number, or
+    /// is a time and the event has no creation time.
     fn length(self, name: &str, value: &str) -> Option<Duration> {
         let number: i64 = value.parse().ok()?;
         let positive = |number: i64| number.max(0).unsigned_abs();
@@ -86,8 +91,9 @@ impl Timing {
         })
     }
 
-    /// Warns if the file may omit a delay: SQS does not return it, and RocketMQ's messages are copied by hand.
-    /// Also warns that a shape has no length, because it may be compared with another row.
+    /// Returns a warning if the delay was not fully compared. `--shape` checks only whether there is a delay,
+    /// because the old message may come from another row. A file may also omit the delay: SQS does not return it,
+    /// and RocketMQ's messages are copied by hand.
     pub fn warning(self, old: &Recorded, is_shape_only: bool) -> Option<String> {
         if is_shape_only && self.fields(old).any(|(_, value)| value != "0") {
             return Some("--shape does not compare the length of a delay: check that yourself".into());
@@ -102,8 +108,10 @@ impl Timing {
 /// Returns a difference unless consign delays the message for about as long as the poller did.
 pub fn difference(rules: Rules<'_>, old: &Recorded, new: &WireMessage) -> Option<Difference> {
     let timing = rules.timing;
+    // If the old message has several delay fields, prefer one that is not zero.
     let (name, value) = timing.fields(old).max_by_key(|(_, value)| value != "0")?;
     let wanted = timing.length(name, &value);
+    // If consign sends the header too, the exchange's delay adds to the wait in the table.
     let header = new.headers.iter().find(|(own, _)| own == EXCHANGE_DELAY && own == name);
     let at_exchange = header.and_then(|(_, millis)| millis.parse().ok()).map(Duration::from_millis);
     let own = timing.delay.into_iter().chain(at_exchange).reduce(Duration::saturating_add);
@@ -111,7 +119,8 @@ pub fn difference(rules: Rules<'_>, old: &Recorded, new: &WireMessage) -> Option
     let is_same = if rules.is_shape_only {
         (value == "0") == (length.as_secs() == 0)
     } else {
-        // Columns round their times, and a poller computes its delay a little after the INSERT.
+        // Allow 5%, and at least a second: columns round their times, and a poller computes its delay a little
+        // after the INSERT.
         wanted.is_some_and(|wanted| wanted.abs_diff(length) < (wanted / 20).max(Duration::from_secs(1)))
     };
     if is_same || rules.ignores("delay") || rules.ignores(name) {

@@ -1,5 +1,8 @@
-//! Compares a message of the old poller with consign's, and names the setting that removes each difference.
-//! Headers and properties that only consign sends are no difference.
+//! Compares a message of the old poller (`old`) with the one that consign would publish (`new`), and says how to
+//! remove each difference. Headers and properties that only consign sends are no difference.
+//!
+//! `consign preview --compare` calls [`Rules::differences`] from `matching`, to choose an old message's row, and
+//! from `suggestion`, to check a proposed setting.
 
 use std::collections::BTreeMap;
 
@@ -20,12 +23,13 @@ const PAYLOAD_FIX: &str = "set columns.payload = { sql = \"…\" } in [outbox.so
 
 #[derive(Debug)]
 pub struct Difference {
-    /// The part of the message, such as `header task` or `body /data/id`.
+    /// The part of the message, such as `header task` or `body /data/id`. `suggestion` parses this text.
     pub part: String,
     pub old: Option<String>,
     pub new: Option<String>,
+    /// Advice for the user. It begins with `none:` if no setting can help.
     pub fix: String,
-    /// The line of `[outbox.source]` that was shown to remove the difference.
+    /// The line of `[outbox.source]` that removes the difference, once `suggestion` has found and checked one.
     pub setting: Option<String>,
 }
 
@@ -35,6 +39,8 @@ impl Difference {
     }
 }
 
+/// What counts as a difference. The flags give `ignored` and `is_shape_only`, and the compared event gives the
+/// others.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Rules<'a> {
     /// Names of headers and properties, `key`, `partition`, `delay`, `body`, and JSON pointers into the body.
@@ -50,8 +56,9 @@ fn find<'p>(pairs: &'p [(impl AsRef<str>, String)], name: &str) -> Option<&'p St
     pairs.iter().rfind(|(own, _)| own.as_ref() == name).map(|(_, value)| value)
 }
 
-/// Returns whether a header's value is not text. Only consign's Kafka client writes bytes as `0x` and pairs of
-/// lower-case hex digits, and only if they are not UTF-8 or contain NUL.
+/// Returns whether an old header's value is not text. If consign has read the message from a topic, its Kafka
+/// client has spelled such a value (not UTF-8, or with a NUL) as `0x` and lower-case hex. In a file, `0x…` is
+/// ordinary text.
 fn is_binary(value: &Json, is_from_topic: bool) -> bool {
     let Json::Text(text) = value else { return false };
     let byte = |pair: &[u8]| {
@@ -104,7 +111,10 @@ fn partition_difference(old: &Recorded, new: &WireMessage) -> Option<Difference>
 }
 
 impl Rules<'_> {
+    /// Compares the address, key, headers, properties, delay, partition and body, in that order.
     pub fn differences(self, old: &Recorded, new: &WireMessage) -> Vec<Difference> {
+        // The message shows its broker: only RabbitMQ has a delivery mode, and only SQS and SNS have
+        // `OTHER_ATTRIBUTES`. On these three a header has a type, so the number 1 differs from the text "1".
         let is_amqp = find(&new.properties, "delivery_mode").is_some();
         let has_typed_headers = is_amqp || find(&new.headers, OTHER_ATTRIBUTES).is_some();
         let mut all = address_differences(old, new, is_amqp);
@@ -173,10 +183,13 @@ impl Rules<'_> {
         self.ignored.iter().any(|ignored| ignored == name)
     }
 
+    /// Returns whether `--shape` excuses a difference in this value. A value that ends with the event type must
+    /// still be equal, because a consumer probably selects its handler by it.
     fn may_differ(self, new: &str) -> bool {
         self.is_shape_only && (self.event_type.is_empty() || !new.ends_with(self.event_type))
     }
 
+    /// Returns whether a header or property matches: as text, as a JSON document, or by `--shape`.
     fn is_same_value(self, name: &str, old: &Json, new: Option<&String>) -> bool {
         let (Some(old), Some(new)) = (text(old), new) else { return false };
         let document = |text: &str| bounded::parse(text.as_bytes()).filter(|_| text.starts_with(['{', '[']));
@@ -186,6 +199,8 @@ impl Rules<'_> {
             || document(&old).is_some_and(|old| Some(old) == document(new))
     }
 
+    /// Returns one difference for each field if both bodies are JSON and neither wraps the other. Otherwise returns
+    /// at most one, for the whole body. A body of `None` is a tombstone.
     fn body_differences(self, old: Option<&[u8]>, new: Option<&[u8]>) -> Vec<Difference> {
         let parse = |body: Option<&[u8]>| bounded::parse(body?);
         let fix = match (parse(old), parse(new), old) {
@@ -207,7 +222,10 @@ impl Rules<'_> {
                     .into()
             }
             (.., None) => "set tombstones = true for the topic, and store NULL as the payload".into(),
+            // The magic number of a Java object stream.
             (.., Some([0xac, 0xed, ..])) => "none: consign cannot produce Java serialization".into(),
+            // Confluent's wire format: a zero byte, and a big-endian schema id whose first byte is usually zero
+            // too.
             (.., Some([0, 0, ..])) => "none: consign cannot encode for a schema registry".into(),
             (.., Some(old)) if Some(old.trim_ascii_end()) == new => {
                 format!("only trailing white space differs: remove it from the file, or {PAYLOAD_FIX}")
@@ -223,6 +241,7 @@ impl Rules<'_> {
         vec![Difference { part: "body".into(), old: shown(old), new: shown(new), fix, setting: None }]
     }
 
+    /// Adds the differences at and below the JSON pointer to `found`. `None` means that a body has no such value.
     fn compare_json(
         self,
         pointer: &str,
@@ -274,6 +293,7 @@ fn field_with<'j>(outer: &'j Json, inner: &Json) -> Option<&'j str> {
 
 fn address_differences(old: &Recorded, new: &WireMessage, is_amqp: bool) -> Vec<Difference> {
     let mut address = new.address.clone();
+    // On RabbitMQ, publishing to a queue means using the default exchange with the queue's name as the routing key.
     if let Some(queue) = find(&new.address, "queue").filter(|_| is_amqp) {
         address.extend([("exchange", String::new()), ("routing_key", queue.clone())]);
     }

@@ -1,7 +1,19 @@
-//! Infers an SQL expression from the values of old messages and of their rows, without any I/O.
+//! Infers the SQL expression that builds a part of the old poller's messages from their rows, for
+//! `consign preview --compare`. It performs no I/O: `suggestion` reads the rows, and checks the result on the
+//! database.
 //!
-//! Every list of values has one entry for each message. The expression must also be right for later rows, so an id or
-//! a time never becomes a constant, and a body always contains the stored payload as a whole.
+//! The building blocks are *terms*: small expressions, such as a column, whose value is known for each message's
+//! row. Every list of values here has one entry for each message, in the same order. For a wanted list, the search
+//! tries:
+//!
+//! 1. a term with exactly these values;
+//! 2. for an object or an array, the same search for each field or item;
+//! 3. for any other value, a term behind a constant prefix, and then a constant.
+//!
+//! For example, `{"type": "Paid", "data": {…}}` may give `json_build_object('data', payload, 'type', event_type)`.
+//!
+//! The expression must also be right for later rows. So an id or a time never becomes a constant, and a body is
+//! never rebuilt field by field: it contains the whole stored payload, or is a single term.
 
 use std::collections::BTreeSet;
 
@@ -27,8 +39,9 @@ pub struct Term {
     pub name: String,
     pub sql: String,
     pub values: Vec<Json>,
+    /// Whether the value is a whole payload column, and not just one of its fields.
     pub is_payload: bool,
-    /// The payload's text, if `sql` parses it and the database then rewrites its numbers.
+    /// The SQL for the payload as unparsed text. Set only on MySQL, where the parsing in `sql` rewrites decimals.
     pub exact_text: Option<String>,
 }
 
@@ -36,7 +49,7 @@ pub struct Term {
 enum Piece {
     /// An SQL value or a JSON value.
     Value(String),
-    /// Text in JSON's syntax, which contains the payload as it is stored.
+    /// JSON as text, built by concatenation so that the payload keeps its stored form. See [`Term::exact_text`].
     Exact(String),
 }
 
@@ -49,6 +62,7 @@ pub struct Inferred {
     pub missing: Vec<String>,
     /// Whether the database would rewrite the decimals of the payload.
     pub rewrites_numbers: bool,
+    /// Whether the expression so far contains the whole payload.
     has_payload: bool,
 }
 
@@ -75,12 +89,13 @@ fn is_uniform(values: &[Json]) -> bool {
     values.iter().all(|value| *value == values[0])
 }
 
+/// Returns whether a term is unlikely to have these values by chance: they vary, or are long enough.
 fn is_distinctive(values: &[Json]) -> bool {
     let is_long = text(&values[0]).is_some_and(|text| text.len() >= DISTINCTIVE_BYTES_MIN);
     !is_uniform(values) || is_long && !matches!(values[0], Json::Boolean(_))
 }
 
-fn letters(name: &str) -> String {
+fn normalize_name(name: &str) -> String {
     name.replace(|next: char| !next.is_alphanumeric(), "").to_lowercase()
 }
 
@@ -136,29 +151,33 @@ impl Inference {
         Some(inferred)
     }
 
+    /// Returns the expression for a JSON body. It may leave out fields, which [`Inferred::missing`] lists.
     pub fn infer_body(&self, bodies: &[Json]) -> Option<Inferred> {
         let mut inferred = Inferred::default();
-        let (Piece::Value(sql) | Piece::Exact(sql)) = self.write("", bodies, &mut inferred)?;
+        let (Piece::Value(sql) | Piece::Exact(sql)) = self.write_value("", bodies, &mut inferred)?;
         inferred.sql = sql;
-        // The payload's own field is the body.
+        // A body without the whole payload may be one of its fields, which the database extracts by parsing.
         inferred.rewrites_numbers |=
             !inferred.has_payload && self.terms.iter().any(|term| term.exact_text.is_some());
-        let is_stored = self.terms.iter().any(|term| term.sql == inferred.sql);
-        (inferred.has_payload || is_stored).then_some(inferred)
+        let is_single_term = self.terms.iter().any(|term| term.sql == inferred.sql);
+        (inferred.has_payload || is_single_term).then_some(inferred)
     }
 
-    /// Among the terms with the right values, prefers one with the same name, and then one with a similar name.
+    /// Among the terms that `matches` accepts, prefers one with the same name, and then one with a similar name. A
+    /// term with an unrelated name counts only if the values are distinctive.
     fn find_term(&self, name: &str, values: &[Json], matches: impl Fn(&Term) -> bool) -> Option<&Term> {
-        let name = letters(name);
+        let name = normalize_name(name);
         let is_similar = |own: &str| !name.is_empty() && (own.ends_with(&name) || name.ends_with(own));
         let matching = || self.terms.iter().filter(|term| matches(term));
         matching()
-            .find(|term| letters(&term.name) == name)
-            .or_else(|| matching().find(|term| is_similar(&letters(&term.name))))
+            .find(|term| normalize_name(&term.name) == name)
+            .or_else(|| matching().find(|term| is_similar(&normalize_name(&term.name))))
             .or_else(|| matching().next().filter(|_| is_distinctive(values)))
     }
 
-    fn write(&self, pointer: &str, values: &[Json], inferred: &mut Inferred) -> Option<Piece> {
+    /// Returns the SQL for `values`, which the bodies have at the JSON pointer `pointer`, or `None` if none is
+    /// found.
+    fn write_value(&self, pointer: &str, values: &[Json], inferred: &mut Inferred) -> Option<Piece> {
         let name = pointer.rsplit('/').next().unwrap_or_default();
         if let Some(term) = self.find_term(name, values, |term| term.values == values) {
             inferred.has_payload |= term.is_payload;
@@ -171,10 +190,12 @@ impl Inference {
             Json::Array(items) if items.len() > ARGUMENTS_MAX => None,
             Json::Array(items) => {
                 let steps = (0..items.len()).map(|index| format!("/{index}"));
-                let items = steps
-                    .map(|step| self.write(&format!("{pointer}{step}"), &values_at(values, &step), inferred));
+                let items = steps.map(|step| {
+                    self.write_value(&format!("{pointer}{step}"), &values_at(values, &step), inferred)
+                });
                 let items: Vec<Piece> = items.collect::<Option<_>>()?;
-                let items: Vec<String> = items.into_iter().map(|item| self.parse(item, inferred)).collect();
+                let items: Vec<String> =
+                    items.into_iter().map(|item| self.json_argument(item, inferred)).collect();
                 Some(Piece::Value(self.spelling.array(&items)))
             }
             _ => self.write_with_constant(name, values, inferred).map(Piece::Value),
@@ -182,7 +203,7 @@ impl Inference {
     }
 
     /// Converts a piece to an argument of the database's JSON functions.
-    fn parse(&self, piece: Piece, inferred: &mut Inferred) -> String {
+    fn json_argument(&self, piece: Piece, inferred: &mut Inferred) -> String {
         match piece {
             Piece::Value(sql) => sql,
             Piece::Exact(text) => {
@@ -194,12 +215,16 @@ impl Inference {
 
     /// Builds an object, or adds fields to the payload if the object has all of the payload's.
     fn write_object(&self, pointer: &str, values: &[Json], inferred: &mut Inferred) -> Option<Piece> {
-        let is_part = |(part, whole): (&Json, &Json)| {
+        // `base` is the payload if the poller only adds fields to it. Then only the added `names` need an
+        // expression.
+        let is_extended_by = |(part, whole): (&Json, &Json)| {
             let is_nested = fields(whole).iter().any(|(_, value)| value == part);
             !is_nested && !fields(part).is_empty() && fields(part).iter().all(|field| has_field(whole, field))
         };
-        let base =
-            self.terms.iter().find(|term| term.is_payload && term.values.iter().zip(values).all(is_part));
+        let base = self
+            .terms
+            .iter()
+            .find(|term| term.is_payload && term.values.iter().zip(values).all(is_extended_by));
         let mut names: BTreeSet<&String> = values.iter().flat_map(fields).map(|(name, _)| name).collect();
         for (name, _) in base.iter().flat_map(|base| &base.values).flat_map(fields) {
             names.remove(name);
@@ -214,13 +239,14 @@ impl Inference {
             let step = format!("/{}", name.replace('~', "~0").replace('/', "~1"));
             let pointer = format!("{pointer}{step}");
             let had_payload = inferred.has_payload;
-            match self.write(&pointer, &values_at(values, &step), inferred) {
+            match self.write_value(&pointer, &values_at(values, &step), inferred) {
                 Some(Piece::Exact(text)) if base.is_none() && exact_start.is_none() => {
                     exact_start =
                         Some(format!("{}, {text}", literal(&format!("{{{}: ", serde_json::json!(name)))?));
                 }
-                Some(piece) => items.extend([literal(name)?, self.parse(piece, inferred)]),
+                Some(piece) => items.extend([literal(name)?, self.json_argument(piece, inferred)]),
                 None => {
+                    // The field is left out, so a payload that was found inside it no longer counts.
                     inferred.has_payload = had_payload;
                     inferred.missing.push(pointer);
                 }
@@ -228,6 +254,7 @@ impl Inference {
         }
         let object = self.spelling.object(&items);
         if let Some(start) = exact_start {
+            // Append the other fields as text. `SUBSTRING` removes the opening brace of their object.
             let rest = if items.is_empty() { "'}'".into() } else { format!("', ', SUBSTRING({object}, 2)") };
             return Some(Piece::Exact(self.spelling.concat(&start, &rest)));
         }
@@ -250,7 +277,9 @@ impl Inference {
             inferred.constants.push(prefix);
             return Some(sql);
         }
-        let name = letters(name);
+        let name = normalize_name(name);
+        // Values can be equal just because there are few messages. So an id is never a constant, except that of a
+        // type or an application, and a number is one only if its name suggests a fixed setting.
         let is_id = ["id", "key", "keys"].iter().any(|word| name.ends_with(word))
             && !["typeid", "appid"].contains(&name.as_str());
         let is_setting = ["version", "priority", "expiration"].iter().any(|word| name.ends_with(word));

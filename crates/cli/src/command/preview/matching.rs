@@ -18,6 +18,7 @@ const WORDS_MAX: usize = 2000;
 const COMPARED_MAX: usize = 20;
 const SHOWN_CHARACTERS_MAX: usize = 200;
 
+/// The messages that consign would publish, indexed by their words.
 pub struct Candidates<'p> {
     messages: Vec<(&'p Previewed, &'p WireMessage)>,
     /// For each word, the places in `messages` of those that have it.
@@ -27,6 +28,7 @@ pub struct Candidates<'p> {
 pub struct Comparison<'a> {
     pub old: &'a Recorded,
     pub new: &'a Previewed,
+    /// A score for the words that both messages have. A word that occurs in `n` candidates adds `1 / n`.
     pub similarity: f64,
     pub differences: Vec<Difference>,
 }

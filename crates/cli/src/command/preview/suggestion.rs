@@ -1,5 +1,9 @@
 //! Finds the line of `[outbox.source]` that removes a difference. `inference` proposes an expression, and it is
 //! suggested only if the messages that the database builds with it no longer have that difference.
+//!
+//! This is the last step of `consign preview --compare`. A *sample* is an old poller's message together with its
+//! row. A *term* ([`Term`]) is an expression for a column, with its value in each sample's row. The search only
+//! reads: it tries an expression by reading the rows with a changed copy of the source table's settings.
 
 use std::collections::{BTreeMap, HashSet};
 
@@ -25,6 +29,7 @@ use super::spelling::Spelling;
 
 /// The number of old messages of one outbox on which an expression is checked. Each check takes a few queries.
 const SAMPLES_MAX: usize = 20;
+/// The number of differing parts for which a setting is searched.
 const SETTINGS_MAX: usize = 16;
 /// This many terms stay within the size of an expression.
 const TERMS_PER_QUERY: usize = 40;
@@ -74,7 +79,7 @@ impl Part {
         }
     }
 
-    /// Returns the table with an expression for this part.
+    /// Returns a copy of the table's settings in which `sql` gives this part, or `None` if that is not allowed.
     fn apply(&self, table: &SourceTable, sql: &str) -> Option<SourceTable> {
         let mut table = table.clone();
         let sql = SqlExpression::new(sql).ok()?;
@@ -98,7 +103,7 @@ struct Suggestion {
     /// The line for `[outbox.source]`.
     setting: String,
     fix: String,
-    /// The parts of the differences that the line leaves.
+    /// The [`Difference::part`] of each field of the body that still differs with this setting.
     remaining: Vec<String>,
 }
 
@@ -163,6 +168,8 @@ impl Search<'_> {
                 Part::Header(name) | Part::Property(name) => inference.infer_text(name, &values),
             };
             let Some(inferred) = inferred else { continue };
+            // If the expression is only a column, the setting names that column. In ordered mode, the key must be
+            // one.
             let column =
                 terms.iter().map(|term| &term.name).find(|name| self.spelling.name(name) == inferred.sql);
             let needs_column = part == Part::Key && self.config.relay.settings.order != Order::Competing;
@@ -195,7 +202,8 @@ impl Search<'_> {
                 terms.extend(self.spelling.forms(&column, is_payload).into_iter().map(term));
             }
         }
-        // The array stands in place of the payload, which may hold the type.
+        // To evaluate the terms, read each row with a JSON array of them as its payload. That array has no field
+        // with the event type, so a table that takes its type from the payload gets a constant one.
         let mut untyped = source.clone();
         if matches!(source.type_source, TypeSource::PayloadField(_)) {
             untyped.type_source = TypeSource::Constant("any".into());

@@ -1,4 +1,7 @@
 //! Records the names and keys of the consumers at startup, and logs the config changes that endanger events.
+//!
+//! A consumer with a new name or business key no longer finds its old markers, so it could apply an event twice. A
+//! changed route can divert events from a consumer that needs them. The crate `operations` detects both.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

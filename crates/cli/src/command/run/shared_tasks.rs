@@ -1,4 +1,8 @@
 //! The background tasks that serve several relays. They are replaced whenever a reload changes the config.
+//!
+//! They receive wake-ups and PostgreSQL notifications, poll idle outboxes, purge the attempt log, spread the
+//! leaderships over the processes, and sample metrics. Sharing them saves connections and queries in a process with
+//! many outboxes.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -102,7 +106,8 @@ impl SharedTasks {
         self.tasks.spawn(async move { purge(&name, &table, periods, stop).await });
     }
 
-    /// Polls the outboxes of one database together. The result makes that happen at once.
+    /// Spawns a task that polls the outboxes of one database together, and wakes the relays that have work. Waking
+    /// the returned [`Wakeup`] makes the task poll at once.
     fn watch(&mut self, handles: &[&Handle], interval: Duration) -> Wakeup {
         let watched = |Handle { outbox, wakeup, .. }: &&Handle| {
             let wakeup = wakeup.clone();

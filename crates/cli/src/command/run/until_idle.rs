@@ -71,6 +71,8 @@ pub(super) async fn run(config: &Arc<Config>, controls: Controls, timeout: Durat
         if reasons.is_empty() && deliveries_at_stop != Some(count_deliveries(&dashboard)) {
             reasons.push("the run ended before it could confirm that no message is in flight".into());
         }
+        // The summary is printed only with reasons. If no work is left, those can only be the dead letters added
+        // below.
         let summary = if reasons.is_empty() {
             "not every event succeeded".into()
         } else if signal.requested().now_or_never().is_some() {
@@ -88,7 +90,7 @@ pub(super) async fn run(config: &Arc<Config>, controls: Controls, timeout: Durat
 
 /// Waits for two checks in a row that find no work, with no delivery between them. Returns the number of deliveries.
 async fn until_seems_idle(check: &SharedCheck, dashboard: &Dashboard) -> u64 {
-    let mut idle_at = None;
+    let mut deliveries_when_idle = None;
     loop {
         let began = Instant::now();
         let found_no_work = match &mut *check.lock().await {
@@ -97,10 +99,10 @@ async fn until_seems_idle(check: &SharedCheck, dashboard: &Dashboard) -> u64 {
         };
         let is_idle = found_no_work && consumer_activity(dashboard).values().all(|it| !it.is_busy);
         let deliveries = count_deliveries(dashboard);
-        if is_idle && idle_at == Some(deliveries) {
+        if is_idle && deliveries_when_idle == Some(deliveries) {
             return deliveries;
         }
-        idle_at = is_idle.then_some(deliveries);
+        deliveries_when_idle = is_idle.then_some(deliveries);
         // Slow checks leave half of the time to the relays and consumers.
         sleep(began.elapsed().max(POLL_INTERVAL_MIN)).await;
     }

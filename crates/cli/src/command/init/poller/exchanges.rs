@@ -1,5 +1,8 @@
-//! A column that names each row's RabbitMQ exchange. A destination has one exchange, and routes select a destination
-//! by the event type, so the column becomes the event type.
+//! Lets `init` route a source table in which a column names each row's RabbitMQ exchange.
+//!
+//! A destination has one exchange, and routes select a destination by the event type. So the column becomes the
+//! event type, and each of its values gets a route. The table's real type column is then sent as the AMQP property
+//! `type`.
 
 use std::collections::BTreeSet;
 
@@ -27,15 +30,18 @@ pub async fn ask(
     for column in rows.columns.iter().filter(|column| column.kind == ColumnKind::Text) {
         let name = &column.name;
         let has_word = |word| name.to_lowercase().contains(word);
-        let is_named_so = has_word("exchange") && !has_word("type") && !has_word("kind");
-        let is_vague_key = rows.key_column.as_ref() == Some(name) && !has_word("rout");
-        if !is_named_so && !is_vague_key {
+        let has_exchange_name = has_word("exchange") && !has_word("type") && !has_word("kind");
+        // A column such as `topic` or `destination` was taken for the route key, but may hold exchanges.
+        let is_ambiguous_key_column = rows.key_column.as_ref() == Some(name) && !has_word("rout");
+        if !has_exchange_name && !is_ambiguous_key_column {
             continue;
         }
         let values = rows.values(name).await?;
-        let may_name_exchanges = if is_named_so {
+        let may_name_exchanges = if has_exchange_name {
+            // The column does not matter if all rows name the exchange that is used anyway.
             values != BTreeSet::from([flags.exchange.clone().unwrap_or_default()])
         } else {
+            // Is any value an exchange on the broker? AMQP limits a name to 255 bytes.
             let names: BTreeSet<String> =
                 values.iter().filter(|it| (1..=255).contains(&it.len())).cloned().collect();
             server.missing("exchange", &names).await?.len() < names.len()
@@ -93,6 +99,8 @@ pub async fn plan_routes(
     if let Some(column) = type_column {
         draft.set("property_columns.type", column.as_str());
     }
+    // Ask for the routing key unless another column has it. In a route, `{event_type}` would now give the exchange,
+    // so for that answer the real type column becomes the route key.
     let mut key = flags.routing_key.clone();
     if rows.key_column.is_none() || is_key_column {
         key = Some(ask_routing_key(draft, flags)?);

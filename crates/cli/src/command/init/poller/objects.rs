@@ -1,4 +1,7 @@
 //! Checks that the poller's topics, queues and exchanges exist, and writes them into the config as they are.
+//!
+//! `init` looks such an *object* up by declaring it in a throwaway config, the *probe*, and reading the findings of
+//! that config's topology check. A parameter `noun` is the kind of object: `topic`, `queue` or `exchange`.
 
 use std::collections::BTreeSet;
 
@@ -22,7 +25,7 @@ const EXCHANGES_MAX: usize = 64;
 pub struct Server {
     broker: Broker,
     /// The config's lines for the connection.
-    keys: String,
+    connection_lines: String,
     /// A draft that ends with a destination without any objects.
     probe: Draft,
 }
@@ -36,11 +39,11 @@ impl Server {
     ) -> anyhow::Result<Self> {
         let end = draft.text.len();
         destination_keys::write_connection(draft, arguments, broker.kind(), url)?;
-        let keys = draft.text.split_off(end).trim_end().to_owned();
+        let connection_lines = draft.text.split_off(end).trim_end().to_owned();
         let mut probe = draft.clone();
-        probe.add(&format!("[destination.main]\n{keys}"));
+        probe.add(&format!("[destination.main]\n{connection_lines}"));
         destination_keys::require_connection(&probe).await?;
-        Ok(Self { broker, keys, probe })
+        Ok(Self { broker, connection_lines, probe })
     }
 
     /// Returns the config's entry for an object of which only the name is known.
@@ -126,7 +129,7 @@ impl Server {
             draft.add(&format!(
                 "\n# Where your poller publishes.\n[destination.{}]\n{}",
                 destination(exchange),
-                self.keys
+                self.connection_lines
             ));
             if exchange.is_empty() {
                 self.write_targets(draft, &targets).await?;
@@ -152,8 +155,11 @@ impl Server {
         Ok(())
     }
 
-    /// Returns the topics or queues to which the routes and the rows lead. A flag's must exist. A row may be old, so
-    /// its missing target is only reported.
+    /// Returns the existing topics or queues that events reach without a named exchange.
+    ///
+    /// A target that a route names must exist. A missing target that is derived from a row only gets a note,
+    /// because the row may be old. If all of those are missing, the mapping or the broker is probably wrong. That
+    /// is an error, unless the table is not in use yet and a column names the targets.
     async fn find_targets(
         &self,
         draft: &mut Draft,

@@ -1,4 +1,5 @@
-//! What a table's rows say about its destinations.
+//! Reads the event types and route keys in an outbox's rows. `init` plans the routes to the old poller's
+//! destinations with them, and rejects routes that the rows contradict.
 
 use std::collections::BTreeSet;
 
@@ -21,10 +22,10 @@ pub struct Rows<'a> {
     database: Option<&'a Database>,
     pub table: Identifier,
     pub columns: Vec<Column>,
-    /// The conditions that leave out the rows of another job.
+    /// The conditions that select this outbox's rows, if the table is shared with another program.
     filters: Vec<RowFilter>,
     pub exists: bool,
-    /// Whether the table has sent rows, or would lose its rows once they are sent.
+    /// Whether a poller may have published from the table: it has sent rows, or it does not keep them.
     pub is_in_use: bool,
     /// The column that overrides the route key.
     pub key_column: Option<String>,

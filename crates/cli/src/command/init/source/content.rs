@@ -90,7 +90,9 @@ impl<'t> Content<'t> {
         let exclusive =
             arguments.column.iter().filter(|(standard, _)| PROPERTIES.iter().all(|(it, _)| it != standard));
         let named: Vec<&str> = exclusive.flat_map(|(_, names)| names.split(',')).collect();
-        let selects = |column: &Column| {
+        // A column of the marker gets no second meaning, unless it only selects rows, as in
+        // `--pending topic=orders`.
+        let is_selecting_column = |column: &Column| {
             let name = Name::new(&column.name).joined();
             marker.is_filter(column)
                 && NAMES
@@ -99,7 +101,7 @@ impl<'t> Content<'t> {
         };
         let is_free = |column: &&Column| {
             is_usable(column)
-                && (!marker.used().contains(&column.name.as_str()) || selects(column))
+                && (!marker.used().contains(&column.name.as_str()) || is_selecting_column(column))
                 && !named.iter().any(|name| name.eq_ignore_ascii_case(&column.name))
         };
         let mut content = Self {
@@ -185,7 +187,8 @@ impl<'t> Content<'t> {
             "route_key" => {
                 let column =
                     self.free_named("routingkey").filter(|_| is_amqp).or_else(|| self.free_named(names));
-                // Some tables call an ordering key a topic, and fill it with a placeholder such as `*`.
+                // Some tables call an ordering key a topic, and fill it with a placeholder such as `*`. Such a
+                // column is no route key.
                 let is_name =
                     |text: &String| text.contains(|next: char| next.is_alphanumeric()) || text.is_empty();
                 match column.filter(is_text) {
@@ -198,7 +201,7 @@ impl<'t> Content<'t> {
                 }
             }
             "headers" => {
-                // A long value was cut, and does not parse.
+                // A sampled value may have been cut short and then does not parse, so an opening brace is enough.
                 let is_object = |text: &String| {
                     text.trim_start().starts_with('{') || headers::read(text.as_bytes()).is_ok()
                 };
@@ -267,11 +270,12 @@ impl<'t> Content<'t> {
             (Given::Unused, ..) | (Given::Nothing, None, [], _) => {
                 self.is_payload_object = true;
                 let is_content = |column: &&Column| {
-                    let is_state =
+                    let delivery_columns =
                         ["attempts", "last_error", "available_at", "headers"].map(|it| self.others.get(it));
                     self.id.contains(column)
                         || self.free.contains(column)
-                        || self.others.values().any(|it| it == column) && !is_state.contains(&Some(column))
+                        || self.others.values().any(|it| it == column)
+                            && !delivery_columns.contains(&Some(column))
                 };
                 table.columns.iter().map(|(column, _)| column).filter(is_content).collect()
             }

@@ -1,4 +1,7 @@
 //! Recognises a table whose poller keeps its position in another table. Its rows do not show whether they were sent.
+//!
+//! That position, the *cursor*, is the id of the last published row. `init` must reject such a table: without a
+//! sent marker it looks append-only, so the relay would treat every row as pending, and delete it after publishing.
 
 use anyhow::bail;
 use consign_store::introspection::ColumnKind;
@@ -14,6 +17,7 @@ const INSPECTED_MAX: usize = 50;
 
 /// Fails if one of `tables` seems to hold a position in `table`, which has no sent marker.
 pub async fn reject(table: &Existing<'_>, tables: &[String]) -> anyhow::Result<()> {
+    // A cursor needs a unique number to point to.
     if !table.columns.iter().any(|(column, is_unique)| *is_unique && column.kind == ColumnKind::Integer) {
         return Ok(());
     }

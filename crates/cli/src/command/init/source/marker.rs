@@ -126,13 +126,16 @@ impl<'t> Marker<'t> {
         };
         let sent_flag = sent_flag.filter(|flag| Name::new(&flag.name).has_stem(SENT_STEMS));
 
-        // The relay writes these two times only beside another marker.
-        let is_marked = state.or(time).is_some() && !arguments.delete_sent;
-        let only = |columns: Vec<&'t Column>| (is_marked && columns.len() == 1).then(|| columns[0]);
+        // The relay also maintains a time such as `dead_at` and one such as `updated_at`, but only if it marks sent
+        // rows, and only if exactly one column fits.
+        let marks_sent_rows = state.or(time).is_some() && !arguments.delete_sent;
+        let only = |columns: Vec<&'t Column>| (marks_sent_rows && columns.len() == 1).then(|| columns[0]);
         let dead = only(matching(&|it| is_unset_time(it, table.is_file) && Name::new(&it.name).has("dead")));
         let updated = only(matching(&|it| holds_time(it, table.is_file) && is_last_change(it)));
-        let own = if is_marked { vec![state, sent_flag, time, dead, updated] } else { vec![state.or(time)] };
-        let mut marker = Self { filters: find_filters(arguments, table, &own)?, ..Self::default() };
+        let marker_columns =
+            if marks_sent_rows { vec![state, sent_flag, time, dead, updated] } else { vec![state.or(time)] };
+        let mut marker =
+            Self { filters: find_filters(arguments, table, &marker_columns)?, ..Self::default() };
 
         // Decide which rows are pending: by the state, or else by a sent time that is NULL.
         if let Some(state) = state {
@@ -269,16 +272,16 @@ impl<'t> Marker<'t> {
     }
 }
 
-/// Returns the conditions of `--pending`, except those on the marker's `own` columns and on those of `--sent`.
+/// Returns the conditions of `--pending`, except those on `marker_columns` and on those of `--sent`.
 fn find_filters(
     arguments: &Arguments,
     table: &Facts,
-    own: &[Option<&Column>],
+    marker_columns: &[Option<&Column>],
 ) -> Result<Vec<RowFilter>, String> {
     let mut filters = BTreeMap::<Identifier, Vec<ColumnValue>>::new();
     for (name, values) in &arguments.pending {
         let column = table.column(name)?;
-        if own.contains(&Some(column))
+        if marker_columns.contains(&Some(column))
             || arguments.sent.iter().any(|(name, _)| table.column(name) == Ok(column))
         {
             continue;

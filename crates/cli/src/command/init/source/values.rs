@@ -2,6 +2,8 @@
 //!
 //! The meanings come from these sources, and an earlier one wins: `--status`, the two values of a flag, well-known
 //! words such as `pending`, and the user's answers. Values are compared as text, with `"NULL"` for NULL.
+//!
+//! `marker` turns the meanings into the settings `pending`, `sent`, `failed` and `ignored` of a source table.
 
 use consign_store::internal::{PENDING_VALUES, SENT_VALUES, TRUTHS, is_boolean};
 use consign_store::introspection::{Column, ColumnKind};
@@ -206,7 +208,8 @@ impl Meanings {
         let (pending, sent) = if false_is_pending { (no, yes) } else { (yes, no) };
         self.add_inferred(&pending, Meaning::Pending);
         self.add_inferred(&sent, Meaning::Sent);
-        // Without a default, a producer that leaves the flag out writes NULL. Existing NULLs may predate the column.
+        // Without a default, a producer that leaves the flag out writes NULL, so NULL means pending. If rows already
+        // have NULL, the user is asked instead: those rows may be older than the column, and sent long ago.
         if false_is_pending
             && column.nullable
             && default.is_none()
@@ -235,7 +238,8 @@ impl Meanings {
         if let Some(sent) = only(self, SENT_VALUES).filter(|_| self.with(Meaning::Pending).next().is_some()) {
             self.add_inferred(sent, Meaning::Sent);
         }
-        // No row can be skipped for a value that no row has.
+        // If rows have this value, the user is asked instead: the poller may still retry them, and consign would
+        // not.
         if let Some(failed) = only(self, FAILED_VALUES).filter(|value| !stored.contains(value)) {
             self.add_inferred(failed, Meaning::Failed);
         }
