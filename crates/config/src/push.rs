@@ -1,5 +1,8 @@
-//! What a consumer with `push_to` adds to the relay: a destination for its URL, a retry policy, and ordered mode. Without
-//! a `source`, it also adds routes ([`direct`]).
+//! Derives the relay's settings from the consumers with `push_to`.
+//!
+//! Such a consumer stores each message as an outbox event, a *push*, which the relay delivers to the user's HTTP
+//! handler. So the consumer's keys give the relay a destination for the URL, a retry policy, and possibly ordered
+//! mode. A consumer without a `source` stores nothing, and adds routes instead ([`direct`]).
 
 pub mod direct;
 
@@ -46,7 +49,8 @@ pub fn check_outbox(
 ) {
     const KEY: &str = "inbox.push_outbox";
     let Some(name) = name else {
-        // Removing a value from `each` must not take the pushes of other outboxes with it.
+        // Pushes go to the first outbox in the database of `[store]` by default. If `each` generates that outbox,
+        // removing its value from the list would strand the waiting pushes, so the user must name one.
         let default = outboxes.iter().position(|outbox| outbox.database.is_none());
         if default.is_some_and(|index| checker.has(&format!("{}.each", checker.outbox_key(index))))
             && consumers.iter().any(|consumer| consumer.push_to.is_some() && !direct::is_direct(consumer))

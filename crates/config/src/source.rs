@@ -1,4 +1,7 @@
 //! Parses the config text and environment overrides, and records the location of every value.
+//!
+//! The result is the raw config and a [`Source`], from which validation gets the line or the variable for each
+//! error. "Source" means the config's text here, and not a source table or a consumer's source.
 
 use std::collections::BTreeMap;
 use std::ops::Range;

@@ -1,4 +1,9 @@
 //! Compares two configs key by key, to decide whether a reload needs a restart.
+//!
+//! Routes, retry policies, most of `[relay]` and the credentials of HTTP providers can change while the process
+//! runs, and outboxes can be added and removed. Any other change needs a restart.
+//!
+//! The same flat list of keys gives the hashes that show whether the routing of events has changed.
 
 mod settings;
 
@@ -61,6 +66,7 @@ const FIXED: [&str; 9] = [
 /// held.
 const FIXED_IN_EXCLUSIVE_MODE: [&str; 2] = ["relay.batch_rows", "relay.held_rows"];
 
+/// The config keys that affect where an event arrives. These are not a broker's routing keys.
 const ROUTING_KEYS_OF_DESTINATIONS: [&str; 6] =
     ["bindings", "exchange", "other_exchange", "tags", "topic", "topics"];
 const ROUTING_KEYS_OF_CONSUMERS: [&str; 6] = ["applied", "events", "group", "key", "queue", "source"];
@@ -130,7 +136,7 @@ impl Written {
         }
     }
 
-    /// Describes the outboxes that were added or removed, and lists the keys that have changed in the others.
+    /// Returns descriptions of the added and removed outboxes, and then the changed keys, which need a restart.
     fn compare_outboxes(&self, new: &Self) -> (Vec<String>, BTreeSet<String>) {
         const NAMED_MAX: usize = 10;
         let mut changed = Vec::new();

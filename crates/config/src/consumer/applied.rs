@@ -1,4 +1,7 @@
 //! `applied`: where the user's own service records the messages that it has applied.
+//!
+//! consign writes the markers of the consumers that it runs. An external consumer or a `push_to` handler keeps its
+//! own records, and this key of `[[consumer]]` tells verification and `consign reconcile` where to find them.
 
 use std::collections::BTreeMap;
 
@@ -24,7 +27,7 @@ pub struct AppliedTable {
     pub condition: Option<String>,
 }
 
-/// Validates the key of every consumer, and returns the results by consumer name.
+/// Validates `applied` and `processing_seconds` of every consumer, and returns each `applied` by consumer name.
 pub fn read_applied(checker: &mut Checker<'_>, raw: &Raw) -> BTreeMap<String, Applied> {
     let databases: Vec<&str> = raw.database.keys().map(String::as_str).collect();
     let mut all = BTreeMap::new();

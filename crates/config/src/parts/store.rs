@@ -59,7 +59,8 @@ pub struct Store {
     /// The databases of outboxes that have their own `url`, by outbox name. Outboxes with the same `url` share one.
     shards: BTreeMap<String, Arc<Shard>>,
     servers: Arc<Servers>,
-    /// Whether `home` shares the bound of its server, as the shards always do.
+    /// Whether the connections of `home` count towards `store.server_connections`, as those of the shards always
+    /// do. True if the config had shards when the store was opened.
     is_bounded: bool,
 }
 

@@ -1,4 +1,9 @@
-//! Opens the configured databases.
+//! Opens the configured databases: *home*, which is that of `[store]`, and the *shards*, which are those of
+//! outboxes with their own `url`.
+//!
+//! If a config has shards, all of its databases on one server share a *bound* on their connections,
+//! `store.server_connections`. A shard need not be reachable when it is opened, so its outage affects no other
+//! outbox.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
@@ -92,6 +97,7 @@ pub async fn with_outboxes_of(
     Ok(Store { shards, ..store.clone() })
 }
 
+/// Opens a database that need not be reachable, and counts its connections towards its server's bound.
 async fn open_within_bound(
     database: &Database,
     store: &StoreConfig,

@@ -1,4 +1,9 @@
-//! Groups a config's databases by server, and compares its connections with each server's limit.
+//! Groups a config's databases by server, and compares its connections with each server's limit, for
+//! `consign doctor`.
+//!
+//! If the store is *bounded* (`Store::is_bounded`), the databases on one server share `store.server_connections`.
+//! Otherwise the database has its own pools, whose sizes add up. A *login* is a user, a database name and the
+//! connection parameters. Outboxes with the same login can use the same connections, and count as one database.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,7 +14,7 @@ use consign_store::internal::{LoginKey, ServerIdentity};
 use super::Store;
 use crate::{Config, Database, OutboxConfig};
 
-/// The connections of the polls, claims and settles of a database that shares no bound.
+/// The connections for a relay's polls, claims and settles, if the store is not bounded.
 const RELAY_CONNECTIONS: usize = 9;
 /// The connections of the dashboard to such a database.
 pub const DASHBOARD_CONNECTIONS: u32 = 2;
@@ -19,9 +24,9 @@ pub fn login_key(database: &Database) -> Option<LoginKey> {
     let url = database.server_url()?;
     let host = url.parameter("host").or(url.parameter("socket")).unwrap_or(&url.host);
     let port = url.port.unwrap_or(if url.is_postgres() { 5432 } else { 3306 }).to_string();
-    let is_lasting =
+    let identifies_login =
         |(name, _): &&(String, String)| !["schema", "currentSchema", "password"].contains(&name.as_str());
-    let parameters: BTreeSet<_> = url.query.iter().filter(is_lasting).collect();
+    let parameters: BTreeSet<_> = url.query.iter().filter(identifies_login).collect();
     Some(LoginKey {
         server: format!("{host}:{}", url.parameter("port").unwrap_or(&port)),
         login: format!("{:?} {:?} {parameters:?}", url.user, url.path),
@@ -33,6 +38,7 @@ pub fn login_key(database: &Database) -> Option<LoginKey> {
 struct Server<'c> {
     /// An outbox for each login. `None` stands for `[store]`.
     logins: BTreeMap<String, Option<&'c OutboxConfig>>,
+    /// Whether the database of `[store]`, in which consumers run their handlers, is on this server.
     has_home: bool,
 }
 
@@ -66,7 +72,8 @@ impl Store {
         futures_util::future::join_all(findings).await.concat()
     }
 
-    /// Asks through the first database that answers.
+    /// Reads the server's engine and connection limit. Tries a few of its databases at once, and takes the first
+    /// answer.
     async fn identify(
         &self,
         server: &Server<'_>,
@@ -79,6 +86,8 @@ impl Store {
         Ok(futures_util::future::select_ok(asking).await?.0)
     }
 
+    /// Warns if two processes could exceed the server's limit, or if the bound leaves a database without a
+    /// connection.
     fn connection_finding(
         &self,
         config: &Config,
