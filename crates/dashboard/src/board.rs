@@ -1,5 +1,8 @@
-//! Metrics of all processes. Each process writes its metrics to
-//! `consign_process` and reads those of the others, so that every dashboard shows the whole deployment.
+//! Shares metrics between processes, so that every dashboard shows the whole deployment.
+//!
+//! The *board* holds the latest *report* (`Process`) of each process. Two tasks keep it current: `count` computes
+//! this process's report from its metrics, and `exchange_reports` writes that to `consign_process` and reads the
+//! others. Pages read the combined reports as `Figures`, without a query.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex};

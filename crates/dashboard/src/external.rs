@@ -19,7 +19,8 @@ use crate::{Dashboard, real};
 /// Longer than the sampler's delay, because RocketMQ needs three requests for each queue of a topic.
 const POLL_DELAY: Duration = Duration::from_secs(15);
 
-/// Marks the external consumers, so that no scrape has their backlog or their losses without the mark.
+/// Sets `CONSUMER_EXTERNAL` for each external consumer. Alerts treat these consumers differently, so the gauge must
+/// be set before a scrape can show their backlog or their lost events.
 pub(crate) fn mark_consumers(config: &Config, registry: &Registry) {
     for consumer in config.consumers.iter().filter(|it| it.is_external()) {
         registry.gauge(CONSUMER_EXTERNAL, &[("consumer", consumer.consumer.name())]).set(Some(1.0));
@@ -50,6 +51,8 @@ pub fn poll_external_queues(
                         dashboard.registry.gauge(metric, &labels).set(value.map(real));
                     };
                     let offsets = inspector.read_offsets(&consumer.queue).await;
+                    // A broker with offsets shows a missing queue by having none for it. Other brokers are asked
+                    // for the queue's depth. After a failed lookup, the gauge is unknown.
                     let is_missing = match (&offsets, &mut counter) {
                         (Ok(Some(offsets)), _) => Some(offsets.is_empty()),
                         (Ok(None), Some(counter)) => {

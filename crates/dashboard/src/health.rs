@@ -1,4 +1,15 @@
-//! Liveness and readiness. Liveness fails only for problems that a restart can fix.
+//! Tracks the liveness and readiness of the process in memory, for the health checks, systemd and the overview.
+//!
+//! **Liveness** ([`Health::stuck`]) fails only for a problem that a restart can fix: a task has missed its
+//! heartbeats.
+//!
+//! **Readiness** ([`Health::unready`]) also fails during shutdown, and while a *part* of the process has a problem.
+//! A part is identified by its name, which all modules must spell alike: for example `process`, `outbox NAME` (its
+//! table), `relay of OUTBOX`, `consumer NAME`, `queue of CONSUMER` and `destination.NAME`. Each database is a part
+//! too.
+//!
+//! The failure of one outbox must not affect the others. So while another outbox works, a failing one is only
+//! listed as *unserved*, and the process stays ready.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::pin::pin;
@@ -41,7 +52,7 @@ struct Outboxes {
     /// The part name of each outbox's database, by the outbox's name.
     databases: BTreeMap<String, String>,
     /// The part name of a database that consumers need.
-    required: Option<&'static str>,
+    consumer_database: Option<&'static str>,
 }
 
 /// Removes the heartbeat of a task that ends or is aborted. That of a task that panics stays, and so expires.
@@ -103,11 +114,15 @@ impl Health {
         lock(&self.relays).insert(format!("relay of {outbox}"), stalls);
     }
 
-    pub(crate) fn set_outboxes(&self, databases: BTreeMap<String, String>, required: Option<&'static str>) {
+    pub(crate) fn set_outboxes(
+        &self,
+        databases: BTreeMap<String, String>,
+        consumer_database: Option<&'static str>,
+    ) {
         let mut outboxes = lock(&self.outboxes);
         let removed = outboxes.databases.keys().filter(|name| !databases.contains_key(*name));
         removed.for_each(|name| self.forget_outbox(name));
-        *outboxes = Outboxes { databases, required };
+        *outboxes = Outboxes { databases, consumer_database };
     }
 
     pub(crate) fn forget_outbox(&self, outbox: &str) {
@@ -181,7 +196,9 @@ impl Health {
         lock(&self.excused).get(part).is_some_and(|until| *until >= Instant::now())
     }
 
-    /// Returns the problems of the parts, and separately those that only concern some of the outboxes.
+    /// Returns the problems that make the process unready, and then those of unserved outboxes. A problem of an
+    /// outbox's table, relay or database is of the second kind if another outbox works, unless consumers need that
+    /// database.
     fn split_problems(&self) -> (Vec<String>, Vec<String>) {
         let mut problems: Vec<(String, String)> =
             lock(&self.problems).iter().map(|(part, why)| (part.clone(), (*why).to_owned())).collect();
@@ -189,17 +206,20 @@ impl Health {
         problems
             .extend(lock(&self.relays).iter().filter_map(|(part, it)| Some((part.clone(), it.current()?))));
         let failing: BTreeSet<&str> = problems.iter().map(|(part, _)| part.as_str()).collect();
-        let Outboxes { databases, required } = &*lock(&self.outboxes);
-        let mut of_outboxes = BTreeSet::new();
-        let mut serves_some = false;
+        let Outboxes { databases, consumer_database } = &*lock(&self.outboxes);
+        let mut failing_outbox_parts = BTreeSet::new();
+        let mut has_working_outbox = false;
         for (outbox, database) in databases {
             let parts = parts_of(outbox).into_iter().chain([database.clone()]);
             let parts: Vec<String> = parts.filter(|part| failing.contains(part.as_str())).collect();
-            serves_some |= parts.is_empty();
-            of_outboxes.extend(parts);
+            has_working_outbox |= parts.is_empty();
+            failing_outbox_parts.extend(parts);
         }
-        let is_contained =
-            |part: &String| serves_some && of_outboxes.contains(part) && Some(part.as_str()) != *required;
+        let is_contained = |part: &String| {
+            has_working_outbox
+                && failing_outbox_parts.contains(part)
+                && Some(part.as_str()) != *consumer_database
+        };
         let lines = |contained: bool| {
             let selected = problems.iter().filter(|(part, _)| is_contained(part) == contained);
             selected.map(|(part, why)| format!("{part}: {why}")).collect()

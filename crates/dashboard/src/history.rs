@@ -1,7 +1,10 @@
-//! Adds this process's numbers to `consign_history`, and keeps a copy of that table for the charts.
+//! Adds this process's numbers to `consign_history`, and keeps a copy of that table for the dashboard's charts.
 //!
-//! A process runs at most one statement in each step of ten seconds. A step that reads the table therefore leaves
-//! its sample for the next step's write.
+//! In each *step* of ten seconds, the process takes a *sample*: the increase of its counters, and the current
+//! backlog. The table combines the samples of all processes into *slots*, each of which covers one period of time.
+//!
+//! A process runs at most one statement in each step. A step that reads the table therefore leaves its sample for
+//! the next step's write.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex};
@@ -151,8 +154,11 @@ impl Samples {
     }
 }
 
-/// Adds up the process's counters and histograms, by column of the table. A stored push is not a published event,
-/// and its message is applied when the handler accepts it.
+/// Adds up the process's counters and histograms, by column of the table.
+///
+/// A consumer with `push_to` stores each message as an outbox event, which the relay sends to the handler. The
+/// metrics count that as a delivery and a publish. The charts count it once: as applied, when the handler accepts
+/// it.
 fn sum_by_column(config: &Config, snapshot: &Snapshot) -> Numbers {
     let mut totals = Numbers::new();
     let mut add = |column, number| *totals.entry(column).or_insert(0_u64) += number;

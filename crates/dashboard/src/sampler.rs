@@ -1,8 +1,13 @@
-//! Polls databases and brokers for metrics that a process cannot count itself. Scrapes share the results.
+//! Polls databases and brokers for metrics that a process cannot count itself, such as the backlog. Scrapes read
+//! the resulting gauges, and run no query. The polls also report unavailable servers, and missing tables and
+//! queues, to the readiness check.
 //!
-//! Each database and broker has one task, which runs its list of `Poll`s. A query returns its numbers in the
-//! order of its poll's gauges, so `poll_stores` and `poll_brokers` must agree with `Query::read_gauges` on that
-//! order.
+//! A *sampler* is a task that runs a list of `Poll`s against one server. Each database with outboxes has one, as do
+//! the inbox and each broker with consumers. A poll runs less often if its query is slow or its outbox is idle, and
+//! more often while the table or queue that it checks is not ready.
+//!
+//! A query returns its numbers in the order of its poll's gauges, so `poll_stores` and `poll_brokers` must agree
+//! with `Query::read_gauges` on that order.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -34,14 +39,13 @@ use super::{Dashboard, HOME, INBOX, lock, real, store_of};
 
 /// Readiness depends on the poll of a queue, so it does not wait as long as a lookup.
 const BROKER_TIMEOUT: Duration = Duration::from_secs(15);
-/// Minimum delay between polls, and its minimum multiple of the query time. A query thus uses at most about 1%
-/// of a connection.
-const DELAY: (Duration, u32) = (Duration::from_secs(5), 100);
+/// The usual delay, with which a query uses at most about 1% of a connection.
+const DELAY: PollDelay = PollDelay { min: Duration::from_secs(5), query_time_factor: 100 };
 /// The shorter delay while a part is not ready, because a deployment may be waiting for readiness.
-const DELAY_UNREADY: (Duration, u32) = (Duration::from_secs(1), 1);
+const DELAY_UNREADY: PollDelay = PollDelay { min: Duration::from_secs(1), query_time_factor: 1 };
 
-/// While an outbox has no work and all of its numbers are zero, it is sampled at this interval for each outbox of the
-/// process, but at least once in `QUIET_DELAY_MAX`.
+/// A poll that found only zeros is skipped while its outbox has no work. It still runs after this delay times the
+/// number of the process's outboxes, or after `QUIET_DELAY_MAX` if that is shorter.
 const QUIET_DELAY_PER_OUTBOX: Duration = Duration::from_secs(1);
 const QUIET_DELAY_MAX: Duration = Duration::from_mins(5);
 
@@ -66,6 +70,13 @@ struct Poll {
     zero_at: Option<Instant>,
 }
 
+/// The delay between two polls: the query's duration times `query_time_factor`, but at least `min`.
+#[derive(Clone, Copy)]
+struct PollDelay {
+    min: Duration,
+    query_time_factor: u32,
+}
+
 /// The duration of the previous query.
 #[derive(Default)]
 struct Pace(Duration);
@@ -73,9 +84,9 @@ struct Pace(Duration);
 impl Pace {
     /// Returns the delay until the next poll. Uses the faster of the last two queries, because a single 2 s
     /// stall would otherwise leave a gauge stale for 200 s.
-    fn next_poll_delay(&mut self, took: Duration, (least, times): (Duration, u32)) -> Duration {
+    fn next_poll_delay(&mut self, took: Duration, delay: PollDelay) -> Duration {
         let before = std::mem::replace(&mut self.0, took);
-        least.max(took.min(before) * times)
+        delay.min.max(took.min(before) * delay.query_time_factor)
     }
 }
 
@@ -116,7 +127,8 @@ impl From<StoreError> for QueryError {
     }
 }
 
-/// Spawns one polling task per database, and one for the inbox. `outboxes` are the open outboxes, in the order of the config.
+/// Spawns one polling task per database, and one for the inbox. `outboxes` are the open outboxes, in the order of
+/// the config.
 pub fn poll_stores(
     config: &Config,
     outboxes: &[(String, RelayOutbox)],
@@ -280,7 +292,7 @@ pub fn poll_other_queues(
                     sleep(if is_available {
                         pace.next_poll_delay(started.elapsed(), DELAY)
                     } else {
-                        DELAY.0
+                        DELAY.min
                     })
                     .await;
                 }
@@ -302,7 +314,8 @@ fn list_consumer_names(config: &Config) -> Vec<String> {
     names
 }
 
-/// Spawns a task that polls the database or broker named `place`, for the numbers of `subject`.
+/// Spawns a sampler. `place` names its database or broker in the readiness check. `subject` names the sampler
+/// itself, because the inbox and the outboxes can share a database.
 fn start(
     place: String,
     subject: &str,
@@ -326,7 +339,7 @@ async fn poll_periodically(place: &str, subject: &str, mut polls: Vec<Poll>, das
         let quiet_delay = (QUIET_DELAY_PER_OUTBOX * outboxes).min(QUIET_DELAY_MAX);
         for poll in polls.iter_mut().filter(|poll| poll.due <= Instant::now()) {
             if poll.is_still_zero(quiet_delay) {
-                poll.due = Instant::now() + DELAY.0;
+                poll.due = Instant::now() + DELAY.min;
                 continue;
             }
             is_available = poll.run(&dashboard.health).await;
@@ -371,7 +384,7 @@ impl Poll {
         if matches!(answer, Err(QueryError::Unavailable)) {
             return false;
         }
-        let delay = if self.query.is_ready(&answer, health) { DELAY } else { DELAY_UNREADY };
+        let delay = if self.query.report_readiness(&answer, health) { DELAY } else { DELAY_UNREADY };
         let numbers = answer.unwrap_or_default().into_iter().chain(std::iter::repeat(None));
         self.gauges.iter().zip(numbers).for_each(|(gauge, number)| gauge.set(number));
         self.zero_at = self.gauges.iter().all(|gauge| gauge.get() == Some(0.0)).then_some(started);
@@ -382,7 +395,7 @@ impl Poll {
     fn clear(&mut self) {
         self.zero_at = None;
         self.gauges.iter().for_each(|gauge| gauge.set(None));
-        self.due = Instant::now() + DELAY_UNREADY.0;
+        self.due = Instant::now() + DELAY_UNREADY.min;
     }
 }
 
@@ -452,7 +465,7 @@ impl Query {
     }
 
     /// Updates readiness from the query's result, and returns whether the affected parts are ready.
-    fn is_ready(&self, answer: &Result<Vec<Option<f64>>, QueryError>, health: &Health) -> bool {
+    fn report_readiness(&self, answer: &Result<Vec<Option<f64>>, QueryError>, health: &Health) -> bool {
         match self {
             Self::OldestPending(_, outbox) => {
                 let bad_schema = matches!(answer, Err(QueryError::BadSchema));

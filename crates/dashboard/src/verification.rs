@@ -1,4 +1,7 @@
 //! Runs the rounds of continuous verification, and keeps its results for the metrics and the overview.
+//!
+//! A *round* checks that newly sent events have their consumers' markers, and stores the result in the database.
+//! `Verifier` in the crate `operations` does that work. This file schedules it, and restarts it after a reload.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -36,13 +39,14 @@ pub async fn run_continuously(dashboard: Arc<Dashboard>) {
         };
         tokio::select! {
             () = reloaded => {}
-            () = Box::pin(follow(&dashboard, &deployment)) => sleep(RESULTS_POLL).await,
+            () = Box::pin(verify_and_export(&dashboard, &deployment)) => sleep(RESULTS_POLL).await,
         }
     }
 }
 
-/// Returns only if the databases cannot be opened.
-async fn follow(dashboard: &Dashboard, deployment: &Deployment) {
+/// Runs the rounds for one version of the config, if it enables them, and reads the stored results. Returns only if
+/// the databases cannot be opened.
+async fn verify_and_export(dashboard: &Dashboard, deployment: &Deployment) {
     let config = &deployment.config;
     let Ok(store) = deployment.store().await else { return };
     let interval = verification_interval(config);
@@ -79,8 +83,9 @@ fn export(dashboard: &Dashboard, reports: &[VerificationReport]) {
     let Dashboard { config, registry, .. } = dashboard;
     for report in reports {
         let consumer = ("consumer", report.consumer.as_str());
-        // The module `external` sets these gauges for this config's external consumers. They come before the losses,
-        // because a loss pages unless its consumer is known to be external.
+        // The module `external` sets these two gauges for this config's external consumers. For the others, set
+        // them before `UNAPPLIED`: a lost event pages the operator unless its consumer is already marked as
+        // external.
         if !config.consumers.iter().any(|it| it.is_external() && it.consumer.name() == report.consumer) {
             registry.gauge(CONSUMER_EXTERNAL, &[consumer]).set(Some(f64::from(report.is_external)));
             let is_missing = report.checked_at.map(|_| report.missing_queue.is_some());
