@@ -29,7 +29,7 @@ pub(crate) mod routes;
 use history::{Change, History, Identity};
 
 /// A running consumer retries at least once a minute, so messages that are overdue for this long have none.
-const ABANDONED: Duration = Duration::from_mins(5);
+const ABANDONED_AFTER: Duration = Duration::from_mins(5);
 
 /// Stores the names and keys of the config's consumers. Call it before they write a marker.
 ///
@@ -47,6 +47,7 @@ pub async fn record_consumers(
     loop {
         let (entry, before) = History::read(inbox.database()).await?;
         let after = before.updated(inbox, &consumers, is_recorded, entry.now).await?;
+        // `replace` returns false if another process has changed the entry since it was read.
         if after == before || entry.replace(inbox.database(), &after.to_json(), None).await? {
             return Ok(());
         }
@@ -152,7 +153,8 @@ async fn left_queue_findings(config: &Config, history: &History) -> Vec<Finding>
     findings
 }
 
-/// Other services may park messages in the same table, so a name that the config lacks proves nothing by itself.
+/// Returns the parked messages that no consumer retries. Other services may park messages in the same table, so a
+/// name that the config lacks is not enough: its consumer must also be replaced, or be overdue without a pause.
 async fn find_abandoned(
     config: &Config,
     inbox: &Inbox,
@@ -164,7 +166,7 @@ async fn find_abandoned(
         .collect();
     let mut backlogs = unless_missing(parked_for_others(inbox, &own).await)?;
     let is_replaced = |backlog: &ParkedBacklog| history.replaced_names.contains(&backlog.consumer);
-    backlogs.retain(|backlog| is_replaced(backlog) || backlog.overdue >= ABANDONED);
+    backlogs.retain(|backlog| is_replaced(backlog) || backlog.overdue >= ABANDONED_AFTER);
     if !backlogs.is_empty() {
         let pauses = unless_missing(inbox.database().pauses().await)?;
         backlogs.retain(|backlog| {

@@ -139,7 +139,9 @@ async fn read_outbox(store: &Store, config: &OutboxConfig) -> anyhow::Result<Vec
     Ok(reasons)
 }
 
-/// Returns `None` if producers have scheduled all of these events.
+/// Describes the unsent events that count as unfinished work. An event that its producer has scheduled for later
+/// does not count, but one that a relay has postponed does. If the row does not show which it is, the event counts
+/// when it is due within [`POSTPONED_MAX`].
 fn describe_unsent(WaitingEvents { events, truncated, .. }: &WaitingEvents) -> Option<String> {
     let may_be_postponed = |event: &WaitingEvent| matches!(event.due, Due::In(wait) if wait <= POSTPONED_MAX);
     let is_unfinished = |event: &&WaitingEvent| {

@@ -8,6 +8,15 @@
 //!
 //! Keys are sorted here, on disk, so collations and indexes do not matter (`docs/internals/decisions/0016`).
 //!
+//! The modules share these terms:
+//!
+//! - A *recipient* is a consumer or a push handler. Its *record* of an event is a marker, or a row of the table that
+//!   the config names in `applied`.
+//! - A recipient is *foreign* if the user's service writes its records: an external consumer, or a push handler.
+//! - A *neighbour* is another service, named in `[database.NAME]`. `home` is the database of `[store]`.
+//!
+//! The modules are:
+//!
 //! - Checks: `consumer` for each consumer, `provider` for each HTTP provider, `declared` for those in the
 //!   config.
 //! - A consumer's check combines `effects` (markers), `foreign` (records of the user's service) and `push`.
@@ -71,7 +80,7 @@ pub struct Reconciler<'r> {
     config: &'r Config,
     places: Places,
     recipients: Vec<Recipient>,
-    /// By check. [`Outcome`] is API, and cannot gain a field for it.
+    /// What each completed check could not verify, by name. [`Outcome`] is API, and cannot gain a field for it.
     unverified: Mutex<BTreeMap<String, Unverified>>,
     options: Options,
     /// Called with a progress line after each page.

@@ -61,6 +61,7 @@ pub struct WaitingPushes<'a> {
     outbox: &'a OutboxConfig,
     table: Outbox,
     selector: PushSelector<'a>,
+    /// Whether the consumer reads a queue, and so stores a new row for each push.
     is_stored: bool,
 }
 

@@ -29,6 +29,7 @@ pub struct ConsumerChanges {
 
 struct KnownChange {
     change: Change,
+    /// The time since the change.
     age: Duration,
     /// `None` if the consumer belongs to another config that uses this service's database.
     receiver: Option<Receiver>,
@@ -116,7 +117,8 @@ impl ConsumerChanges {
         Ok(None)
     }
 
-    /// Describes a change that the event crosses. `only` names its consumer, if no other one gets it.
+    /// Describes a change that the event crosses. `only` names the consumer to which the event would be sent
+    /// directly. With `None`, the event follows its route, and the changes of all consumers on that route count.
     pub(crate) fn find_crossed(
         &self,
         producer: &Config,

@@ -1,5 +1,10 @@
 //! The name and the key that each queue's consumers last ran with, and their changes.
 //!
+//! A consumer finds its markers by its name and key, so after a change to either it could apply an old event again.
+//! When a consumer starts, its [`Identity`] is compared with the stored ones. If it replaces an identity that has
+//! markers, the history gains a [`Change`]. The parent module warns of that change until an operator confirms it,
+//! and [`super::crossing`] checks replays against it, also after the confirmation.
+//!
 //! All services of a database share one history, which is an entry of `consign_process`.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -19,6 +24,7 @@ use super::unless_missing;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct History {
+    /// The identities that have started and were not replaced. A consumer has one for each queue that it has read.
     consumers: BTreeSet<Identity>,
     pub changes: Vec<Change>,
     /// The consumers whose queue another one has taken over, with or without markers.
@@ -50,6 +56,7 @@ pub struct Queue {
     pub name: String,
 }
 
+/// The replacement of an identity that has markers by one with another name or key.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Change {
@@ -58,6 +65,7 @@ pub struct Change {
     pub after: Identity,
     /// When `before` was replaced, since the Unix epoch.
     pub at: Duration,
+    /// Whether an operator has run `consign confirm` for the change.
     pub is_confirmed: bool,
 }
 
@@ -80,7 +88,8 @@ impl History {
         serde_json::to_string(self).expect("all keys of a history are strings")
     }
 
-    /// Returns the history after those of a config's `consumers` have started for which `starts` is true.
+    /// Returns the history after some consumers have started. `consumers` lists all consumers of one config, and
+    /// `starts` selects those that start.
     pub async fn updated(
         &self,
         inbox: &Inbox,
@@ -109,27 +118,29 @@ impl History {
     }
 
     /// Returns the identities that have handled messages which `consumer` now handles under another name or key.
-    fn find_replaced(&self, consumer: &Identity, config: &[Identity]) -> Vec<&Identity> {
-        let earlier_self = self.consumers.iter().find(|it| it.is_same_reader(consumer));
+    fn find_replaced(&self, consumer: &Identity, configured: &[Identity]) -> Vec<&Identity> {
+        let earlier_self = self.consumers.iter().find(|it| it.has_name_and_queue_of(consumer));
         let is_replaced = |known: &&Identity| {
             if known.has_name_of(consumer) {
                 // A new Kafka group, for example, reads the same events again.
                 let gets_same_events = known.shares_queue(consumer) || known.shares_types(consumer);
                 return gets_same_events && known.has_other_key(consumer);
             }
-            // Several handlers of an external service may get the same message, and one of them may be removed.
+            // Another name on the same queue suggests a rename, unless both have already handled these types side
+            // by side. An external service may have several handlers for one message, and may remove one of them.
             let ran_beside = earlier_self.is_some_and(|it| it.shares_types(known));
             known.shares_queue(consumer)
                 && known.shares_types(consumer)
                 && !ran_beside
-                && config.iter().all(|it| it.name != known.name)
+                && configured.iter().all(|it| it.name != known.name)
         };
         self.consumers.iter().filter(is_replaced).collect()
     }
 
     /// Returns the consumer's previous name, whether or not it has started under its new one.
-    pub fn predecessor_of(&self, consumer: &Identity, config: &[Identity]) -> Option<&String> {
-        let replaced = self.find_replaced(consumer, config).into_iter().find(|it| it.name != consumer.name);
+    pub fn predecessor_of(&self, consumer: &Identity, configured: &[Identity]) -> Option<&String> {
+        let replaced =
+            self.find_replaced(consumer, configured).into_iter().find(|it| it.name != consumer.name);
         replaced.map(|it| &it.name).or_else(|| self.predecessors.get(&consumer.name))
     }
 
@@ -144,6 +155,7 @@ impl History {
         self.consumers.iter().filter(is_earlier).map(|known| known.queue.name.clone()).collect()
     }
 
+    /// Removes `before` from the current identities, and makes its earlier changes lead to `successor`.
     fn retire(&mut self, before: &Identity, successor: &Identity) {
         self.consumers.remove(before);
         self.replaced_names.insert(before.name.clone());
@@ -156,7 +168,7 @@ impl History {
     }
 
     fn insert(&mut self, consumer: &Identity) {
-        self.consumers.retain(|known| !known.is_same_reader(consumer));
+        self.consumers.retain(|known| !known.has_name_and_queue_of(consumer));
         self.consumers.insert(consumer.clone());
         self.replaced_names.remove(&consumer.name);
         // A consumer that returns to an earlier name and key finds their markers again.
@@ -210,7 +222,7 @@ impl Identity {
         self.name == other.name && self.marker_table == other.marker_table
     }
 
-    fn is_same_reader(&self, other: &Self) -> bool {
+    fn has_name_and_queue_of(&self, other: &Self) -> bool {
         self.has_name_of(other) && self.shares_queue(other)
     }
 

@@ -1,6 +1,8 @@
-//! Finds a route that takes an event type from a queue. An event has one route, so the queue silently gets nothing.
+//! Finds the event types that a route *diverts* from a queue. Only the first matching route applies to an event. So
+//! if a route for `order.paid` is added above the route for `*`, the queues behind `*` silently stop getting that
+//! type.
 //!
-//! A route above `*` is usually intended. It is reported only if the queue *expects* the type: a binding or a consumer
+//! Such a route is usually intended. It is reported only if the queue *expects* the type: a binding or a consumer
 //! names the type exactly, or the queue's consumer has applied such events.
 
 use std::collections::BTreeSet;
@@ -151,7 +153,8 @@ impl Subscriber<'_> {
     /// Returns whether a later route matches the type too, and a consumer or a binding names the type exactly.
     fn declares(&self, event_type: &String) -> bool {
         self.shadowed_rule(event_type).is_some_and(|rule| {
-            // Only a wildcard or a constant route key also delivers a type with a longer name.
+            // Test whether the binding is exact with two invented types. Only a wildcard or a constant route key
+            // would deliver them too.
             let longer = [format!("{event_type}~"), format!("~{event_type}")];
             self.consumers().any(|consumer| consumer.events.contains(event_type))
                 || !longer.iter().any(|other| self.gets(rule, other))

@@ -1,4 +1,11 @@
 //! The built-in check of a consumer. It combines the comparisons that apply to the consumer and to its push handler.
+//!
+//! - A consumer that consign runs: [`effects`] compares the events with its markers.
+//! - An external consumer: [`foreign`] finds the missing events. If its records are markers, [`effects`] adds the
+//!   extra and different ones.
+//! - A push handler: [`push`] checks that the handler has accepted and recorded each push.
+//!
+//! The losses that continuous verification has reported are added to each result.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -44,11 +51,12 @@ pub async fn check(
             continue;
         }
         let reported = Arc::new(Reported::read(home, recipient).await?);
-        let mut unaccepted = recipient.clone();
-        unaccepted.since = recipient.since.max(reported.accepted_until());
+        // The scans skip the period whose losses an operator has accepted.
+        let mut narrowed = recipient.clone();
+        narrowed.since = recipient.since.max(reported.accepted_until());
         let mut own = match recipient.receiver() {
-            Some(receiver) => check_queue(run, &unaccepted, receiver, &reported, folder, unverified).await?,
-            None => push::check(run, &unaccepted, &reported, folder, unverified).await?,
+            Some(receiver) => check_queue(run, &narrowed, receiver, &reported, folder, unverified).await?,
+            None => push::check(run, &narrowed, &reported, folder, unverified).await?,
         };
         own.add_reported(Box::pin(reported.discrepancies(run, recipient)).await?);
         match &mut outcome {
@@ -59,6 +67,7 @@ pub async fn check(
     Ok(outcome.unwrap_or_default())
 }
 
+/// Compares the events with the records of a consumer that reads a queue, and marks those that may still be queued.
 async fn check_queue(
     run: &Reconciler<'_>,
     recipient: &Recipient,
@@ -93,6 +102,7 @@ async fn check_queue(
     if let Some(first) = first
         && let Some(why) = may_be_queued(receiver, first).await
     {
+        // Once the group has passed the topic's present end, an event that still has no record cannot be queued.
         let passed = if catches_up(receiver).await {
             still_absent(run, recipient, &outcome).await?
         } else {

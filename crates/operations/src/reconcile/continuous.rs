@@ -1,5 +1,17 @@
 //! Continuous verification: runs the rounds of `consign_core`'s engine against the databases and brokers of a config.
 //!
+//! A *round* looks up whether a consumer has a *record*, usually a marker, of each newly sent event. The engine
+//! (`core/src/verification.rs`) keeps the results in one *ledger* per outbox, as *spans* of consecutive events.
+//! [`Verifier::run_round`] takes these steps:
+//!
+//! 1. Take the lease of each consumer, and read its stored state ([`Turn`]).
+//! 2. Open the consumer's records, and ask its broker how far it has read ([`Running`]).
+//! 3. Check one outbox after the other, each for all consumers at once.
+//! 4. Look up a few applied events again, to notice a consumer's database that was restored from a backup.
+//! 5. Store the new states.
+//!
+//! The modules are:
+//!
 //! - `outbox` reads the sent events once for all consumers, and `queue` reads a consumer's progress.
 //! - `baseline` records where the verification of an outbox begins.
 //! - `stored` keeps each consumer's state in the database of `[store]`, so any process can run the next round.
@@ -40,9 +52,10 @@ use stored::Stored;
 const ROUNDS_UNTIL_REOPENING: u32 = 5;
 /// The number of outboxes whose newest event is looked up at a time, so that one that hangs does not delay the others.
 const CONCURRENT_OUTBOXES: usize = 4;
-/// The spans of one consumer, which its outboxes share.
+/// The budget of spans in one consumer's stored state. It is divided among the outboxes.
 const SPANS_MAX: usize = 4096;
-/// How long events stay unread for a consumer that may never write a record. Its period then begins again.
+/// How long events stay unread while an external consumer has no record at all. Its verification then starts
+/// afresh.
 const FIRST_RECORD_WAIT: Duration = Duration::from_hours(12);
 
 /// Verifies the consumers of one config.
@@ -56,20 +69,23 @@ pub struct Verifier {
     opened: Option<Opened>,
 }
 
+/// The outboxes and consumers, which stay open between rounds.
 struct Opened {
+    /// The [`routing_digest`] of the configs that they were opened with.
     routing: u64,
     outboxes: Vec<OutboxReader>,
     consumers: Vec<Consumer>,
     /// Why the config of a neighbour, and so its outboxes, cannot be read.
-    unread_config: Option<String>,
+    neighbour_error: Option<String>,
     rounds_with_problems: u32,
 }
 
 struct Consumer {
     recipient: Recipient,
+    /// The [`Recipient::inputs_digest`], a hash of the settings that select this consumer's events and keys.
     inputs: u64,
-    /// What `inputs` would be without `events`.
-    undeclared_inputs: u64,
+    /// What `inputs` would be if the consumer's config had no `events`.
+    inputs_without_events: u64,
     records: Option<Records>,
     queue: QueueReader,
 }
@@ -136,7 +152,7 @@ impl Verifier {
             if stored.write(entry, &self.store.home, None).await? {
                 report.log_change(&before);
             }
-            // Another process may have the rights that this one lacks.
+            // Release the lease, because another process may have the rights that this one lacks.
             if stored.has_failed {
                 hold_lease(&self.store.home, &name, &self.holder, Duration::ZERO).await?;
             }
@@ -144,7 +160,8 @@ impl Verifier {
         Ok(())
     }
 
-    /// The lease keeps a consumer with one process, so that processes with different configs do not alternate.
+    /// Returns `None` if another process verifies the consumer, or if its next round is not due. The lease keeps a
+    /// consumer with one process, so that processes with different configs do not alternate.
     async fn take_turn(&self, name: String) -> anyhow::Result<Option<Turn>> {
         if !hold_lease(&self.store.home, &name, &self.holder, self.interval * 3 / 2).await? {
             return Ok(None);
@@ -159,7 +176,7 @@ impl Verifier {
             (entry, stored) = Stored::read(&self.store.home, &name).await?;
         }
         let clock = Clock::starting_at(entry.now);
-        // Evidence is counted in rounds, so restarts and reloads must not add rounds.
+        // The engine counts rounds before it calls an event lost, so restarts and reloads must not add rounds.
         let is_early = entry.now.abs_diff(stored.checked_at) < self.interval * 3 / 4;
         Ok((!is_early).then_some(Turn { name, entry, stored, clock }))
     }
@@ -170,15 +187,17 @@ impl Verifier {
         let (consumer, suffix) = name.strip_suffix(":pushed").map_or((name, ""), |it| (it, ":pushed"));
         let Some(earlier) = find_predecessor(&self.config, home, consumer).await? else { return Ok(None) };
         let (_, mut stored) = Stored::read(home, &format!("{earlier}{suffix}")).await?;
-        // Markers are found by the consumer's name, but the rows of `applied.table` are not.
+        // Markers are found by the consumer's name, so a rename restarts the verification. The rows of
+        // `applied.table` do not depend on the name.
         if !stored.is_foreign || applied(&self.config, consumer).is_none_or(|it| it.table.is_none()) {
             stored.forget_config();
         }
         Ok((!stored.checked_at.is_zero()).then_some(stored))
     }
 
+    /// Runs the round of each turn, and leaves its results and problems in the turn's `stored`.
     async fn run_turns(&self, opened: &mut Opened, turns: &mut [Turn], deadline: Instant) {
-        let Opened { routing, outboxes, consumers, unread_config, .. } = opened;
+        let Opened { routing, outboxes, consumers, neighbour_error, .. } = opened;
         let settings = Settings {
             interval: self.interval,
             grace: self.config.reconcile.grace,
@@ -195,7 +214,7 @@ impl Verifier {
                 consumers[index].adopt_declared_types(turn);
             }
             turn.stored.begin_round(*routing, inputs, turn.entry.now, self.interval);
-            turn.stored.problem.clone_from(unread_config);
+            turn.stored.problem.clone_from(neighbour_error);
             if let Some(index) = index {
                 beginning.push(consumers.swap_remove(index).begin(turn, settings));
             }
@@ -252,7 +271,7 @@ impl Opened {
     fn new(places: &Places, routing: u64) -> Self {
         let consumer = |recipient: Recipient| Consumer {
             inputs: recipient.inputs_digest(&places.senders),
-            undeclared_inputs: recipient.without_events().inputs_digest(&places.senders),
+            inputs_without_events: recipient.without_events().inputs_digest(&places.senders),
             recipient,
             records: None,
             queue: QueueReader::default(),
@@ -261,7 +280,7 @@ impl Opened {
             routing,
             outboxes: places.senders.iter().map(OutboxReader::new).collect(),
             consumers: Recipient::all(places).into_iter().map(consumer).collect(),
-            unread_config: places
+            neighbour_error: places
                 .neighbours
                 .values()
                 .find_map(|config| Some(config.as_ref().err()?.to_string())),
@@ -271,9 +290,10 @@ impl Opened {
 }
 
 impl Consumer {
-    /// Prevents a restart if the only change is that `events` was added, because the routes and the key still apply.
+    /// Keeps the verification from restarting if the only config change is that an external consumer has gained
+    /// `events`. The routes and the key are the same, so the earlier events can still be judged.
     fn adopt_declared_types(&self, Turn { stored, entry, .. }: &mut Turn) {
-        if stored.inputs == Some(self.undeclared_inputs)
+        if stored.inputs == Some(self.inputs_without_events)
             && let Some(receiver) = self.recipient.receiver()
             && receiver.consumer.is_external()
             && !receiver.consumer.events.is_empty()
@@ -296,12 +316,13 @@ impl Consumer {
             }
         };
         let records = &*self.records.insert(records);
+        // An external consumer with neither `applied` nor `events` may not write markers at all.
         let is_undeclared = self.recipient.applied().is_none()
             && self
                 .recipient
                 .receiver()
                 .is_some_and(|it| it.consumer.is_external() && it.consumer.events.is_empty());
-        let awaits_first_record = is_undeclared && records.was_empty() && !has_evidence(&stored.verification);
+        let awaits_first_record = is_undeclared && records.was_empty() && !has_results(&stored.verification);
         if awaits_first_record && !can_catch_up(&stored.verification, turn.entry.now) {
             stored.verification = Verification::default();
         }
@@ -327,7 +348,7 @@ impl Consumer {
 }
 
 /// Returns whether the state has a result that a fresh start would erase.
-fn has_evidence(verification: &Verification) -> bool {
+fn has_results(verification: &Verification) -> bool {
     let summary = verification.summary();
     summary.has_matched || summary.lost_since.is_some() || summary.dropped > 0
 }
@@ -338,7 +359,8 @@ fn can_catch_up(verification: &Verification, now: Duration) -> bool {
     summary.since.is_some() && summary.verified_until.is_some_and(|until| now < until + FIRST_RECORD_WAIT)
 }
 
-/// Asks the broker if the answer matters. Returns `None` if the consumer's queue has never existed.
+/// Returns how far the consumer has read. The broker is asked only if events are waiting, or if the queue was
+/// absent in the last round. Returns `None`, which skips the round, if the queue has never existed.
 async fn read_progress(
     queue: &mut QueueReader,
     recipient: &Recipient,
@@ -354,7 +376,7 @@ async fn read_progress(
             stored.has_seen_queue |= progress != Progress::Unknown;
             Some(progress)
         }
-        Err(QueueError::Missing(name)) if stored.has_seen_queue || has_evidence(&stored.verification) => {
+        Err(QueueError::Missing(name)) if stored.has_seen_queue || has_results(&stored.verification) => {
             stored.missing_queue = Some(name);
             // The messages have vanished with their queue.
             Some(Progress::Queue { is_empty: true, may_have_consumers: false, in_order: true })
@@ -436,7 +458,7 @@ impl Running<'_> {
     }
 }
 
-/// Records what would let the events of another program be matched.
+/// Stores a problem or advice if the records that the user's service writes do not match the sent events.
 fn explain_unmatched(records: &Records, stored: &mut Stored) {
     let summary = stored.verification.summary();
     let is_push = records.recipient().receiver().is_none();

@@ -59,6 +59,7 @@ struct Created {
     serial: Option<i64>,
 }
 
+/// Checks an external consumer or a push handler. Events that have no record and may need none go to `unverified`.
 pub async fn check(
     run: &Reconciler<'_>,
     recipient: &Recipient,
@@ -88,18 +89,20 @@ pub async fn check(
     let mut batch = Vec::new();
     while let Some(Candidate { weight, event, .. }) = candidates.next()? {
         let is_absent = event.record == Record::Absent;
-        let is_matched = is_absent && coverage.types.contains(&event.event_type);
+        let type_has_records = is_absent && coverage.types_by_key.contains(&event.event_type);
         let is_declared = is_absent && coverage.is_declared(&records, &event.event_type);
-        derives_all_keys &= is_matched;
+        derives_all_keys &= type_has_records;
         match weight {
             Weight::Unsent | Weight::Excused => {}
-            Weight::Due if !is_matched && !is_declared => {
+            // Nothing shows that the service records events of this type.
+            Weight::Due if !type_has_records && !is_declared => {
                 unmatched += 1;
                 unverified.add_unmatched(event.id, event.event_type);
             }
-            Weight::Due if coverage.is_in_period(&event, run.options.grace) => {
+            Weight::Due if coverage.is_too_recent_for_clean_up(&event, run.options.grace) => {
                 batch.push((event, Basis::Scan));
             }
+            // The event may precede all records, but the config expects it, and no clean-up explains the absence.
             Weight::Due if is_declared && !coverage.shows_clean_up() => {
                 batch.push((event, Basis::BeforeRecords));
             }
@@ -151,10 +154,11 @@ struct Candidate {
 /// The event types and the period for which the service is known to keep records under the derived key.
 #[derive(Default)]
 struct Coverage {
-    types: HashSet<String>,
-    /// The types of the events that only their id has found.
+    /// The types of the events that have a record under the key that the config derives.
+    types_by_key: HashSet<String>,
+    /// The types of the events whose record was found only by event id, because the service uses another key.
     types_by_id: HashSet<String>,
-    /// By [`LookedUp::timeline`].
+    /// The oldest event with a record under the derived key, for each [`LookedUp::timeline`].
     oldest_matched: HashMap<Option<usize>, Created>,
     /// The oldest dated event without a record, by type.
     oldest_absent: HashMap<String, Created>,
@@ -163,7 +167,8 @@ struct Coverage {
 }
 
 impl LookedUp {
-    /// Dated events of all outboxes can be ordered. Others are comparable only within their outbox.
+    /// Identifies the events whose `created` can be compared with this one's. All *dated* events, which have a
+    /// creation time, share the timeline `None`. Any other event has the index of its outbox.
     fn timeline(&self) -> Option<usize> {
         self.created.micros.is_none().then_some(self.outbox)
     }
@@ -176,7 +181,7 @@ impl Coverage {
         }
         let oldest = match event.record {
             Record::Applied => {
-                remember(&mut self.types, &event.event_type);
+                remember(&mut self.types_by_key, &event.event_type);
                 self.oldest_matched.entry(event.timeline()).or_insert(event.created)
             }
             Record::Absent if event.timeline().is_none() && self.oldest_absent.len() < TYPES_MAX => {
@@ -193,10 +198,11 @@ impl Coverage {
         *oldest = event.created.min(*oldest);
     }
 
-    /// Returns whether the config makes a type expected from its first event.
+    /// Returns whether the config shows that all events of this type need a record, even those before the oldest
+    /// record.
     fn is_declared(&self, records: &Records, event_type: &str) -> bool {
-        let all_match_by_key = !self.types.is_empty() && self.types_by_id.is_empty();
-        let matches_by_key = self.types.contains(event_type) || all_match_by_key;
+        let all_match_by_key = !self.types_by_key.is_empty() && self.types_by_id.is_empty();
+        let matches_by_key = self.types_by_key.contains(event_type) || all_match_by_key;
         !self.types_by_id.contains(event_type)
             && records.declaration_of(event_type).is_expected(matches_by_key)
     }
@@ -208,14 +214,14 @@ impl Coverage {
     }
 
     /// Returns whether the event's record cannot have been removed as an old one.
-    fn is_in_period(&self, event: &LookedUp, grace: Duration) -> bool {
+    fn is_too_recent_for_clean_up(&self, event: &LookedUp, grace: Duration) -> bool {
         let Some(mut start) = self.oldest_matched.get(&event.timeline()).copied() else { return false };
         // A clean-up job deletes by the time of processing, which follows an event's creation by up to the grace
         // period. So if older records are gone, some of the next ones may be gone too.
         if self
             .oldest_absent
             .iter()
-            .any(|(event_type, oldest)| *oldest < start && self.types.contains(event_type))
+            .any(|(event_type, oldest)| *oldest < start && self.types_by_key.contains(event_type))
         {
             let margin = i64::try_from(grace.as_micros()).unwrap_or(i64::MAX);
             start.micros = start.micros.map(|micros| micros.saturating_add(margin));

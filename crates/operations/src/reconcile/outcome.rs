@@ -86,6 +86,8 @@ pub enum Place {
     Conflict,
     /// The event is not in the consumer's database, but may be in its queue.
     Queued,
+    /// The event is *lost*: neither the consumer's database nor its queue shows it. Only such events are sent
+    /// again.
     Nowhere,
 }
 
@@ -100,9 +102,11 @@ pub(super) enum Origin {
     Event(usize, String),
     /// The event id stored in a marker.
     Marker(String),
+    /// The position of a business row, from which a repair can build the missing event.
     Row(Position),
     /// Like `Event`, for a push that the handler has no record of.
     Push(usize, String),
+    /// An event with the result of its lookup, during the scan of [`super::foreign`].
     Lookup(Box<LookedUp>),
 }
 
@@ -143,6 +147,7 @@ impl Outcome {
                 self.named[index].detail = found.detail;
                 self.named[index].basis = found.basis;
             } else if lists_all_losses && keys.insert(super::key::shown(&found.key).to_owned()) {
+                // The scan is assumed to have counted this event as skipped.
                 self.counts.unjudged = self.counts.unjudged.saturating_sub(1);
                 self.add(found);
             }

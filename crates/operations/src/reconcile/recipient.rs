@@ -1,4 +1,8 @@
 //! The consumers and push handlers that should have a record of events: which events each expects, and under which key.
+//!
+//! A *record* is a marker, or a row of the user's table that the config names in `applied`. A consumer with a queue
+//! and `push_to` is two recipients: the consumer, which stores a push for each message, and the HTTP handler that
+//! gets the push. A *direct* handler has no queue before it, and gets its events straight from a route.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -114,7 +118,7 @@ impl Recipient {
             || self.receiver().is_some_and(|it| it.consumer.consumer.key().as_str() != "{event_id}")
     }
 
-    /// Returns the key of the event's record, if the recipient reads it from a compacted topic.
+    /// Returns the key of the event's Kafka message, if the recipient reads it from a compacted topic.
     pub fn compaction_key(&self, sender: &Sender, event: &Event) -> Option<String> {
         let receiver = self.receiver()?;
         let source = receiver.config.destinations.get(&receiver.consumer.source)?;
@@ -266,6 +270,7 @@ impl Recipient {
     }
 }
 
+/// Returns the bindings that the consumer's key uses, or `None` if the key must be read from the whole message.
 fn key_bindings(receiver: &Receiver) -> Option<Bindings> {
     let consumer = &receiver.consumer.consumer;
     let used = consumer

@@ -1,6 +1,13 @@
-//! Answers whether a recipient has a record of some events, by index, or from a bounded read of a small table.
+//! Looks up whether a [`Recipient`], a consumer or push handler, has a *record* of some events: a marker, or a row
+//! of the user's table in `applied`. Full checks, continuous verification and repairs all use [`Records::look_up`].
 //!
-//! One statement looks up the keys of a batch. Other keys and tables are read only for the events that it did not find.
+//! Each step of a lookup handles a whole batch, and skips the events that an earlier step has found:
+//!
+//! 1. Search by key. For a consumer, that is the business key, and a marker of another event is checked for a
+//!    conflict. For a handler, it is the id of the push, and then the business key.
+//! 2. For a consumer that consign runs, search its parked messages, dead letters and other tables.
+//! 3. Search by event id, in case the service computes its keys in code. This needs an index, except for a handler
+//!    with so few markers that all can be read (a *small table*).
 
 use std::collections::HashSet;
 use std::fmt;
@@ -43,11 +50,13 @@ pub(crate) struct Records {
     database: Database,
     /// The table, with the columns of the key and of the event id.
     rows: Rows,
+    /// The `detail` of a row that this finds is its event id.
     by_key: KeyLookup,
     /// `None` if the records have no event id.
     by_event_id: Option<KeyLookup>,
     /// Whether there was no record at all when the table was opened or refreshed.
     was_empty: bool,
+    /// The scan that replaces an index on the event ids. See [`Self::with_small_table`].
     small_table: Option<Arc<TableWalk>>,
     /// The event ids in `small_table`, which are read at most once. `None` if there are too many.
     small_table_ids: OnceCell<Option<HashSet<String>>>,
@@ -190,6 +199,7 @@ impl Records {
 
     /// Prepares the lookups of a further round. Its query also shows that the table can still be read.
     pub async fn refresh(&mut self) -> anyhow::Result<()> {
+        // Forget the cached ids, and stop scanning a table that has grown too large.
         if matches!(self.small_table_ids.take(), Some(None)) {
             self.small_table = None;
         }
@@ -201,7 +211,8 @@ impl Records {
         self.was_empty
     }
 
-    /// Returns how far the config's word on an event type can be relied on.
+    /// Returns what the config declares about an event type. The declaration is ignored while an absent record
+    /// proves nothing: the recipient has no marker at all, or a handler's markers cannot be searched by event id.
     pub fn declaration_of(&self, event_type: &str) -> Declared {
         let recipient = &self.recipient;
         let may_write_no_markers = self.was_empty && recipient.has_markers();
@@ -263,6 +274,8 @@ impl Records {
         let business_key = |search: &Search<'_>| recipient.key(sender, search.event);
         if let Some(receiver) = recipient.receiver() {
             self.find_keys(pending(&mut searches), business_key).await?;
+            // A listener on RocketMQ may have built its key from the message id that is derived from the event's
+            // id.
             let derived_key = |search: &Search<'_>| {
                 let id = EventId::stored(recipient.derived_id(&search.message_id)?);
                 let key = recipient.key(sender, &Event { id, ..search.event.clone() });
@@ -289,6 +302,7 @@ impl Records {
         Ok(searches.into_iter().map(|search| search.record).collect())
     }
 
+    /// Sets the record of each search for which `key_of` returns a key.
     async fn find_keys(
         &self,
         searches: Vec<&mut Search<'_>>,
@@ -313,7 +327,8 @@ impl Records {
         Ok(())
     }
 
-    /// Returns the pushes that were sent under a new idempotency key, as a corrected event is, with that id.
+    /// Updates the `message_id` of the pushes that were sent under a new idempotency key, as a corrected event is,
+    /// and returns only those searches.
     async fn renew_ids<'s, 'e>(
         &self,
         sender: &Sender,
@@ -332,6 +347,8 @@ impl Records {
         Ok(searches)
     }
 
+    /// Searches the records by event id, if that is possible. `stored_as` converts a message id to the id to search
+    /// for.
     async fn find_event_ids(
         &self,
         searches: Vec<&mut Search<'_>>,
@@ -366,6 +383,7 @@ struct Search<'e> {
     event: &'e Event,
     message_id: String,
     record: Record,
+    /// Whether the key has a record without an event id, which another event may therefore have written.
     has_marker_without_id: bool,
 }
 

@@ -28,8 +28,9 @@ const ROWS: Range<u32> = 16..4096;
 const QUICK: Duration = Duration::from_millis(100);
 /// Bounds of the size of a piece. The first pieces are small, so that a run killed early keeps some progress.
 const PIECE_BYTES: Range<usize> = 64 << 10..8 << 20;
-/// Number of retries, and the delay between them, when a database is busy or unavailable.
-const RETRIES: (u32, Duration) = (3, Duration::from_secs(1));
+/// Number of retries when a database is busy or unavailable.
+const RETRIES: u32 = 3;
+const RETRY_DELAY: Duration = Duration::from_secs(1);
 
 /// One table of a side, with the function that converts its rows to entries.
 pub enum Segment {
@@ -152,12 +153,12 @@ impl Segment {
         let is_temporary = |error: &anyhow::Error| {
             matches!(error.downcast_ref(), Some(StoreError::Unavailable(_) | StoreError::Contended(_)))
         };
-        for _ in 0..RETRIES.0 {
+        for _ in 0..RETRIES {
             match self.page(behind, *rows).await {
                 Err(error) if is_temporary(&error) => *rows = rows.div_ceil(8),
                 answer => return answer,
             }
-            sleep(RETRIES.1).await;
+            sleep(RETRY_DELAY).await;
         }
         self.page(behind, *rows).await
     }

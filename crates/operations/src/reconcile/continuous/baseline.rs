@@ -1,5 +1,9 @@
-//! Records which events a new outbox has sent, before its relay starts. The first round runs beside the relay, or in
-//! another process, so it cannot distinguish the relay's first events from those of an earlier publisher.
+//! Records where the continuous verification of a new outbox begins, before its relay starts.
+//!
+//! The first round of verification runs beside the relay, or in another process, so it cannot distinguish the
+//! relay's first events from those of an earlier publisher. A [`Baseline`] draws that line. It holds the newest
+//! sent event, and the *gaps*: the ranges of older events that are still unsent, such as delayed ones. The
+//! verification covers the gaps, and everything after the newest sent event.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,14 +21,16 @@ use super::stored::Stored;
 use super::{CONCURRENT_OUTBOXES, report, routing_of, spans_per_outbox};
 use crate::places::Sender;
 
-/// The longest time for which the relays wait.
+/// The longest time by which recording the baselines delays the start of the relays.
 const DELAY_MAX: Duration = Duration::from_secs(5);
-/// The part of that time after which the outboxes that have not answered are left out.
+/// An outbox that has not answered within this time gets no baseline.
 const READ_TIME: Duration = Duration::from_secs(4);
-/// The part of that time after which further gaps are only counted.
-const SEARCH_TIME: Duration = Duration::from_secs(2);
+/// After this time no further gap is listed, and the remaining unsent events are only counted.
+const GAP_LISTING_TIME: Duration = Duration::from_secs(2);
+/// Cancels the search for one outbox's gaps, even during a query.
 const SEARCH_TIMEOUT: Duration = Duration::from_secs(3);
-/// A gap needs two spans that cannot be merged. The gaps may take a quarter of all spans.
+/// The stored state has a limited number of spans (ranges of events), and a gap needs two that cannot be merged.
+/// One gap per eight spans therefore limits the gaps to a quarter of the state.
 const SPANS_PER_GAP: usize = 8;
 const NO_ANSWER: &str = "a database did not answer in time";
 
@@ -52,7 +58,7 @@ async fn record(config: &Arc<Config>, store: &Store) -> anyhow::Result<()> {
         states.push(stored);
     }
     let gaps_max = spans_per_outbox(config.outboxes.len()) / SPANS_PER_GAP;
-    let search_until = Instant::now() + SEARCH_TIME;
+    let search_until = Instant::now() + GAP_LISTING_TIME;
     let mut reading = Vec::new();
     for outbox in &config.outboxes {
         let reader = OutboxReader::new(&Sender {
@@ -83,7 +89,8 @@ async fn record(config: &Arc<Config>, store: &Store) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Returns the baseline with the name of its ledger. The rounds report an outbox that cannot be read.
+/// Returns the outbox's name in the stored states, and its baseline. Returns `None` if the outbox cannot be read,
+/// which the rounds will report.
 async fn read(mut outbox: OutboxReader, gaps_max: usize, until: Instant) -> Option<(String, Baseline)> {
     let reads = outbox.begin_round(None).await.ok()?;
     let mut baseline = Baseline { newest: reads.newest.clone(), ..Baseline::default() };
@@ -99,6 +106,7 @@ async fn read(mut outbox: OutboxReader, gaps_max: usize, until: Instant) -> Opti
     Some((reads.ledger.clone(), baseline))
 }
 
+/// Adds the gaps to `baseline`, going backwards from the newest sent event.
 async fn find_gaps(
     reads: &SharedReads<'_>,
     baseline: &mut Baseline,

@@ -1,4 +1,8 @@
-//! Lists and accepts the events that continuous verification has reported.
+//! Lists and accepts the events that continuous verification has reported as lost, for `consign reconcile`.
+//!
+//! A lost event has no record at its consumer. It is *missing* if the consumer has certainly read past it, and
+//! *overdue* if that is only probable. The stored state has ranges and counts instead of event ids, so listing the
+//! events reads those ranges again. An operator *accepts* losses to end their reports without a repair.
 
 use std::time::Duration;
 
@@ -20,6 +24,7 @@ use crate::reconcile::{Reconciler, effects, foreign};
 pub(in crate::reconcile) struct Reported {
     stored: Stored,
     clock: Clock,
+    /// All reported losses were sent after this time, since the Unix epoch.
     lost_since: Option<Duration>,
 }
 
@@ -42,18 +47,20 @@ impl Reported {
         Err(error).context("cannot read the results of continuous verification")
     }
 
-    /// Returns the time, in Unix microseconds, before which an operator has accepted losses.
+    /// Returns a time in Unix microseconds. An operator has accepted the loss of the events that were sent before
+    /// it.
     pub fn accepted_until(&self) -> Option<i64> {
         self.stored.accepted_until.as_ref().map(Duration::as_micros).and_then(|micros| micros.try_into().ok())
     }
 
-    /// Returns whether the events that were sent so long ago were once verified, and precede all reported losses.
+    /// Returns whether the events that were sent `age` ago were once verified, and precede all reported losses.
     pub fn was_verified(&self, age: Duration) -> bool {
         let sent_at = self.time_of(age);
         self.stored.verification.was_verified(sent_at) && self.lost_since.is_none_or(|since| sent_at < since)
     }
 
-    /// Returns whether a round may have found a record of an event that is not reported, and was sent so long ago.
+    /// Returns whether a round may have found a record of an unreported event that was sent `age` ago. If that
+    /// record is absent now, the service may have applied the event and then deleted the record.
     pub fn may_have_found(&self, age: Option<Duration>) -> bool {
         let checked_at = self.stored.checked_at;
         let Some(age) = age else { return !checked_at.is_zero() };

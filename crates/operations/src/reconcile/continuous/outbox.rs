@@ -1,4 +1,9 @@
 //! Reads the sent events of one outbox, and looks up one consumer's records of them.
+//!
+//! This implements [`SentEvents`], the port of the verification engine. An [`OutboxReader`] creates a
+//! [`SharedReads`] for each round, whose cache lets all consumers share one read of the outbox. A [`ConsumerView`]
+//! adds the records of one consumer. The engine stores its results for an outbox in a *ledger*, named after the
+//! outbox and its index.
 
 use std::collections::{HashMap, VecDeque};
 use std::num::NonZeroU32;
@@ -20,7 +25,8 @@ use crate::reconcile::records::{Expectation, NotVerified, Recipient, Records};
 use crate::reconcile::sorted::Weight;
 use crate::reconcile::walk::Window;
 
-/// Consumers read side by side, so each finds the page that another has just read among this many.
+/// The number of recent pages that are kept. Consumers read the same pages at about the same time, so a few
+/// suffice.
 const CACHED_PAGES: usize = 4;
 /// RabbitMQ's delayed exchange keeps a message with this header outside of any queue.
 const DELAY_HEADER: &str = "x-delay";
@@ -90,6 +96,7 @@ impl OutboxReader {
     }
 }
 
+/// The outer error is a failed query, which the next round repeats. The inner one means that no index is suitable.
 async fn open_index(sender: &Sender) -> anyhow::Result<Result<SentIndex, NotVerified>> {
     Ok(SentIndex::open(&sender.store.clone()?).await?.map_err(|remedy| NotVerified {
         reason: format!("outbox {:?} has no index that lists its sent events by age: {remedy}", sender.name),

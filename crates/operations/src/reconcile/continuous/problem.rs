@@ -20,7 +20,9 @@ pub struct VerificationProblem {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum VerificationProblemKind {
+    /// Events have no record, and the consumer has certainly read past them.
     Missing,
+    /// Events have no record, and the consumer has probably read past them.
     Overdue,
     QueueMissing,
     /// Events have waited for long, and nothing shows that they are lost.
@@ -130,13 +132,17 @@ impl VerificationReport {
         problems
     }
 
+    /// Returns since when the oldest event has waited, if that is longer than [`LATE`].
     fn late_since(&self) -> Option<Duration> {
-        // A loss and an obstacle also hold back the checked time.
+        // `checked_until` also stops at a loss, or while the verification cannot run. It then shows no waiting
+        // time.
         let only_waits = self.missing_since.is_none() && matches!(self.cause, None | Some(Cause::NoMatch));
         self.checked_until
             .filter(|until| self.waiting > 0 && only_waits && Some(*until + LATE) < self.checked_at)
     }
 
+    /// Returns the number of events that can no longer be judged, after a config change or the deletion of their
+    /// rows.
     pub(super) const fn dropped(&self) -> u64 {
         self.unchecked.saturating_sub(self.unmatched)
     }

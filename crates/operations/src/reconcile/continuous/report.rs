@@ -41,13 +41,18 @@ pub struct VerificationReport {
     pub missing_since: Option<Duration>,
     #[serde(serialize_with = "as_rfc3339")]
     pub checked_at: Option<Duration>,
+    /// Events without a record that the consumer has certainly read past.
     pub missing: u64,
+    /// Events without a record that the consumer has probably read past.
     pub overdue: u64,
+    /// Events without a record that may not need one.
     pub unmatched: u64,
+    /// Events without a record that the consumer may still receive.
     pub waiting: u64,
     /// Why some or all events are not verified, with the remedy.
     pub reason: Option<String>,
     pub advice: Option<String>,
+    /// Events that were applied, or that need no record of their own, such as duplicates.
     pub matched: u64,
     /// The outboxes of the matched events.
     pub outboxes: Vec<String>,
@@ -55,6 +60,7 @@ pub struct VerificationReport {
     pub failed: u64,
     /// The unmatched events, and those that a config change or a clean-up has dropped.
     pub unchecked: u64,
+    /// Lost and unchecked events that an operator has accepted with `consign reconcile --accept`.
     pub accepted: u64,
     pub is_external: bool,
     /// The name of the consumer's queue, if it has vanished.

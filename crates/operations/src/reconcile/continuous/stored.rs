@@ -1,4 +1,8 @@
-//! What is stored about one consumer between rounds.
+//! The state of one consumer's continuous verification, which is stored in `consign_process` between rounds.
+//!
+//! Earlier events cannot be judged by new routes or keys, so two hashes detect config changes. `routing` covers the
+//! routes, bindings and keys of all configs, and `inputs` only those that concern this consumer. The verification
+//! restarts if both have changed.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -21,6 +25,7 @@ pub struct Stored {
     /// The start of the last round, or zero before the first.
     pub checked_at: Duration,
     pub interval: Duration,
+    /// Whether the user's service writes the records, and not a consumer that consign runs.
     pub is_foreign: bool,
     /// Whether the verification begins only once the consumer's queue exists.
     pub awaits_queue: bool,
@@ -44,7 +49,8 @@ pub struct Stored {
     pub missing_queue: Option<String>,
     /// Whether the unmatched events are pushes of which no marker has the id.
     pub has_unmarked_pushes: bool,
-    /// The baselines that no round has used yet, by the name of their ledger.
+    /// The [starting points](super::baseline) that no round has used yet. The key is the name of the outbox's
+    /// *ledger*, its part of `verification`.
     pub baselines: BTreeMap<String, Baseline>,
     /// The `routing_digest` of the relay that took the `baselines`.
     pub baseline_routing: u64,
@@ -58,7 +64,8 @@ impl Stored {
         Ok((entry, stored.unwrap_or_default()))
     }
 
-    /// Returns false if another process has changed the entry since it was read. `acceptance` names the consumer.
+    /// Returns false if another process has changed the entry since it was read. If an operator accepts losses,
+    /// `acceptance` has the audit details and the consumer's name for the audit log.
     pub async fn write(
         &self,
         entry: VersionedEntry,

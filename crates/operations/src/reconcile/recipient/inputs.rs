@@ -1,4 +1,6 @@
 //! The parts of the configs that decide which events one recipient expects, and under which key.
+//!
+//! Continuous verification stores their hash, so that a config change restarts it only for the affected recipients.
 
 use std::collections::BTreeSet;
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -38,6 +40,7 @@ impl Recipient {
     fn deciding_rules<'c>(&self, producer: &'c Config) -> Vec<(&'c str, Option<String>)> {
         let listed = self.receiver().map_or(&[][..], |receiver| receiver.consumer.events.as_slice());
         let is_wanted = |rule: &&Rule| listed.is_empty() || listed.iter().any(|name| rule.takes(name));
+        // The first matching rule applies, so a rule can take events only from later ones. Hence the reverse order.
         let mut later: Vec<&Rule> = Vec::new();
         let mut deciding = Vec::new();
         for rule in producer.routes.rules().iter().rev().filter(is_wanted) {
@@ -51,6 +54,7 @@ impl Recipient {
         deciding
     }
 
+    /// Returns whether any event that the rule routes can reach the recipient.
     fn may_get(&self, producer: &Config, rule: &Rule) -> bool {
         let receiver: &Receiver = match &self.role {
             Role::Consumer(receiver, _) => receiver,

@@ -38,8 +38,10 @@ impl Rank {
 
     /// Returns false only if this event is known to precede `other`.
     pub fn may_follow(self, other: Self) -> bool {
+        // `None` if a value is absent or both are equal, so that the next criterion decides.
         let is_greater = |one: Option<i64>, other: Option<i64>| (one? != other?).then_some(one > other);
-        // Clocks differ, and ids may be allocated in blocks, so these two must not contradict each other.
+        // Clocks differ, and ids may be allocated in blocks. So if the creation time and the serial id disagree,
+        // the event may follow: `max` prefers `Some(true)`.
         let by_creation =
             is_greater(self.created_micros, other.created_micros).max(is_greater(self.serial, other.serial));
         is_greater(self.version, other.version)
@@ -60,7 +62,8 @@ struct LostEvent {
     rank: Rank,
 }
 
-/// The search for later events in one outbox, for one recipient.
+/// The search for later events in one outbox, for one recipient. Call [`Self::add_lost`] for each lost event, then
+/// [`Self::scan`], and then [`Self::finish`].
 pub struct LaterEvents<'r> {
     from: &'r Sender,
     to: &'r Recipient,
@@ -71,6 +74,7 @@ pub struct LaterEvents<'r> {
     keys: HashSet<String>,
     /// The database's time at the start of the scan.
     started: Option<String>,
+    /// The plan's index of each lost event that has a later event, with the id of that later event.
     overtaken: Vec<(usize, String)>,
 }
 
@@ -158,6 +162,7 @@ impl<'r> LaterEvents<'r> {
         Ok(self.overtaken)
     }
 
+    /// Moves the lost events that one of these rows may follow from `lost` to `overtaken`.
     async fn compare(&mut self, rows: Vec<OutboxRow>) -> anyhow::Result<()> {
         let mut events: Vec<Event> = rows.into_iter().map(|row| row.walked.event).collect();
         events.retain(|event| {

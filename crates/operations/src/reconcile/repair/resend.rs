@@ -1,5 +1,9 @@
 //! Sends lost events again, in batches: straight to the consumer's queue if the broker can address one, and otherwise
 //! by a replay through the outbox.
+//!
+//! This is the last step of `consign reconcile --repair`. The *plan* is the list of repairs, in which
+//! [`super::review`] has held back the risky ones. Each batch is looked up once more, noted in the [`journal`], and
+//! then sent. A failed batch ends its [`Group`], the events of one outbox for one recipient.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::hash::{BuildHasher, RandomState};
@@ -122,6 +126,8 @@ impl Resender<'_> {
         for batch in group.events.chunks(EVENTS_MAX) {
             let mut events = self.read_sendable(group, &records, batch).await?;
             while !events.is_empty() {
+                // Each pass takes the events that need not wait, and the first remaining event of each aggregate.
+                // `predecessors` collects the previous replay of those aggregates, which must be SENT first.
                 let mut aggregates = HashSet::new();
                 let mut predecessors = Vec::new();
                 let is_next = |event: &mut Event| {
@@ -202,6 +208,8 @@ impl Resender<'_> {
             let checked = match rows.remove(&id) {
                 _ if self.results.contains_key(&lost.index) => continue,
                 None => Err(anyhow!("the outbox has no such event")),
+                // This run has replayed the event for another consumer. `replay` reports it as sent, without a
+                // second copy.
                 Some((row, _)) if is_replayed => Ok(row.walked.event),
                 Some((_, record)) if record.is_found() => Err(Hold::Recorded.into()),
                 Some((row, _)) if !row.walked.is_sent => Err(anyhow!(NOT_SENT)),

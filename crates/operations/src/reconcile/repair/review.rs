@@ -1,4 +1,14 @@
 //! Decides which lost events are held back, because sending them again could do harm.
+//!
+//! `consign reconcile --repair` reviews its *plan*, the list of repairs, before it sends anything. An event gets at
+//! most one [`Hold`], and an operator lifts most holds by naming their [`Risk`] in `--allow`. The review checks in
+//! order:
+//!
+//! 1. whether an earlier repair has sent the event ([`journal`]);
+//! 2. whether the consumer has or may have applied it, and whether other queues would get it too;
+//! 3. whether it would arrive after a later event of its aggregate ([`super::order`]);
+//! 4. whether it would also reach a consumer for which it is held back;
+//! 5. whether its outbox belongs to another service.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::fmt;
@@ -74,7 +84,9 @@ pub enum Hold {
 pub(super) struct Review {
     pub hold: Option<Hold>,
     pub rank: Rank,
+    /// Whether the operator has allowed [`Risk::Repeat`].
     pub may_repeat: bool,
+    /// Whether the operator has allowed [`Risk::OutOfOrder`].
     pub may_reorder: bool,
     /// Whether other queues or consumer groups would get the event too.
     is_shared: bool,
@@ -196,7 +208,7 @@ pub async fn review_repairs(
         let evidence = Evidence { records: &records, reported: &reported, changes: &changes };
         let mut message_ids = HashMap::new();
         for group in of_recipient {
-            searches.push(read_events(run, evidence, group, allowed, &mut reviews, &mut message_ids).await?);
+            searches.push(review_group(run, evidence, group, allowed, &mut reviews, &mut message_ids).await?);
         }
         for index in find_marked(run, &records, message_ids).await? {
             reviews[index].hold = Some(Hold::Recorded);
@@ -253,8 +265,9 @@ impl Evidence<'_> {
     }
 }
 
-/// Reviews what the group's own events show, and adds their indexes in the plan to `message_ids`.
-async fn read_events<'r>(
+/// Reads the group's events, and sets the holds that need no scan. It prepares the two scans that follow: it fills
+/// `message_ids` with the plan's indexes for [`find_marked`], and returns the search for later events.
+async fn review_group<'r>(
     run: &Reconciler<'_>,
     evidence: Evidence<'_>,
     group: &Group<'r>,
@@ -279,10 +292,12 @@ async fn read_events<'r>(
             let readers = other_readers(run, from, to, event);
             review.rank = Rank::of(from, event, &sequences);
             review.is_shared = !readers.is_empty();
-            let only = (!review.is_shared).then_some(to.name.as_str());
+            let sole_reader = (!review.is_shared).then_some(to.name.as_str());
             if record.is_found() {
                 review.hold = Some(Hold::Recorded);
-            } else if let Some(change) = changes.find_crossed(&from.config, &from.outbox.name, event, only) {
+            } else if let Some(change) =
+                changes.find_crossed(&from.config, &from.outbox.name, event, sole_reader)
+            {
                 review.hold = Some(Hold::ConsumerChange { change });
             } else if let Some(doubt) = evidence.find_doubt(&row.walked, lost.basis, allowed) {
                 review.hold.get_or_insert(doubt);
