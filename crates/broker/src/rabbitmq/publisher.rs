@@ -1,4 +1,8 @@
 //! Publishes to one exchange with publisher confirms.
+//!
+//! A message takes one of two paths. Ordinary messages share the *window* channels, with many in flight at once.
+//! But RabbitMQ answers some bad messages by closing the channel, which leaves all others on it unconfirmed. So a
+//! suspected message, or the probe of a routing key that was denied, goes alone through the `Quarantine`.
 
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -71,6 +75,7 @@ impl DestinationOptions {
     }
 }
 
+/// Returns the message that would be published for an event, without connecting.
 pub fn preview(
     options: &DestinationOptions,
     is_lean: bool,
@@ -113,8 +118,9 @@ pub struct RabbitMqDestination {
     message_bytes_max: Arc<AtomicUsize>,
     /// Whether `message_bytes_max` follows the default of the broker's version.
     has_default_size_limit: bool,
+    /// The channels for ordinary messages. An entry is `None` while its channel is being opened.
     window: Vec<watch::Receiver<Option<Publisher>>>,
-    /// One turn for each channel. Its queue is fair, so messages that wait for the channel keep their order.
+    /// One lock for each window channel. It is fair, so messages that wait for the channel keep their order.
     turns: [Semaphore; CHANNELS_MAX as usize],
     quarantine: Quarantine,
     bindings: Arc<OwnBindings>,
@@ -260,8 +266,8 @@ fn open(publisher: Option<&Publisher>) -> Option<Publisher> {
 }
 
 impl Destination for RabbitMqDestination {
-    async fn publish(&self, lane: PublishMode, mut publish: Publish) -> Outcome {
-        if lane == PublishMode::Quarantine {
+    async fn publish(&self, mode: PublishMode, mut publish: Publish) -> Outcome {
+        if mode == PublishMode::Quarantine {
             // A quarantined event was in flight when a channel closed, so the broker may already have it.
             Arc::make_mut(&mut publish.event).mark_repeat();
         }
@@ -275,7 +281,7 @@ impl Destination for RabbitMqDestination {
         let is_alone = match self.denied_keys.check(&key) {
             Permission::Denied(denial) => return denial,
             Permission::Probe => true,
-            Permission::NotDenied => lane == PublishMode::Quarantine,
+            Permission::NotDenied => mode == PublishMode::Quarantine,
         };
         let outcome = if is_alone {
             self.quarantine.publish(publication, &self.bindings, deadline).await

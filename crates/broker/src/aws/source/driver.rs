@@ -2,6 +2,15 @@
 //!
 //! A receive is never cancelled, because SQS would still hide the messages that it gives to the abandoned request.
 //! The task therefore outlives its source by up to one long poll, and returns what that poll gets.
+//!
+//! A received message is *held* under a *ticket*, a number by which its receipt settles it. Until then, the task
+//! keeps extending the message's visibility timeout. In a FIFO queue, only the first held message of each group is
+//! delivered, and a failed one is retried here instead of being returned.
+//!
+//! ```text
+//! received ─► held and delivered ─┬ acknowledged ─► deleted
+//!                                 └ returned ─────► visible again after its delay
+//! ```
 
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
@@ -87,6 +96,7 @@ struct Backlog {
     /// When to send a batch that is not full.
     due: Option<Instant>,
     paused_until: Option<Instant>,
+    /// The number of requests in flight.
     requests: usize,
     error: Option<String>,
 }
@@ -138,7 +148,7 @@ pub struct Driver {
     retries: Vec<(Instant, u64)>,
     receives: Receives,
     deletions: Backlog,
-    changes: Backlog,
+    visibility_changes: Backlog,
     next_extension: Instant,
     /// The caller of `close`, and the end of its [`RECEIVE_GRACE`].
     closing: Option<(oneshot::Sender<()>, Instant)>,
@@ -179,7 +189,7 @@ impl Driver {
             retries: Vec::new(),
             receives: Receives::default(),
             deletions: Backlog::default(),
-            changes: Backlog::default(),
+            visibility_changes: Backlog::default(),
             next_extension: Instant::now(),
             closing: None,
         }
@@ -196,7 +206,10 @@ impl Driver {
             self.send_updates(Action::Hide, now);
             if !is_stopped {
                 self.start_receives(now);
-            } else if self.held.is_empty() && self.deletions.is_finished() && self.changes.is_finished() {
+            } else if self.held.is_empty()
+                && self.deletions.is_finished()
+                && self.visibility_changes.is_finished()
+            {
                 if self.receives.pending == 0 {
                     return;
                 }
@@ -219,7 +232,7 @@ impl Driver {
         let pauses = [self.receives.paused_until, self.closing.as_ref().map(|(_, grace_end)| *grace_end)];
         (pauses.into_iter().flatten().filter(|at| *at > now))
             .chain(self.deletions.next_send(now))
-            .chain(self.changes.next_send(now))
+            .chain(self.visibility_changes.next_send(now))
             .chain(self.retries.iter().map(|(at, _)| *at))
             .fold(self.next_extension, Instant::min)
     }
@@ -238,8 +251,10 @@ impl Driver {
                 self.finish_updates(action, updates, started, &result);
             }
         }
-        let error =
-            [&self.receives.error, &self.deletions.error, &self.changes.error].into_iter().flatten().next();
+        let error = [&self.receives.error, &self.deletions.error, &self.visibility_changes.error]
+            .into_iter()
+            .flatten()
+            .next();
         if let Some(error) = error.filter(|_| self.failure.get().is_none()) {
             tracing::warn!("{error}");
         }
@@ -360,8 +375,10 @@ impl Driver {
         let update = |hide_for| Update { handle, hide_for, extends: None, useful_until: hidden_until };
         match settlement {
             // The source has stopped. A delay would block the whole group for the next consumer.
-            Settlement::Return(_) if is_ordered => self.changes.push(update(Duration::ZERO), SHORT_LINGER),
-            Settlement::Return(delay) => self.changes.push(update(delay), SHORT_LINGER),
+            Settlement::Return(_) if is_ordered => {
+                self.visibility_changes.push(update(Duration::ZERO), SHORT_LINGER);
+            }
+            Settlement::Return(delay) => self.visibility_changes.push(update(delay), SHORT_LINGER),
             // SQS withholds the rest of a group until its received messages are deleted.
             Settlement::Delete if ends_group || self.held.is_empty() || self.deliveries.is_closed() => {
                 self.deletions.push(update(Duration::ZERO), SHORT_LINGER);
@@ -402,7 +419,7 @@ impl Driver {
                     extends: Some(*ticket),
                     useful_until: now,
                 };
-                self.changes.push(update, Duration::ZERO);
+                self.visibility_changes.push(update, Duration::ZERO);
             }
         }
     }
@@ -410,7 +427,7 @@ impl Driver {
     fn backlog(&mut self, action: Action) -> &mut Backlog {
         match action {
             Action::Delete => &mut self.deletions,
-            Action::Hide => &mut self.changes,
+            Action::Hide => &mut self.visibility_changes,
         }
     }
 
@@ -460,6 +477,7 @@ impl Driver {
                 }
                 Err(failure) => Some(failure),
             };
+            // A failed extension is not queued again here, because `extend_visibility` repeats it.
             if let Some(ticket) = update.extends {
                 if let Some(held) = self.held.get_mut(&ticket) {
                     held.is_extensible = failure.is_none_or(Failure::is_transient);

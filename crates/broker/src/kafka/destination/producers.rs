@@ -1,5 +1,13 @@
 //! librdkafka's producers, and the supervisor thread that makes all blocking calls: it connects, looks up topics,
 //! and replaces the producers after a fatal error, an outage or the expiry of a record.
+//!
+//! ```text
+//! create ─► connect ─► serve ─ fatal error, outage or new credentials ─► drop the producers ─► create
+//! ```
+//!
+//! The destination accepts records only during `serve`. A record *expires* if Kafka has not confirmed it within the
+//! delivery timeout. The supervisor then fails all unconfirmed records together, so that none overtakes the expired
+//! one (`expiry.rs`), and continues to serve with new producers.
 
 use std::error::Error;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -41,6 +49,7 @@ pub(super) struct DeliveryTicket {
     /// The record's index in its batch of publishes.
     pub(super) index: usize,
     pub(super) batch: mpsc::UnboundedSender<Delivery>,
+    /// Set if the record tests whether a failing partition works again.
     pub(super) probe: Option<Probe>,
 }
 
@@ -68,8 +77,9 @@ pub(super) struct Shared {
 }
 
 pub(super) struct Producers {
+    /// The producer for ordinary publishes, which batches its records.
     window: ThreadedProducer<Callbacks>,
-    /// The records of `window`.
+    /// When the unconfirmed records of `window` were sent.
     unconfirmed: Unconfirmed,
     /// Sends each record in a batch of its own, so that an error belongs to that record. Its records expire one by one.
     quarantine: ThreadedProducer<Callbacks>,
@@ -133,7 +143,9 @@ impl Intake<'_> {
         ticket: DeliveryTicket,
     ) -> Result<(), Code> {
         let producers = self.0.as_ref().ok_or(Code::Fatal)?;
-        // Such a probe will probably expire too, and nothing is behind it.
+        // A probe of a partition that has timed out will probably expire too. In `window`, that would fail the
+        // records of all partitions. It can safely expire alone, because it is its partition's only record in
+        // flight.
         let probes_silence = ticket.probe.as_deref() == Some(&Code::MessageTimedOut);
         let (producer, stamp) = if mode == PublishMode::Quarantine || probes_silence {
             (&producers.quarantine, None)
@@ -295,6 +307,7 @@ impl Shared {
                 if let Some(code @ Code::TopicAuthorizationFailed) = error {
                     self.log.warn(&format!("events are waiting: {}", outcome::describe(code, &topic)));
                 }
+                // Wake the batches that wait for this lookup.
                 readiness.send_modify(|_| {});
             }
         }
@@ -302,7 +315,7 @@ impl Shared {
     }
 
     /// Withdraws all records of the producers once the oldest has expired. Their partitions then count as unavailable,
-    /// and the `successors`, which connect ahead, serve the others.
+    /// and the `successors` serve the others. Those are created at half the timeout, so that they can connect in time.
     ///
     /// librdkafka cannot withdraw the records of one partition. And a purged producer is of no further use, because
     /// its sequence numbers have a gap (`rd_kafka_toppar_purge_queues`).

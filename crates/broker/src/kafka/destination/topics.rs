@@ -1,5 +1,14 @@
 //! Tracks which topics exist and which of their partitions are unavailable. Records for those are refused at
 //! once, because waiting for their timeouts would fill the relay's window and delay all other partitions.
+//!
+//! A partition is unavailable if the topic's metadata shows no leader for it, or if it is *failing*:
+//!
+//! ```text
+//! healthy ─ a record fails ─► failing ─ a record is stored, and no probe is in flight ─► healthy
+//! ```
+//!
+//! A failing partition admits one record at a time, its *probe*. Batches call [`Topics::admit`] before they send a
+//! record. The lookups and the delivery results come from `producers.rs`.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
@@ -55,6 +64,7 @@ struct Topic {
 struct Failing {
     code: Code,
     probe_at: Instant,
+    /// Alive while a [`Probe`] is in flight.
     probe: Weak<Code>,
 }
 
@@ -67,16 +77,19 @@ impl Topics {
     /// a key if some partitions are unavailable. Returns `None` if the topic must be looked up first.
     pub(super) fn admit(&self, record: &Record<'_>, started: Instant) -> Option<Result<Admitted, Outcome>> {
         let name = record.topic;
-        let named = record.partition;
+        let explicit_partition = record.partition;
         let mut state = self.lock();
-        let has_partition = |topic: &Topic| topic.partitions.is_ok_and(|count| named < Some(count));
+        // `None` is less than any count, so a record without an explicit partition needs only the topic. A topic or
+        // partition counts as missing only after a lookup that is no older than the publish.
+        let has_partition =
+            |topic: &Topic| topic.partitions.is_ok_and(|count| explicit_partition < Some(count));
         let known =
             state.known.get_mut(name).filter(|topic| has_partition(topic) || topic.checked >= started);
         let Some(topic) = known else {
             state.request_metadata(name);
             return None;
         };
-        if let (Some(partition), Ok(count)) = (named, topic.partitions)
+        if let (Some(partition), Ok(count)) = (explicit_partition, topic.partitions)
             && partition >= count
         {
             let reason =
@@ -84,10 +97,10 @@ impl Topics {
             return Some(Err(Outcome::Rejected { reason }));
         }
         if topic.partitions.is_ok() && topic.leaderless.is_empty() && topic.failing.is_empty() {
-            return Some(Ok(Admitted { partition: named, probe: None }));
+            return Some(Ok(Admitted { partition: explicit_partition, probe: None }));
         }
         let admission = topic.partitions.and_then(|count| {
-            if let Some(partition) = named {
+            if let Some(partition) = explicit_partition {
                 return topic.enter(partition);
             }
             if let Some(key) = &record.key {
@@ -95,6 +108,7 @@ impl Topics {
                     .enter(partition_of(key, count))
                     .map(|admitted| Admitted { partition: None, ..admitted });
             }
+            // A record without a key may go anywhere, so it falls back to the next healthy partition.
             let first = partition_of(record.event.id.as_str(), count);
             let open = (first + 1..count).chain(0..first).find(|next| topic.is_healthy(*next));
             topic.enter(first).or_else(|code| topic.enter(open.ok_or(code)?))

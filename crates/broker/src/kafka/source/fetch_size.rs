@@ -87,7 +87,8 @@ impl FetchSize {
             return false;
         }
         let memory = now.record_bytes.saturating_sub(before.record_bytes) + records * RECORD_OVERHEAD_BYTES;
-        let fitting = usize::try_from(RESPONSE_MEMORY_BYTES / memory.div_ceil(received)).unwrap_or(BYTES_MAX);
+        let expansion_ratio = memory.div_ceil(received);
+        let fitting = usize::try_from(RESPONSE_MEMORY_BYTES / expansion_ratio).unwrap_or(BYTES_MAX);
         *ceiling = fitting.clamp(INITIAL_BYTES, *ceiling);
 
         let elapsed = u128::from(now.micros.saturating_sub(before.micros));

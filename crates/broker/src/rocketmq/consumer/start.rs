@@ -1,5 +1,6 @@
-//! Holds back a source's first receive while its group's start is undecided (`topology/starts.rs`). That receive would
-//! make the broker skip the stored messages.
+//! Holds back a source's first receive while its group's start is *undecided*: the group has no offset in a queue
+//! with older messages, and an operator must choose whether it reads them (`topology/starts.rs`). A receive would
+//! make the broker skip those messages.
 
 use std::time::Duration;
 
@@ -15,6 +16,7 @@ const ROUTE_WAIT: Duration = Duration::from_secs(10);
 pub(super) struct StartCheck {
     group: Group,
     admin: Admin,
+    /// Whether the last successful check found the start undecided. If so, a failed check does not end the wait.
     was_undecided: bool,
 }
 

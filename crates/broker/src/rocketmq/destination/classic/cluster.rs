@@ -1,4 +1,9 @@
 //! The routes of the topics in use, and the connections to their masters.
+//!
+//! A *route* is a name server's list of a topic's brokers and queues, from which [`super::layout`] derives the
+//! queues that keys are spread over. A *master* is the node of a broker that takes writes, and a [`Link`] is the
+//! connection to it. The dispatcher owns the [`Cluster`], and keeps the routes fresh by polling
+//! [`Cluster::next_change`].
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -44,6 +49,7 @@ struct Topic {
 pub(super) struct Cluster {
     admin: Admin,
     placement: KeyPlacement,
+    /// Whether the destination sends delayed messages, which need the broker's timer.
     needs_timer: bool,
     /// The topics that are looked up before their first event, and also while they are missing.
     declared: Vec<String>,
@@ -53,7 +59,7 @@ pub(super) struct Cluster {
     link_changed: Arc<Notify>,
     lookups: JoinSet<(String, Lookup)>,
     lookup_slots: Arc<Semaphore>,
-    next_review: Instant,
+    next_refresh_check: Instant,
 }
 
 impl Cluster {
@@ -72,7 +78,7 @@ impl Cluster {
             link_changed: Arc::default(),
             lookups: JoinSet::new(),
             lookup_slots: Arc::new(Semaphore::new(LOOKUPS_MAX)),
-            next_review: Instant::now(),
+            next_refresh_check: Instant::now(),
         };
         for topic in &declared {
             cluster.look_up(topic);
@@ -89,7 +95,7 @@ impl Cluster {
                 return Some((topic, routed));
             }
             () = self.link_changed.notified() => {}
-            () = sleep_until(self.next_review) => self.refresh_routes(),
+            () = sleep_until(self.next_refresh_check) => self.refresh_routes(),
         }
         None
     }
@@ -191,6 +197,7 @@ impl Cluster {
         self.topics.get(topic)?.layout.as_ref()
     }
 
+    /// Stores the result of a lookup. If the topic still has no layout, returns the outcome for its waiting events.
     fn record(&mut self, name: &str, lookup: Lookup) -> Result<(), Outcome> {
         let topic = self.topics.entry(name.to_owned()).or_default();
         topic.found = Some(lookup.as_ref().map(Option::is_some).map_err(ToString::to_string));
@@ -236,7 +243,7 @@ impl Cluster {
 
     fn refresh_routes(&mut self) {
         let now = Instant::now();
-        self.next_review = now + REFRESH_AFTER_FAILURE;
+        self.next_refresh_check = now + REFRESH_AFTER_FAILURE;
         let is_due = |topic: &Topic| {
             topic.refresh_at.is_some_and(|at| at <= now)
                 || topic.brokers().any(|broker| is_down(&self.links, broker))

@@ -1,5 +1,14 @@
 //! Assigns events to queues, and keeps one request in flight for each queue. There is no linger time: the events that
 //! arrive during a request form the next batch.
+//!
+//! ```text
+//! arrival ─► (unrouted) ─► waiting for its queue ─► in a request ─► outcome
+//! ```
+//!
+//! A *route* is a name server's list of a topic's brokers and queues, and a *master* is the node of a broker that
+//! takes writes. An event is refused without a request if an earlier event of its key has failed ([`Holds`]), or if
+//! its master is paused and no probe is due ([`Pauses`]). After a broker's failure, an event that need not keep its
+//! queue moves to another broker.
 
 use std::collections::hash_map::Entry;
 use std::collections::{HashMap, VecDeque};
@@ -27,6 +36,7 @@ const BATCH_BYTES_MAX: usize = 512 * 1024;
 pub(super) struct Dispatcher {
     cluster: Cluster,
     readiness: watch::Sender<Readiness>,
+    /// The statuses of reduced durability that count as a confirmation.
     accepted: Arc<[StoredStatus]>,
     batch_bytes_max: usize,
     /// The events that wait for the first route of their topic.
@@ -138,6 +148,7 @@ impl Dispatcher {
         self.holds.report(event, outcome);
     }
 
+    /// Assigns or fails the events that have waited for the lookup of this topic's route.
     fn resume(&mut self, topic: &str, routed: Result<(), Outcome>) {
         let events = self.unrouted.remove(topic).unwrap_or_default();
         match routed {
@@ -166,8 +177,11 @@ impl Dispatcher {
         self.requests.spawn(request.send(batch));
     }
 
-    /// One of several masters gets half of a publish's time, which leaves the rest for another master. A probe that
-    /// cannot move gets all of it, so that a slow master can still confirm.
+    /// Returns the timeout of a request, or `None` if only its events' deadline applies.
+    ///
+    /// With several masters, the first try gets half of the publish's time, which leaves the rest for another
+    /// master. A probe of a paused master that cannot move elsewhere gets all of it, so that a slow master can
+    /// still confirm.
     fn timeout(&self, queue: &Queue, first: &Queued) -> Option<Duration> {
         let is_fixed_probe =
             self.pauses.refusal(&queue.broker).is_some() && self.cluster.select_other_queue(first).is_none();

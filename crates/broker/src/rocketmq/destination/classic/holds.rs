@@ -2,6 +2,9 @@
 //!
 //! The relay keeps publishing a key's later events until it has handled the failure. After a brief failure, such as
 //! "broker busy", those events would overtake the retry.
+//!
+//! So a failure starts a *hold*, which refuses the later events of that key without sending them. The hold ends
+//! when the failed event arrives again, or after [`HOLD_MAX`]. A key is the hash that selects an event's queue.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -15,10 +18,13 @@ use super::request::{Queued, refusal_behind};
 const HOLD_MAX: Duration = Duration::from_secs(2);
 
 struct Hold {
+    /// The failed event.
     event_id: String,
+    /// Its [place](Queued::place) in the order of publishes.
     place: (u64, usize),
     /// The last `publish_batch` in which the hold refused an event.
     refused_arrival: Option<u64>,
+    /// The outcome for the later events.
     refusal: Outcome,
     until: Instant,
 }

@@ -1,5 +1,6 @@
-//! The list of queues over which a topic's keys are spread. Any change to that list moves most keys to other queues,
-//! where their events can overtake unconsumed ones.
+//! Maintains a topic's *layout*, the list of queues over which its keys are spread. Any change to that list moves
+//! most keys to other queues, where their events can overtake unconsumed ones. So the layout may keep a broker that
+//! is gone from the *route*, the list that a name server reports now. The keys of that broker then wait for it.
 
 use consign_core::finding::Finding;
 use consign_rocketmq::internal::{BrokerQueues, PublishRoute};

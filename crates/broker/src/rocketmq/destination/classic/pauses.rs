@@ -60,6 +60,8 @@ impl Pauses {
         if Instant::now() < pause.probe_at {
             return Err(pause.refusal.clone());
         }
+        // This event is the probe. Admit no other until a request to the master ends, or the probe's deadline
+        // passes.
         pause.probe_at = deadline;
         Ok(())
     }

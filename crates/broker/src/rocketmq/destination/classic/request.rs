@@ -1,4 +1,7 @@
-//! Sends one batch to its queue.
+//! Sends one of the dispatcher's batches to its queue, and gives each event an outcome.
+//!
+//! If a single message may have failed the batch, the messages are sent again one by one. Once an event needs a
+//! retry, the later events of its key are refused without being sent, so that they cannot overtake it.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -169,6 +172,8 @@ impl Request {
         link.send(&self.queue, &messages, deadline).await
     }
 
+    /// Returns what the result shows about the master, for [`super::pauses`]. A sole master is never paused,
+    /// because its failure is the destination's, which the relay's circuit breaker handles.
     fn health(&self, result: &Result<SendResponse, LinkError>) -> Health {
         let health = health(result, &self.queue.broker, &self.accepted);
         if self.has_other_masters || matches!(health, Health::Confirms) { health } else { Health::Undecided }
