@@ -1,4 +1,5 @@
-//! A thin client for Apache RocketMQ 5. It retries nothing and reports every status to the caller.
+//! A thin client for Apache RocketMQ 5. It reports every status to the caller, and never retries a message.
+//! An admin client that is set up for lookups (`internal::for_lookups`) repeats an unanswered request if that is safe.
 //!
 //! - [`Producer`]: sends normal and transactional (half) messages, and receives the broker's status checks.
 //! - [`Consumer`]: receives, acknowledges, postpones and dead-letters messages.
