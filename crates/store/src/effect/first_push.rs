@@ -1,7 +1,13 @@
 //! Sends the first push of an event without committing an in-doubt record (`docs/internals/decisions/0018`).
 //!
-//! If an event id has no record, its idempotency key derives from the id. After a crash, the next relay derives the same
-//! key, and the handler drops the duplicate. One read for each claim finds those ids.
+//! An HTTP call normally costs a commit before it is sent; see `in_doubt.rs`. A push to a handler that deduplicates
+//! can save that commit if its event id has no record, neither an in-doubt call nor a result. Its idempotency key
+//! then derives from the id. After a crash, the next relay derives the same key, and the handler drops the
+//! duplicate.
+//!
+//! 1. [`FirstPushes::prefetch`] starts one read for each claim, which finds the ids without a record.
+//! 2. [`FirstPushes::take`] waits for that read, and returns a [`FirstPush`] for such an id.
+//! 3. [`FirstPush::run`] sends the push, and writes the record only if the push fails or is slow.
 
 use std::collections::{HashMap, HashSet};
 use std::pin::pin;
@@ -41,6 +47,7 @@ pub struct FirstPushes {
 /// The claims of one event id that the relay holds.
 #[derive(Debug, Default)]
 struct Held {
+    /// The event of each claim. Its reference is dead once the relay has dropped the event.
     events: Vec<Weak<Event>>,
     /// `None` once a push has used the read, or if the id was claimed twice: one push makes the read stale for the other.
     read: Option<Arc<ClaimRead>>,
@@ -149,7 +156,9 @@ async fn find_unrecorded(
 #[derive(Debug)]
 pub struct FirstPush {
     table: InDoubtTable,
+    /// The call, once it has started.
     call: OnceLock<Call>,
+    /// The result of writing the in-doubt record, which happens at most once.
     recorded: OnceCell<Result<(), StoreError>>,
 }
 
@@ -177,6 +186,7 @@ impl InDoubtLog for FirstPush {
         self.table.depart(call).await
     }
 
+    /// Runs before the request is sent. It only remembers the call, where [`InDoubtTable`] would commit a record.
     async fn depart_checked(
         &self,
         call: &OutgoingCall,

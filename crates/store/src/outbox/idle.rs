@@ -1,8 +1,13 @@
 //! Looks for work in many outboxes of one database with one query, so that their relays rarely need to poll.
 //!
-//! The watch only wakes relays, and so cannot lose an event. After a query has failed or was slow, its tables are
-//! *suspects*. The relay of a suspect is woken at every interval, and polls for itself, until the table has passed the
-//! query alone.
+//! This *watch* runs in rounds, and only wakes relays, so it cannot lose an event. Each round leaves an outbox in
+//! one of three states:
+//!
+//! - *Busy*: the query has found a due event or an expired lease, and the relay is woken.
+//! - *Quiet*: the query has found nothing. The relay then also skips most sweeps and reads of systemic failures.
+//!   This state expires unless later rounds confirm it.
+//! - *Suspect*: the query has failed or was repeatedly slow, and any of its tables may be the cause. Rounds leave a
+//!   suspect out and always wake its relay, until a query on that outbox alone is fast.
 
 use std::convert::Infallible;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -27,7 +32,7 @@ const QUERY_TIMEOUT: Duration = Duration::from_secs(1);
 /// A query that takes longer in [`SLOW_ROUNDS`] rounds in a row probably reads a whole table.
 const SLOW_QUERY: Duration = Duration::from_millis(250);
 const SLOW_ROUNDS: u8 = 3;
-/// The longest time for the query of one suspect.
+/// A suspect rejoins the rounds if its own query takes at most this long.
 const SINGLE_TABLE_QUERY_MAX: Duration = Duration::from_millis(50);
 const SUSPECT_INTERVAL: Duration = Duration::from_secs(5);
 /// The shortest pause between two rounds, however many notifications arrive.
@@ -44,7 +49,7 @@ pub(super) struct Activity(Mutex<State>);
 
 #[derive(Debug, Default)]
 struct State {
-    /// Since when every query has found no work, and until when the last one counts.
+    /// When the outbox became quiet, and when that state expires.
     quiet: Option<(Instant, Instant)>,
     last_sweep: Option<Instant>,
     /// When the last read of the systemic failures began, if it found none.
@@ -156,6 +161,7 @@ pub async fn watch_idle_tables<F: Future<Output = ()>>(
     }
 }
 
+/// Runs one query for `tables`, and updates their states. `slow_rounds` counts their consecutive slow queries.
 async fn run_round(tables: &[WatchedTable], interval: Duration, slow_rounds: &mut u8) {
     let mut included = Vec::new();
     for table in tables {
@@ -169,6 +175,7 @@ async fn run_round(tables: &[WatchedTable], interval: Duration, slow_rounds: &mu
     let answer = find_work(first.outbox.store(), &polls).await;
     let is_slow = answer.as_ref().is_some_and(|(_, took)| *took > SLOW_QUERY);
     *slow_rounds = if is_slow { slow_rounds.saturating_add(1) } else { 0 };
+    // The indexes of the tables with work, or `None` if all tables become suspects.
     let busy = answer.filter(|_| *slow_rounds < SLOW_ROUNDS).map(|(busy, _)| busy);
     for (place, (table, _)) in included.iter().enumerate() {
         match &busy {
@@ -220,6 +227,7 @@ async fn find_work(database: &Database, tables: &[&[String]]) -> Option<(Vec<u64
     answer.ok()?.inspect_err(|error| tracing::debug!(%error, "cannot query idle outboxes together")).ok()
 }
 
+/// Runs `select` after the statement `setting`, which may be empty.
 fn run_query<'s>(
     session: &'s mut Session<'_>,
     select: Sql,

@@ -76,6 +76,7 @@ pub(crate) struct Prepared {
     pub(crate) rejected_rows: RejectedRows,
     pub(super) claim_read_back: ReadBack,
     pub(super) settle_read_back: ReadBack,
+    /// Whether the tables of HTTP calls are migrated.
     pub(crate) effect_layout: Layout,
     /// `None` if the database does not support exclusive mode.
     pub(super) leader_lease: Option<LeaderLease>,

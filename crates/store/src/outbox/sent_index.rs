@@ -136,6 +136,7 @@ impl SentIndex {
             Table::Source(source) => source.read_sent(range, limit).await?,
         };
         page.is_last |= page.events.last().is_none_or(|(position, _)| *position == range.through);
+        // Size the next page by the average payload of this one.
         let bytes: usize = page.events.iter().map(|(_, row)| row.payload_bytes()).sum();
         let fitting = (PAGE_BYTES * page.events.len()).checked_div(bytes).unwrap_or(PAGE_ROWS_MAX);
         self.page_rows.store(fitting.clamp(1, PAGE_ROWS_MAX), Ordering::Relaxed);
@@ -143,6 +144,8 @@ impl SentIndex {
     }
 }
 
+/// Returns the [identity](SentIndex::identity) of an ordinary outbox, or else how to create the index that it
+/// lacks.
 async fn own_identity(outbox: &Outbox) -> Result<Result<String, String>, StoreError> {
     let prepared = outbox.prepared().await?;
     let table = outbox.mapping().table();
@@ -156,6 +159,7 @@ async fn own_identity(outbox: &Outbox) -> Result<Result<String, String>, StoreEr
     Ok(Err(create_index(outbox, table, &columns).await?))
 }
 
+/// Returns advice on how to create an index on `columns`. It does not create the index.
 pub(super) async fn create_index(
     outbox: &Outbox,
     table: &Identifier,

@@ -7,6 +7,9 @@
 //! - The slow path locks and inspects each row first. It runs if the fast path failed, or if the batch is a
 //!   *repeat* of a settle whose result is unknown. It reports a row as *fenced* if the relay has lost its
 //!   lease.
+//!
+//! In exclusive mode, a batch may have [`Unclaimed`] rows, which are still NEW and have no lease token. Both paths
+//! first claim those rows, except that the fast path usually marks the published ones SENT directly.
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
