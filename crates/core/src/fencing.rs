@@ -43,6 +43,6 @@ impl fmt::Debug for LeaseToken {
 pub(crate) struct Lease {
     pub(crate) token: Arc<LeaseToken>,
     pub(crate) ends: Monotonic,
-    /// Whether the row is still pending in a source table with an order, so that the engine may return it.
+    /// Whether the row is still pending in a table whose leader keeps an order, so that the engine may return it.
     pub(crate) is_in_sequence: bool,
 }

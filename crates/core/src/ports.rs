@@ -53,7 +53,7 @@ pub enum StoreError {
 pub struct Claimed {
     /// Rows ready to publish.
     pub claims: Vec<Claim>,
-    /// Unreadable rows, to be marked DEAD.
+    /// Rows to settle without publishing them, such as unreadable ones, which become DEAD.
     pub malformed: Vec<Settlement>,
     /// True when more rows were due than the request allowed.
     pub more: bool,

@@ -25,6 +25,7 @@ use tokio::time::Instant;
 
 use super::folder::Folder;
 use super::outcome::{Basis, Discrepancy, Kind, Origin, Outcome, Place};
+use super::recipient::{Expectation, expects_by_time};
 use super::records::Recipient;
 use super::sorted::{Entry, Sorted, Weight};
 use super::superseded::SupersededFilter;
@@ -164,10 +165,12 @@ fn events(
     let receiver = receiver.clone();
     let entry = move |OutboxRow { walked, .. }| {
         let event = &walked.event;
+        let by_time = expects_by_time(since, event);
         let at_most = match reach::reaches_consumer(&producer, &outbox_name, event, &receiver) {
             Reach::Misses => return None,
             _ if !walked.is_sent => Weight::Unsent,
-            _ if event.created_at_micros < since => Weight::Excused,
+            _ if by_time == Expectation::No => Weight::Excused,
+            _ if by_time == Expectation::Unknown => Weight::Undecided,
             Reach::Gets => Weight::Due,
             // A consumer that lists its event types is assumed to receive them.
             Reach::Unknown if !receiver.consumer.events.is_empty() => Weight::Due,

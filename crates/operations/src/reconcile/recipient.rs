@@ -50,6 +50,15 @@ pub(crate) enum Expectation {
     Unknown,
 }
 
+/// Returns whether an event is expected if those that were created before `since`, in Unix microseconds, are not.
+pub(super) const fn expects_by_time(since: Option<i64>, event: &Event) -> Expectation {
+    match (since, event.created_at_micros) {
+        (Some(since), Some(created)) if created < since => Expectation::No,
+        (Some(_), None) => Expectation::Unknown,
+        (Some(_), Some(_)) | (None, _) => Expectation::Yes,
+    }
+}
+
 impl Recipient {
     /// Returns the recipients of this service and of its neighbours.
     pub fn all(places: &Places) -> Vec<Self> {
@@ -149,9 +158,14 @@ impl Recipient {
 
     /// Decides for an event of an outbox that the recipient [reads from](Self::reads_from).
     pub fn expects(&self, sender: &Sender, event: &Event) -> Expectation {
-        if event.created_at_micros < self.since {
-            return Expectation::No;
+        match (self.expects_by_route(sender, event), expects_by_time(self.since, event)) {
+            (Expectation::No, _) | (_, Expectation::No) => Expectation::No,
+            (Expectation::Unknown, _) | (_, Expectation::Unknown) => Expectation::Unknown,
+            (Expectation::Yes, Expectation::Yes) => Expectation::Yes,
         }
+    }
+
+    fn expects_by_route(&self, sender: &Sender, event: &Event) -> Expectation {
         let is_expected = match &self.role {
             Role::Consumer(..) if event.pushed_by().is_some() => false,
             Role::Consumer(receiver, _) => {

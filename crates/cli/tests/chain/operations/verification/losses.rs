@@ -14,6 +14,7 @@ use crate::harness::{Child, Deployment, WAIT_LIMIT};
 
 on_sqlite! {
     lost_rows_of_a_source_table_and_a_restored_table_of_the_service_are_reported
+    a_start_date_does_not_hide_the_loss_of_a_row_without_a_time
     a_business_row_without_an_event_in_a_source_table_is_missing
     a_purge_and_a_restore_are_reported_by_business_keys_in_another_database
     a_restored_database_of_a_push_handler_is_reported
@@ -61,6 +62,18 @@ async fn lost_rows_of_a_source_table_and_a_restored_table_of_the_service_are_rep
 
     deployment.run("DELETE FROM processed").await;
     until(&deployment, |line| line["overdue"] == 2).await;
+    drain(relay).await;
+}
+
+async fn a_start_date_does_not_hide_the_loss_of_a_row_without_a_time(deployment: Deployment) {
+    use_source_table(&deployment).await;
+    deployment.append_config("[reconcile.since]\npoints-award = '2020-01-01T00:00:00Z'");
+    let relay = Child::start("relay", &deployment.config, &[]);
+    deployment.until(WAIT_LIMIT, "SELECT COUNT(*) FROM polled WHERE state = 1", 2).await;
+
+    purge_queue(&deployment).await;
+
+    until(&deployment, |line| line["matched"] == 1 && line["unchecked"] == 1).await;
     drain(relay).await;
 }
 
