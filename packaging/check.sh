@@ -49,7 +49,7 @@ check 'tarball binary' cmp tarball/bin/consign "$consign"
 check versions "$packaging/checks/versions.sh" "$version"
 check 'Debian package' lintian --fail-on error,warning "$packages"/consign_*.deb
 check 'shell scripts' env --chdir "$repository" shellcheck --external-sources "$packaging"/{,checks/,vm/}*.sh \
-    "$packaging"/consignctl "$packaging"/debian/{postinst,prerm,postrm} .ci/* .github/setup.sh
+    "$packaging"/consignctl "$packaging"/debian/{postinst,prerm,postrm} "$repository"/.ci/* .github/setup.sh
 check workflows env --chdir "$repository" actionlint
 
 # systemd-analyze requires the program to exist. The threshold is an exposure of 1.5 out of 10.
