@@ -9,6 +9,7 @@ services() { "$XTASK" services "$@" 3>&-; }
 
 # guest COMMAND... runs the command in the VM as root, with exactly these arguments.
 guest() {
+    { local - && set +x; } 2>/dev/null
     timeout --foreground 900 ssh -F none -i machine/key -p $ssh_port -o BatchMode=yes -o IdentitiesOnly=yes \
         -o StrictHostKeyChecking=accept-new -o UserKnownHostsFile=known_hosts -o LogLevel=error \
         -o ControlMaster=auto -o ControlPath=ssh.sock -o ControlPersist=yes \

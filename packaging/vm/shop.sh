@@ -33,10 +33,11 @@ sql() {
 }
 
 # Starts servers without data. The table of effects has no unique key, so that a duplicate would be visible.
+# Its inserts are slow, which keeps the consumer in a transaction without using up the VM's CPU.
 create_shop() {
     services wipe postgres rabbitmq4
     services up postgres rabbitmq4
-    sql 'CREATE SEQUENCE order_id; CREATE TABLE invoice (order_id bigint NOT NULL)'
+    sql 'CREATE SEQUENCE order_id; CREATE TABLE invoice (order_id bigint NOT NULL CHECK (pg_sleep(0.1) IS NOT NULL))'
 }
 
 shop_variables() {
@@ -53,12 +54,13 @@ name = "billing"
 source = "bus"
 queue = "shop-billing"
 key = "order:{order_id}"
+compare = []
 bind.order_id = { pointer = "/orderId", type = "integer" }
 statement = [{ sql = "INSERT INTO invoice (order_id) VALUES (:order_id)" }]
 END
 }
 
-# Keeps writing as many events that 200 are unapplied. consign is thus busy on a machine of any speed.
+# Keeps a backlog of 30 events, so that consign is busy on a machine of any speed.
 start_load() {
     touch loading
     (
@@ -67,7 +69,7 @@ start_load() {
             sql "INSERT INTO outbox_event (event_id, aggregate_id, event_type, payload)
                 SELECT 'order-' || id, id % 10, 'OrderPaid', json_build_object('orderId', id)
                 FROM (SELECT nextval('order_id') AS id FROM generate_series(
-                    (SELECT count(*) FROM outbox_event) + 1, (SELECT count(*) FROM invoice) + 200)) AS orders"
+                    (SELECT count(*) FROM outbox_event) + 1, (SELECT count(*) FROM invoice) + 30)) AS orders"
             sleep 0.5
         done
     ) &

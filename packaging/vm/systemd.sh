@@ -6,10 +6,11 @@ set -euxo pipefail
 
 config=/etc/consign/consign.toml
 unit() { guest systemctl show --value --property "$1" consign; }
-runs_binary() { guest cmp "/proc/$(unit MainPID)/exe" "/mnt/$1/usr/bin/consign"; }
+# The start of a binary has its build id.
+runs_binary() { guest cmp --bytes 1M "/proc/$(unit MainPID)/exe" "/mnt/$1/usr/bin/consign"; }
 apt_get() { guest env DEBIAN_FRONTEND=noninteractive apt-get --quiet --yes "$@"; }
 consignctl() { guest runuser --user ana -- sudo consignctl "$@"; }
-# journal [OPTION...] prints what the service has logged since its latest start.
+# journal FILTER... prints what the service has logged since its latest start.
 journal() { guest journalctl --output cat "_SYSTEMD_INVOCATION_ID=$(unit InvocationID)" "$@"; }
 has_fed_watchdog_since() { (($(unit WatchdogTimestampMonotonic) > $1)); }
 
@@ -76,7 +77,7 @@ wait_until prints ready unit StatusText
 step 'The journal has the priority of each line, and no second timestamp.'
 wait_until prints '*reloaded: *route*' journal PRIORITY=6
 prints '*reload rejected*store.connections*' journal PRIORITY=3
-journal >lines
+journal --priority debug >lines
 exits_with 1 grep --extended-regexp '^(<[0-9]>|[0-9]{4}-[0-9]{2}-)' lines
 
 step 'consignctl passes on arguments, output and exit status, and the audit log names its caller.'
@@ -103,7 +104,7 @@ step 'The machine boots while the database is down, and the service waits for it
 services down postgres
 reboot_machine
 prints active unit ActiveState
-wait_until prints '*database*' journal PRIORITY=4
+wait_until prints '*waiting for the store*' journal PRIORITY=4
 wait_until prints '*starting*' unit StatusText
 exits_with 1 consignctl health
 wait_until has_fed_watchdog_since "$(unit WatchdogTimestampMonotonic)"
