@@ -100,6 +100,7 @@ impl Source {
         loop {
             let answer = match step {
                 Step::LoadState => Answer::State(Some(StoredState::default())),
+                Step::FollowCopies { .. } => Answer::Followed { is_done: true },
                 Step::Record(progress) => Answer::Recorded(Some(progress)),
                 Step::FindHorizon => Answer::Horizon(self.pending.last().map(ToString::to_string)),
                 Step::Read(read) => Answer::Page(self.read(read)),

@@ -256,6 +256,7 @@ async fn the_queue_and_the_broker_of_an_external_consumer_do_not_affect_readines
     let (proxy, url) = deployment.start_broker_proxy().await;
     deployment.replace_in_config(&deployment.broker.url(), &url);
     deployment.append_config("[[route]]\nevent_type = '*'\ndestination = 'main'");
+    run_command(&["migrate"], &deployment.config).assert_success();
     let program = Child::monitored("run", &deployment.config, &[]);
     let client = Client::of(&program).await;
 

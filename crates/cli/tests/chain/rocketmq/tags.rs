@@ -66,8 +66,9 @@ async fn the_guides_recipe_splits_a_column_into_topic_and_tag() {
     deployment.run("CREATE TABLE message (id INT PRIMARY KEY, destination TEXT, payload TEXT)").await;
     deployment.run("INSERT INTO message VALUES (1, 'orders:Paid', '1'), (2, 'refunds', '2')").await;
     write_config(&deployment);
-    deployment
-        .append_config(&format!("[[outbox]]\n[outbox.source]\ntable = 'message'\nsent = 'delete'\n{recipe}"));
+    deployment.append_config(&format!(
+        "[[outbox]]\nid_prefix = ''\n[outbox.source]\ntable = 'message'\nsent = 'delete'\n{recipe}"
+    ));
 
     for (id, topic, tag) in [("1", "orders", Some("Paid")), ("2", "refunds", None)] {
         let preview = run_json(&["preview", "--id", id], &deployment.config, 0);

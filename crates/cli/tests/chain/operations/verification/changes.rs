@@ -107,6 +107,7 @@ async fn another_number_of_partitions_keeps_the_waiting_events() {
     let deployment = Deployment::kafka_example(&[]).await;
     deployment.append_config(super::EVERY_SECOND);
     let relay = Child::start("relay", &deployment.config, &[]);
+    super::until_idle(&deployment).await;
     pay(&deployment, 1..=3).await;
     until(&deployment, |line| line["waiting"] == 3).await;
     drain(relay).await;
