@@ -35,14 +35,16 @@ impl ConfigFlag {
         parts.map(|part| self.add_to_command(part).unwrap_or_else(|| part.to_owned())).collect()
     }
 
-    /// Returns `None` unless `text` starts with a command that lacks the flag. The flag precedes the other arguments,
+    /// Returns `None` unless `text` starts with a command. The flag precedes the other arguments,
     /// because these may include `--`.
     fn add_to_command(&self, text: &str) -> Option<String> {
         self.commands.iter().find_map(|command| {
             let rest = text.strip_prefix(command.as_str())?;
+            if rest.starts_with(" --config") {
+                return Some(text.to_owned());
+            }
             let is_longer_word = rest.starts_with(|next: char| next.is_alphanumeric() || next == '-');
-            (!is_longer_word && !rest.starts_with(" --config"))
-                .then(|| format!("{command} {}{rest}", self.option))
+            (!is_longer_word).then(|| format!("{command} {}{rest}", self.option))
         })
     }
 }
