@@ -95,9 +95,25 @@ impl Decider<'_> {
         verb: Verb,
         batch: &[LetterId],
     ) -> anyhow::Result<Vec<anyhow::Result<String>>> {
+        let old_pushes = self.find_old_pushes(verb, batch).await?;
+        self.release_and_decide(verb, batch, &old_pushes).await
+    }
+
+    /// Like [`Self::decide`], but releases only `old_pushes`. The relay dead-letters any other old push again.
+    async fn release_and_decide(
+        &self,
+        verb: Verb,
+        batch: &[LetterId],
+        old_pushes: &[(Event, Arc<PushCutoff>)],
+    ) -> anyhow::Result<Vec<anyhow::Result<String>>> {
         let withheld = self.find_withheld(verb, batch).await?;
         let why_withheld = |id: &LetterId| withheld.get(&event_id(id)?);
         let allowed: Vec<LetterId> = batch.iter().filter(|id| why_withheld(id).is_none()).cloned().collect();
+        // The release commits before the requeue, after which a relay may claim the event at once. If the requeue
+        // then fails, the release remains, but the row is still DEAD, so no relay pushes it.
+        for (event, cutoff) in old_pushes.iter().filter(|(event, _)| !withheld.contains_key(&event.id)) {
+            cutoff.release(event).await?;
+        }
         let decided = self.execute(verb, &allowed).await?;
         let maybe_sent = self.find_maybe_sent(batch).await;
         let mut results = Vec::with_capacity(batch.len());
@@ -158,11 +174,6 @@ impl Decider<'_> {
             [LetterId::Event { outbox: name, .. }, ..] => {
                 let outbox = letter::outbox(self.config, name.as_deref())?;
                 let ids: Vec<EventId> = batch.iter().filter_map(event_id).collect();
-                // The release commits before the requeue, after which a relay may claim the event at once. If the
-                // requeue then fails, the release remains, but the row is still DEAD, so no relay pushes it.
-                for (event, cutoff) in self.find_old_pushes(verb, batch).await? {
-                    cutoff.release(&event).await?;
-                }
                 let changed = match verb {
                     Verb::Requeue => store.outbox(outbox)?.requeue_dead(&ids, audit).await?,
                     Verb::Renew => store.outbox(outbox)?.renew_effects(&ids, audit).await?,
@@ -250,7 +261,7 @@ pub async fn decide_unforced(
     let old = decider.find_old_pushes(verb, batch).await?;
     let is_old = |id: &LetterId| event_id(id).is_some_and(|id| old.iter().any(|(event, _)| event.id == id));
     let others: Vec<LetterId> = batch.iter().filter(|id| !is_old(id)).cloned().collect();
-    let mut results = decider.decide(verb, &others).await?;
+    let mut results = decider.release_and_decide(verb, &others, &[]).await?;
     for (index, _) in batch.iter().enumerate().filter(|(_, id)| is_old(id)) {
         results.insert(index, Err(anyhow::anyhow!(cutoff::REASON)));
     }
