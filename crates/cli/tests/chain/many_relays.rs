@@ -190,18 +190,32 @@ async fn second_signal_ends_the_relay_at_once_and_loses_nothing() {
 #[ignore = "needs MySQL and RabbitMQ (--full)"]
 async fn a_large_backlog_needs_less_than_11_mebibytes_of_heap() {
     // This is as many rows as a relay holds before its batches grow.
-    assert_heap_limit(Some(1000), 11 * 1024).await;
+    assert_heap_limit(Some(1000), Verification::Off, 11 * 1024).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RabbitMQ (--full)"]
 async fn growing_batches_add_less_than_two_kibibytes_of_heap_for_each_held_row() {
     // By default, a relay holds up to 8,000 rows. Each takes its payload, and about as much again.
-    assert_heap_limit(None, 15 * 1024 + 2 * (8000 - 1000)).await;
+    assert_heap_limit(None, Verification::Off, 15 * 1024 + 2 * (8000 - 1000)).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ (--full)"]
+async fn the_verification_adds_less_than_two_kibibytes_of_heap_for_each_cached_row() {
+    // A round caches four pages of 500 rows while it reads a fifth.
+    assert_heap_limit(Some(1000), Verification::EverySecond, 11 * 1024 + 2 * 5 * 500).await;
+}
+
+/// With the default interval, a round would fall into the measurement only on a slow machine.
+#[derive(Clone, Copy)]
+enum Verification {
+    Off,
+    EverySecond,
 }
 
 /// The backlog is more than twice as large as the memory limit, so the relay must not load it all.
-async fn assert_heap_limit(held_rows: Option<u32>, limit_kib: u64) {
+async fn assert_heap_limit(held_rows: Option<u32>, verification: Verification, limit_kib: u64) {
     /// The query below generates every five-digit number.
     const ROWS: u32 = 100_000;
     const PAYLOAD_BYTES: u32 = 800;
@@ -211,9 +225,12 @@ async fn assert_heap_limit(held_rows: Option<u32>, limit_kib: u64) {
         "the backlog must be much larger than the memory limit"
     );
     let deployment = Deployment::migrated().await;
-    // A round of the verification has its own pages of events, and falls into the measurement only on a slow machine.
+    let (interval, rounds) = match verification {
+        Verification::Off => ("0", 0),
+        Verification::EverySecond => ("1", 2),
+    };
     let mut config =
-        deployment.config_builder().without_consumer_queues().set("reconcile.verify_seconds", "0");
+        deployment.config_builder().without_consumer_queues().set("reconcile.verify_seconds", interval);
     if let Some(rows) = held_rows {
         config = config.set("relay.held_rows", &rows.to_string());
     }
@@ -232,7 +249,17 @@ async fn assert_heap_limit(held_rows: Option<u32>, limit_kib: u64) {
     let mut relay = Child::start("relay", &config, &[("MIMALLOC_PURGE_DELAY", "0")]);
 
     let sent = "SELECT COUNT(*) FROM outbox_event WHERE status = 'SENT'";
-    let peak = relay.peak_heap_kib(deployment.until_at_least(2 * DEADLINE, sent, SENT)).await;
+    // Each round stores a new version.
+    let version = "SELECT holder FROM consign_process WHERE subject LIKE 'verification %award'";
+    let work = async {
+        deployment.until_at_least(2 * DEADLINE, sent, SENT).await;
+        for _ in 0..rounds {
+            let before = deployment.lines(version).await;
+            let has_changed = async || deployment.lines(version).await != before;
+            deployment.eventually(DEADLINE, "a round of the verification ends", has_changed).await;
+        }
+    };
+    let peak = relay.peak_heap_kib(work).await;
 
     println!("{} of {ROWS} rows sent, {peak} KiB at most", deployment.number(sent).await);
     assert!(peak < limit_kib, "the relay used {peak} KiB");
