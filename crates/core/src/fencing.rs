@@ -44,6 +44,6 @@ pub(crate) struct Lease {
     pub(crate) token: Arc<LeaseToken>,
     pub(crate) ends: Monotonic,
     /// Whether a leader has read the row in the order of its table. If its publish fails, the engine may then leave
-    /// the row in its place, and hold back later rows (`relay/rewind.rs`).
+    /// the row in its place, and hold back later rows (`relay/order/rewind.rs`).
     pub(crate) is_in_sequence: bool,
 }

@@ -12,11 +12,11 @@ pub use crate::forwarded::forwarded_json;
 use crate::lease::{Claim, ClaimRequest};
 use crate::operation::Comparison;
 pub use crate::printed::{is_hidden, printed_time, printed_utc, shell_operand, shell_option, shell_word};
-pub use crate::relay::reach::yield_to_wider_reach;
-pub use crate::relay::recall::{
+pub use crate::relay::cooperation::reach::yield_to_wider_reach;
+pub use crate::relay::failures::recall::{
     EventTypes, POSTPONEMENT_MAX, Recall, RecallKind, allow_waking, finish_recall, poll_recall,
 };
-pub use crate::relay::rewind::withdraw_if_behind;
+pub use crate::relay::order::rewind::withdraw_if_behind;
 use crate::route::{DestinationName, RouteTable};
 pub use crate::statement::scan::sql_tokens;
 
@@ -91,7 +91,7 @@ pub fn is_denial(reason: &str) -> bool {
 }
 
 /// Splits a `last_error` into the error and its suffix " (waits for a successful call to …)", which may be absent.
-/// The relay finds the rows that wait for an HTTP destination by that suffix (`relay/recall.rs`).
+/// The relay finds the rows that wait for an HTTP destination by that suffix (`relay/failures/recall.rs`).
 pub fn split_waiting_mark(reason: &str) -> (&str, &str) {
     crate::failure::FailureReason::split_waiting_mark(reason)
 }

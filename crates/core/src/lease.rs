@@ -25,7 +25,7 @@ pub struct ClaimRequest {
     pub length: Duration,
     token: Arc<LeaseToken>,
     asked_at: Monotonic,
-    /// How often the engine has asked for a *rewind* (`relay/rewind.rs`). When this number grows, a leader reads
+    /// How often the engine has asked for a *rewind* (`relay/order/rewind.rs`). When this number grows, a leader reads
     /// its table from the first row again, and so finds the rows that the engine could not publish.
     pub(crate) rewinds: u64,
     /// The event types whose destination is unavailable. The read of a source table leaves them out if it can.

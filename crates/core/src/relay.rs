@@ -7,51 +7,32 @@
 //!
 //! The modules add methods to [`Relay`], or hold a part of its state:
 //!
-//! - The path of a row: `claimer` (with `sizing`), `destination`, `publisher`, `judge`, `settler` and `sweeper`.
-//! - Failures: `circuit` for a destination, `route_circuit` and `throttle` for a route, and `unreadable` for a row.
-//! - Order: `chains` in ordered mode, and `rewind`, `stall` and `late_routes` under a leader.
-//! - HTTP destinations: the `provider_*` modules, `evidence`, `throughput` and `recall`.
-//! - Cooperation with other relays: `route_circuits`, `handover` and `reach`.
-//! - Stopping: `pause` and `drain`.
+//! | Module | Subject |
+//! |---|---|
+//! | `path` | the steps of a row; start here |
+//! | `destination` | the queue and the publishes of one destination |
+//! | `broker`, `http` | the rules that only this kind of destination has |
+//! | `failures` | circuit breakers, and the delays of rows that wait behind them |
+//! | `order` | ordered mode, and the order under a leader |
+//! | `cooperation` | what several relays agree on |
+//! | `stopping` | pauses and the shutdown |
 //!
 //! `is_enabled(Safeguard::…)` is always true in a shipped binary. Mutation tests switch each safeguard off, to show
 //! that the simulator notices.
 
-mod backoff;
-mod chains;
-mod circuit;
-mod claimer;
+mod broker;
+pub(crate) mod cooperation;
 mod destination;
-mod drain;
-mod evidence;
-mod handover;
-mod judge;
-mod late_routes;
+pub(crate) mod failures;
+mod http;
 mod log_limiter;
 #[cfg(feature = "mutants")]
 mod mutants;
-mod pause;
-mod provider_domain;
-mod provider_judge;
-mod provider_queue;
-mod provider_state;
-mod provider_wait;
-mod publisher;
-pub(crate) mod reach;
-pub(crate) mod recall;
+pub(crate) mod order;
+mod path;
 mod report;
-pub(crate) mod rewind;
-mod route_circuit;
-mod route_circuits;
 mod settings;
-mod settler;
-mod sizing;
-mod stagger;
-mod stall;
-mod sweeper;
-mod throttle;
-mod throughput;
-mod unreadable;
+mod stopping;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -64,23 +45,23 @@ use crate::settle::{SettleBatch, Settled, Settlement, SweepRequest, Swept};
 use crate::systemic::{SystemicFailure, SystemicFailureNote};
 use crate::time::{Monotonic, RandomSource};
 
-pub use chains::BEHIND;
-pub use pause::{PAUSE_PREFIX, pause_reason};
+pub use order::chains::BEHIND;
 pub use report::{Report, Totals};
 pub use settings::{DeadHead, Order, RelaySettings};
+pub use stopping::pause::{PAUSE_PREFIX, pause_reason};
 
-use backoff::Backoff;
-use chains::Chains;
+use cooperation::handover::Handover;
+use cooperation::reach::Reach;
+use cooperation::route_circuits::RouteCircuits;
 use destination::DestinationState;
-use handover::Handover;
+use failures::backoff::Backoff;
+use failures::recall::{RecallState, Waits};
+use failures::stagger::Stagger;
+use failures::unreadable::Unreadable;
 use log_limiter::LogLimiter;
-use reach::Reach;
-use recall::{RecallState, Waits};
-use rewind::Rewind;
-use route_circuits::RouteCircuits;
-use sizing::{ClaimLimit, Load, Sizes, Sizing};
-use stagger::Stagger;
-use unreadable::Unreadable;
+use order::chains::Chains;
+use order::rewind::Rewind;
+use path::sizing::{ClaimLimit, Load, Sizes, Sizing};
 
 /// A result or notification that the caller passes to the engine.
 #[derive(Debug)]
@@ -202,7 +183,7 @@ pub struct Relay<D> {
     /// When a row was last marked SENT.
     sent_at: Option<Monotonic>,
     /// Failures to mark a row SENT since `sent_at`.
-    sent_rejections: Option<settler::SentRejections>,
+    sent_rejections: Option<path::settler::SentRejections>,
     /// Staggers the retries of rows that are unreadable, paused or without a route, per delay.
     postponed: BTreeMap<Duration, Stagger>,
     /// Staggers the retries of rows whose status update the database rejects.

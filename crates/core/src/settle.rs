@@ -3,7 +3,7 @@
 //! A *released* row goes back to NEW without counting an attempt. Outside ordered mode, later rows may overtake it.
 //! A leader that reads its table *in sequence* can *return* the row instead, for example while the broker is down:
 //! the row has no delay, and is published before the later rows of its aggregate. `return_if_in_sequence` in
-//! `relay/rewind.rs` decides that when the settlement is queued.
+//! `relay/order/rewind.rs` decides that when the settlement is queued.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -19,7 +19,7 @@
 //! - `foreign_marks` counts the rows that another program publishes too.
 //! - `safeguard` names the checks that mutation tests disable.
 //!
-//! The engine's part in keeping the order is `relay/rewind.rs`.
+//! The engine's part in keeping the order is `relay/order/rewind.rs`.
 
 mod blocked;
 mod claim;

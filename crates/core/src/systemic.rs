@@ -16,7 +16,7 @@ pub use self::SystemicFailureNote as TroubleNote;
 
 const SCOPE_CHARS_MAX: usize = 512;
 
-/// Prefix of the scopes that are not failures. `relay/handover.rs` uses the same table to ask whether another relay
+/// Prefix of the scopes that are not failures. `relay/cooperation/handover.rs` uses the same table to ask whether another relay
 /// has a route that this one lacks. No destination name begins with the prefix, and it sorts last, so these entries
 /// cannot displace failures in a query with a LIMIT.
 pub(crate) const HANDOVER_MARK: char = '~';

@@ -9,7 +9,7 @@
 //! | `Lock`, `LockedRowsAreNew` | `ordered_lock.sql` with `status = 'NEW'`, then `claim_mark.sql`, in the transaction of `Plan` |
 //! | `UnbrokenChain` | `plan::unbroken`: a chain ends before the first row that could not be locked |
 //! | `LockUnanswered` | `Relay::claim_failed` |
-//! | a relay's chain | `Chains` (`core/src/relay/chains.rs`) |
+//! | a relay's chain | `Chains` (`core/src/relay/order/chains.rs`) |
 //! | `HeadOfThisClaim` | `Chains::leave` compares tokens, so the result of an earlier claim is ignored |
 //! | `Start`, `LeaseCheck` | `Claim::start` |
 //! | `FollowAfterSettle` | `Relay::settled` starts the next event |

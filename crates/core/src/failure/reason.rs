@@ -3,7 +3,7 @@
 //!
 //! During an outage of an HTTP destination, a reason may end with a *waiting mark*, such as
 //! `(waits for a successful call to refunds)`. After a success, the relay finds the rows by that text and makes them
-//! due early, which is a *recall* (`relay/recall.rs`).
+//! due early, which is a *recall* (`relay/failures/recall.rs`).
 
 use std::fmt;
 

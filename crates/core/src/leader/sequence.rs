@@ -6,7 +6,7 @@
 //! again at the start of the table, and could starve the later rows.
 //!
 //! If a broker fails, the relay engine *returns* the rows that the broker has not confirmed, and later *rewinds*: it asks
-//! for a new pass (`relay/rewind.rs`). `obstacles.rs` decides how long the leader waits for a row that it cannot take.
+//! for a new pass (`relay/order/rewind.rs`). `obstacles.rs` decides how long the leader waits for a row that it cannot take.
 //!
 //! The leader usually publishes a row *unclaimed*: the row stays NEW, and only the leader's memory tracks it. A crash
 //! then leaves no trace of the publish, so the next leader *inherits* the first rows as possible duplicates.

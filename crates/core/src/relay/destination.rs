@@ -19,42 +19,42 @@ use crate::route::Route;
 use crate::settle::Settlement;
 use crate::time::Monotonic;
 
-use super::circuit::Circuit;
-use super::late_routes::LateRoutes;
-use super::provider_state::{Call, ProviderState};
-use super::stagger::Stagger;
-use super::stall::Stall;
-use super::throttle::{Flow, Throttle};
-use super::throughput::Throughput;
+use super::broker::late_routes::LateRoutes;
+use super::broker::stall::Stall;
+use super::broker::throttle::{Flow, Throttle};
+use super::failures::circuit::Circuit;
+use super::failures::stagger::Stagger;
+use super::http::state::{Call, ProviderState};
+use super::http::throughput::Throughput;
 
 const UNAVAILABLE: &str = "the destination is unavailable";
 
 #[derive(Debug)]
-pub(super) struct DestinationState {
-    pub(super) circuit: Circuit,
+pub(crate) struct DestinationState {
+    pub(crate) circuit: Circuit,
     /// The further circuits of an HTTP destination. A broker does not use them.
-    pub(super) provider: ProviderState,
+    pub(crate) provider: ProviderState,
     /// How fast an HTTP destination answers.
-    pub(super) throughput: Throughput,
+    pub(crate) throughput: Throughput,
     /// The `last_error` of rows that are released because of the destination, with the latest cause.
-    pub(super) unavailable_reason: String,
+    pub(crate) unavailable_reason: String,
     /// Claimed rows that wait for a place in the window.
-    pub(super) waiting: VecDeque<(Claim, Route)>,
+    pub(crate) waiting: VecDeque<(Claim, Route)>,
     waiting_weight: usize,
     /// Rows whose channel closed during their publish. They are retried one by one under the same lease.
-    pub(super) suspects: VecDeque<InFlight>,
-    pub(super) in_flight: BTreeMap<PublishId, InFlight>,
-    pub(super) in_flight_weight: usize,
+    pub(crate) suspects: VecDeque<InFlight>,
+    pub(crate) in_flight: BTreeMap<PublishId, InFlight>,
+    pub(crate) in_flight_weight: usize,
     /// Set while an operator has paused the destination, to the delay of its rows.
-    pub(super) paused: Option<Duration>,
+    pub(crate) paused: Option<Duration>,
     /// Tracks the returned rows, and decides which later rows must wait behind them.
-    pub(super) stall: Stall,
+    pub(crate) stall: Stall,
     /// The topics and bindings that may not exist yet.
-    pub(super) late_routes: LateRoutes,
+    pub(crate) late_routes: LateRoutes,
     /// When the adapter last lost or regained its connection.
-    pub(super) readiness_changed_at: Monotonic,
+    pub(crate) readiness_changed_at: Monotonic,
     /// Set while some route has recently refused an event.
-    pub(super) throttle: Option<Throttle>,
+    pub(crate) throttle: Option<Throttle>,
     /// The number of suspected poison messages in flight.
     quarantined: usize,
     /// Spreads the due times of the rows that are released because of this destination.
@@ -62,22 +62,22 @@ pub(super) struct DestinationState {
 }
 
 #[derive(Debug)]
-pub(super) struct InFlight {
-    pub(super) pending: Pending,
-    pub(super) route: Route,
-    pub(super) mode: PublishMode,
-    pub(super) weight: usize,
-    pub(super) started: Monotonic,
+pub(crate) struct InFlight {
+    pub(crate) pending: Pending,
+    pub(crate) route: Route,
+    pub(crate) mode: PublishMode,
+    pub(crate) weight: usize,
+    pub(crate) started: Monotonic,
     /// Whether this publish overlapped with another one to the same destination.
-    pub(super) overlapped: bool,
+    pub(crate) overlapped: bool,
     /// Whether the circuit was closed when the publish started.
-    pub(super) healthy_start: bool,
+    pub(crate) healthy_start: bool,
     /// Set for an HTTP call.
-    pub(super) call: Option<Call>,
+    pub(crate) call: Option<Call>,
 }
 
 impl DestinationState {
-    pub(super) fn new(now: Monotonic) -> Self {
+    pub(crate) fn new(now: Monotonic) -> Self {
         Self {
             circuit: Circuit::new(now),
             provider: ProviderState::new(now),
@@ -98,31 +98,31 @@ impl DestinationState {
         }
     }
 
-    pub(super) fn held_rows(&self) -> usize {
+    pub(crate) fn held_rows(&self) -> usize {
         self.waiting.len() + self.suspects.len() + self.in_flight.len()
     }
 
-    pub(super) fn held_weight(&self) -> usize {
+    pub(crate) fn held_weight(&self) -> usize {
         let suspects: usize = self.suspects.iter().map(|suspect| suspect.weight).sum();
         self.in_flight_weight + self.waiting_weight + suspects
     }
 
     /// Returns true if a full batch is already queued.
-    pub(super) fn is_crowded(&self, rows: usize, bytes: usize) -> bool {
+    pub(crate) fn is_crowded(&self, rows: usize, bytes: usize) -> bool {
         self.waiting.len() >= rows || self.waiting_weight >= bytes
     }
 
-    pub(super) fn queue(&mut self, claim: Claim, route: Route) {
+    pub(crate) fn queue(&mut self, claim: Claim, route: Route) {
         self.waiting_weight += claim.weight();
         self.waiting.push_back((claim, route));
         self.provider.schedule.invalidate();
     }
 
-    pub(super) fn dequeue(&mut self) -> Option<(Claim, Route)> {
+    pub(crate) fn dequeue(&mut self) -> Option<(Claim, Route)> {
         self.dequeue_at(0)
     }
 
-    pub(super) fn dequeue_at(&mut self, position: usize) -> Option<(Claim, Route)> {
+    pub(crate) fn dequeue_at(&mut self, position: usize) -> Option<(Claim, Route)> {
         let (claim, route) = self.waiting.remove(position)?;
         self.waiting_weight -= claim.weight();
         self.provider.schedule.remove(position);
@@ -130,7 +130,7 @@ impl DestinationState {
     }
 
     /// Removes the queued rows that must wait behind a returned row.
-    pub(super) fn take_held_back(&mut self) -> Vec<Claim> {
+    pub(crate) fn take_held_back(&mut self) -> Vec<Claim> {
         let mut held_back = Vec::new();
         let rows_to_check = if self.stall.is_active() { self.waiting.len() } else { 0 };
         for _ in 0..rows_to_check {
@@ -145,7 +145,7 @@ impl DestinationState {
     }
 
     /// Returns whether the row's route takes it now.
-    pub(super) fn flow(&self, now: Monotonic, claim: &Claim, route: &Route) -> Flow {
+    pub(crate) fn flow(&self, now: Monotonic, claim: &Claim, route: &Route) -> Flow {
         let Some(throttle) = &self.throttle else { return Flow::Publish };
         // If the route's pause has ended while earlier rows wait in their table, one of those must test the route.
         // Otherwise later rows would take every place that becomes free in the broker's queue.
@@ -157,7 +157,7 @@ impl DestinationState {
     }
 
     /// Adapts the flow on the route of a publish to its outcome.
-    pub(super) fn update_throttle(&mut self, now: Monotonic, publish: &InFlight, outcome: &Outcome) {
+    pub(crate) fn update_throttle(&mut self, now: Monotonic, publish: &InFlight, outcome: &Outcome) {
         self.throttle.take_if(|throttle| throttle.is_outdated(now));
         if let Some(cause) = outcome.route_refusal() {
             self.throttle.get_or_insert_with(|| Throttle::new(now)).record_refusal(now, publish, cause);
@@ -171,44 +171,44 @@ impl DestinationState {
     }
 
     /// Returns the `last_error` of a row whose route refuses events.
-    pub(super) fn refusal_reason(&self, route: &Route) -> String {
+    pub(crate) fn refusal_reason(&self, route: &Route) -> String {
         self.throttle.as_ref().map(|throttle| throttle.reason(route)).unwrap_or_default()
     }
 
     /// Sets `unavailable_reason`. Untried rows get that text, so it must not say that an event may have arrived.
-    pub(super) fn note_cause(&mut self, cause: &str) {
+    pub(crate) fn note_cause(&mut self, cause: &str) {
         self.unavailable_reason =
             FailureReason::DestinationUnavailable(&FailureReason::without_unknown(cause)).into();
     }
 
     /// Releases a row unpublished because of its broker.
-    pub(super) fn release_unsent(&mut self, now: Monotonic, claim: Claim, delay: Duration) -> Settlement {
+    pub(crate) fn release_unsent(&mut self, now: Monotonic, claim: Claim, delay: Duration) -> Settlement {
         claim.release(self.return_delay(now, delay), self.unavailable_reason.clone())
     }
 
     /// Returns the staggered delay, at least `delay`, for a row that is released because of the destination.
-    pub(super) fn return_delay(&mut self, now: Monotonic, delay: Duration) -> Duration {
+    pub(crate) fn return_delay(&mut self, now: Monotonic, delay: Duration) -> Duration {
         self.stagger.next(now, delay)
     }
 
     /// Records that the destination is available again, and resets the staggering of released rows.
-    pub(super) fn mark_available(&mut self, now: Monotonic) {
+    pub(crate) fn mark_available(&mut self, now: Monotonic) {
         self.circuit.mark_available(now);
         self.stagger = Stagger::default();
     }
 
     /// Returns true while a suspected poison message is in flight on its own channel.
-    pub(super) fn is_quarantining(&self) -> bool {
+    pub(crate) fn is_quarantining(&self) -> bool {
         self.quarantined > 0
     }
 
     /// Returns false if rows that are claimed now could not be published yet.
-    pub(super) fn takes_rows(&self) -> bool {
+    pub(crate) fn takes_rows(&self) -> bool {
         !self.is_quarantining() && self.paused.is_none()
     }
 
     /// Records a publish as in flight, until [`Self::finish_publish`].
-    pub(super) fn begin_publish(
+    pub(crate) fn begin_publish(
         &mut self,
         id: PublishId,
         pending: Pending,
@@ -247,7 +247,7 @@ impl DestinationState {
         self.in_flight.insert(id, publish);
     }
 
-    pub(super) fn finish_publish(&mut self, id: PublishId) -> Option<InFlight> {
+    pub(crate) fn finish_publish(&mut self, id: PublishId) -> Option<InFlight> {
         let publish = self.in_flight.remove(&id)?;
         self.late_routes.record_end(id, &publish.pending.event);
         self.in_flight_weight -= publish.weight;

@@ -12,11 +12,11 @@ const TYPES_MAX: usize = 100;
 
 /// When each combination of destination and event type was last reported.
 #[derive(Debug, Default)]
-pub(super) struct LogLimiter(BTreeMap<(Option<DestinationName>, String), Monotonic>);
+pub(crate) struct LogLimiter(BTreeMap<(Option<DestinationName>, String), Monotonic>);
 
 impl LogLimiter {
     /// Returns true, and records the time, if this combination was not reported in the last minute.
-    pub(super) fn should_log(
+    pub(crate) fn should_log(
         &mut self,
         now: Monotonic,
         destination: Option<&DestinationName>,

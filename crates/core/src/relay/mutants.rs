@@ -9,7 +9,7 @@ use super::destination::InFlight;
 
 impl<D: RandomSource> Relay<D> {
     /// Without `unknown-is-not-sent`: marks a row SENT although its outcome is unknown.
-    pub(super) fn take_for_sent(&mut self, now: Monotonic, publish: InFlight) {
+    pub(crate) fn take_for_sent(&mut self, now: Monotonic, publish: InFlight) {
         self.push_settlement(now, publish.pending.settle(Transition::Sent(made_up_proof())));
     }
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use crate::lease::PublishLimits;
 use crate::retry::RetryPolicy;
 
-use super::sizing::{AUTOMATIC_BATCH_ROWS, AUTOMATIC_HELD_ROWS, Sizes};
+use super::path::sizing::{AUTOMATIC_BATCH_ROWS, AUTOMATIC_HELD_ROWS, Sizes};
 
 /// The settings of one relay. Each has a key in the config file.
 #[derive(Clone, Debug)]
@@ -108,7 +108,7 @@ impl RelaySettings {
         Sizes::smallest(self).held_rows
     }
 
-    pub(super) fn bounded_poll(&self, interval: Duration) -> Duration {
+    pub(crate) fn bounded_poll(&self, interval: Duration) -> Duration {
         interval.min(self.poll_max).max(self.poll_min)
     }
 

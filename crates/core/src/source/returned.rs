@@ -1,7 +1,7 @@
 //! The rows that the relay engine has *returned* unsent, for example because their broker is down.
 //!
 //! Such a row keeps its place in the source table. The leader does not read it again until the engine *rewinds*, that
-//! is, asks for the rows from the first pending one again (`relay/rewind.rs`).
+//! is, asks for the rows from the first pending one again (`relay/order/rewind.rs`).
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -16,15 +16,15 @@ use self::traffic::Traffic;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Rule {
-    /// `relay/route_circuit.rs`: a broker cannot route the event.
+    /// `relay/failures/route_circuit.rs`: a broker cannot route the event.
     RouteCircuit,
-    /// `relay/evidence.rs`: an HTTP provider answers with an error.
+    /// `relay/http/evidence.rs`: an HTTP provider answers with an error.
     Evidence,
-    /// `relay/evidence.rs` for each event type: the handler of a push answers with an error.
+    /// `relay/http/evidence.rs` for each event type: the handler of a push answers with an error.
     Push,
-    /// `relay/stall.rs`: a broker refuses a row of a source table. A blamed row only loses its place in the order.
+    /// `relay/broker/stall.rs`: a broker refuses a row of a source table. A blamed row only loses its place in the order.
     Stall,
-    /// `relay/unreadable.rs`: the store cannot decode the row.
+    /// `relay/failures/unreadable.rs`: the store cannot decode the row.
     Unreadable,
     /// `consumer/attribution.rs`: the handler's statement violates a constraint.
     Attribution,

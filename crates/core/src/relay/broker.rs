@@ -1,0 +1,5 @@
+//! The rules for a broker.
+
+pub(super) mod late_routes;
+pub(super) mod stall;
+pub(super) mod throttle;

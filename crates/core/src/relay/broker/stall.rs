@@ -1,0 +1,358 @@
+//! Decides which rows of one destination wait behind a failed row, and for how long, outside ordered mode.
+//!
+//! A leader keeps the order by leaving such rows pending in their table. A later *rewind* reads the table from its
+//! first pending row again (`rewind.rs`). Rows wait by *lane*: the events with one aggregate id, or without one,
+//! those with one route key.
+//!
+//! | Cause | Method | Stalls |
+//! |---|---|---|
+//! | a publish has failed | `stall_lane` | its lane |
+//! | a route is paused after refusals (`throttle.rs`) | `await_route` | the row's lane |
+//! | a topic or binding does not exist yet (`late_routes.rs`) | `await_late_route` | the row's lane |
+//! | the destination is unavailable or paused | `stall_all` | all lanes |
+//!
+//! The stalled lanes share one timer. When it is due, the rewind calls `lift`. A lane stays stalled until none of its
+//! events is in flight, because each of those may still fail.
+//!
+//! An event that keeps failing while others succeed is the cause of its own failure, and must not hold its lane for
+//! ever. A [`Series`] detects that. The event types that have failed then *yield*: their failed rows are retried
+//! later, and are overtaken. Other types keep their order.
+
+use std::collections::{BTreeSet, HashMap, HashSet};
+use std::time::Duration;
+
+use crate::event::{Event, EventId};
+use crate::relay::destination::InFlight;
+use crate::route::Route;
+use crate::settle::Trial;
+use crate::source::SourceSafeguard;
+use crate::time::Monotonic;
+
+/// How long an event may fail while others succeed, before they overtake it. Kafka elects a new leader for a partition
+/// in less time. A stall also stops yielding after this long without a failure.
+pub(crate) const PATIENCE: Duration = Duration::from_mins(1);
+/// The bounds of the pause before a stalled lane is tried again.
+const PAUSE_MIN: Duration = Duration::from_millis(100);
+const PAUSE_MAX: Duration = Duration::from_secs(5);
+/// After long failures, stalled lanes are retried this long after the circuit's probe is due, so that an event of
+/// another lane can be the probe.
+const PROBE_HEAD_START: Duration = Duration::from_secs(1);
+/// Frequent rewinds can keep the leader from reaching healthy rows at the end of the table. After this long, the next
+/// rewind waits until the leader has read to the end, for at most [`PAUSE_MAX`].
+const UNREAD_MAX: Duration = Duration::from_secs(2);
+/// Many paused routes would cause one rewind after the other, so those rewinds have a minimum interval. It grows with
+/// the age of the failures, up to this value.
+const ROUTE_PAUSE_FLOOR_MAX: Duration = Duration::from_secs(1);
+/// Maximum number of event types that reads leave out, or that yield one by one.
+const TYPES_MAX: usize = 1024;
+
+fn lane<'a>(event: &'a Event, route: &'a Route) -> &'a str {
+    event.aggregate.id.as_deref().unwrap_or(&route.key)
+}
+
+/// Returns the pause of a lane whose cause has lasted for `age`.
+fn pause(age: Duration) -> Duration {
+    (age / 4).clamp(PAUSE_MIN, PAUSE_MAX)
+}
+
+/// A run of failures, from the failure of the event `first` until that event is confirmed. If other events succeed
+/// for [`PATIENCE`] meanwhile, `first` is the cause.
+#[derive(Debug)]
+struct Series {
+    first: EventId,
+    /// The lane of `first`. An earlier row of it may become pending again, and then fails in place of `first`.
+    lane: String,
+    began: Monotonic,
+    /// When `first` was last known to wait. The application may have deleted it since.
+    last_seen: Monotonic,
+    /// When the destination first and last confirmed an event that was published after `began`. Time alone says
+    /// nothing against `first`, because an outage may have begun after the last success.
+    others_succeeded: Option<(Monotonic, Monotonic)>,
+    /// The event types that have failed since the connection last changed.
+    types: HashSet<String>,
+}
+
+impl Series {
+    fn record_type(&mut self, event: &Event) {
+        if self.types.len() < TYPES_MAX && !self.types.contains(&event.event_type) {
+            self.types.insert(event.event_type.clone());
+        }
+    }
+}
+
+/// The waiting lanes of one destination. A row that *loses its place* is retried later, and stalls no lane.
+#[derive(Debug, Default)]
+pub(crate) struct Stall {
+    /// Set while all lanes are stalled. It collects the event types that are known to have this destination, so that
+    /// the leader's reads can leave them out.
+    total_stall_types: Option<BTreeSet<String>>,
+    /// The stalled lanes. `None` holds back all rows of the lane. `Some` lets that one event through, to test
+    /// whether a late route has appeared.
+    lanes: HashMap<String, Option<EventId>>,
+    /// When `lanes` are tried again.
+    retry_lanes_at: Monotonic,
+    /// When the first of `lanes` began to wait for a paused route.
+    awaits_route_since: Option<Monotonic>,
+    /// The key of that route, unless the lanes wait for several.
+    awaited_route_key: Option<String>,
+    /// Since when lanes have stalled without the leader reaching the end of the table.
+    unread_since: Option<Monotonic>,
+    series: Option<Series>,
+    /// Until when the failed rows of each event type, or of all types, lose their place.
+    yielding_types: HashMap<String, Monotonic>,
+    all_yield_until: Monotonic,
+}
+
+impl Stall {
+    pub(crate) fn is_active(&self) -> bool {
+        self.total_stall_types.is_some() || self.has_stalled_lanes()
+    }
+
+    pub(crate) fn has_stalled_lanes(&self) -> bool {
+        !self.lanes.is_empty()
+    }
+
+    pub(crate) const fn is_total(&self) -> bool {
+        self.total_stall_types.is_some()
+    }
+
+    /// Returns the event types that the leader need not read while all lanes are stalled.
+    pub(crate) fn types(&self) -> impl Iterator<Item = &String> {
+        self.total_stall_types.iter().flatten()
+    }
+
+    /// Returns whether an earlier event of this one's lane waits in the table.
+    pub(crate) fn holds_back(&self, event: &Event, route: &Route) -> bool {
+        let is_behind = |probe: &Option<EventId>| probe.as_ref() != Some(&event.id);
+        self.total_stall_types.is_some() || self.lanes.get(lane(event, route)).is_some_and(is_behind)
+    }
+
+    /// Returns whether a row of this event's lane has gone back to the table. False if the lane only awaits a
+    /// probe.
+    pub(crate) fn has_returned_row(&self, event: &Event, route: &Route) -> bool {
+        self.lanes.get(lane(event, route)).is_some_and(Option::is_none)
+    }
+
+    /// Returns whether this event's row loses its place if it fails.
+    pub(crate) fn yields(&self, now: Monotonic, event: &Event) -> bool {
+        self.yields_all(now) || self.yielding_types.get(&event.event_type).is_some_and(|until| now < *until)
+    }
+
+    pub(crate) fn yields_all(&self, now: Monotonic) -> bool {
+        now < self.all_yield_until
+    }
+
+    /// Lets the failed rows of all event types lose their place, for [`PATIENCE`].
+    pub(crate) fn yield_all(&mut self, now: Monotonic) {
+        self.all_yield_until = now.plus(PATIENCE);
+        self.series = None;
+    }
+
+    /// Prolongs the yielding of this event's type, because another of its rows has failed and lost its place.
+    pub(crate) fn keep_yielding(&mut self, now: Monotonic, event: &Event) {
+        if self.yields_all(now) {
+            self.yield_all(now);
+        } else if let Some(until) = self.yielding_types.get_mut(&event.event_type) {
+            *until = now.plus(PATIENCE);
+        }
+    }
+
+    /// Ends the series, and lets the types yield that have failed in it.
+    fn yield_series(&mut self, now: Monotonic) {
+        let types = self.series.take().into_iter().flat_map(|series| series.types);
+        self.yielding_types.retain(|_, until| now < *until);
+        self.yielding_types.extend(types.map(|event_type| (event_type, now.plus(PATIENCE))));
+        self.retry_lanes_at = now;
+        if self.yielding_types.len() >= TYPES_MAX {
+            self.yield_all(now);
+        }
+    }
+
+    /// Stalls all lanes, because the destination could not take this event.
+    pub(crate) fn stall_all(&mut self, now: Monotonic, event: &Event) {
+        self.total_stall_types.get_or_insert_default();
+        self.record_waiting(now, event);
+    }
+
+    /// Records a row that waits behind others.
+    pub(crate) fn record_waiting(&mut self, now: Monotonic, event: &Event) {
+        if let Some(types) = &mut self.total_stall_types
+            // An event that names its own destination does not show where the rest of its type goes.
+            && event.destination.is_none()
+            && types.len() < TYPES_MAX
+            && !types.contains(&event.event_type)
+        {
+            types.insert(event.event_type.clone());
+        }
+        if let Some(series) = self.series.as_mut().filter(|series| series.first == event.id) {
+            series.last_seen = now;
+        }
+    }
+
+    /// Stalls the lane of a row whose route is paused `until` then. The rewind at that time makes the first row the
+    /// probe. `trial` says whether the route has refused this row, or whether the row was released unpublished.
+    pub(crate) fn await_route(
+        &mut self,
+        now: Monotonic,
+        event: &Event,
+        route: &Route,
+        trial: Trial,
+        until: Monotonic,
+    ) {
+        let floor = self.pause_of_series(now).min(ROUTE_PAUSE_FLOOR_MAX);
+        let until = now.plus(until.since(now).clamp(floor, PAUSE_MAX));
+        if let Some(series) = &mut self.series {
+            series.record_type(event);
+        }
+        self.awaits_route_since.get_or_insert(now);
+        self.awaited_route_key.take_if(|key| *key != route.key);
+        if self.lanes.is_empty() {
+            self.awaited_route_key = Some(route.key.clone());
+            self.retry_lanes_at = until;
+        } else if trial == Trial::Tried && self.awaited_route_key.is_some() && now < self.retry_lanes_at {
+            // This refusal may have paused the route, so that an earlier rewind would publish nothing.
+            self.retry_lanes_at = until;
+        } else {
+            self.retry_lanes_at = self.retry_lanes_at.min(until);
+        }
+        self.lanes.insert(lane(event, route).to_owned(), None);
+    }
+
+    /// Returns the pause for the age of the current series, or the shortest pause if there is none.
+    fn pause_of_series(&self, now: Monotonic) -> Duration {
+        pause(self.series.as_ref().map_or(Duration::ZERO, |series| now.since(series.began)))
+    }
+
+    /// Stalls the lane of a row whose route has been late for `age` (`late_routes.rs`).
+    pub(crate) fn await_late_route(&mut self, now: Monotonic, event: &Event, route: &Route, age: Duration) {
+        if self.lanes.is_empty() {
+            self.retry_lanes_at = now.plus(pause(age));
+        }
+        self.lanes.insert(lane(event, route).to_owned(), None);
+    }
+
+    /// Makes this event the only one of its lane that is published to a late route. If the route appeared between two
+    /// publishes, the second event would overtake the first.
+    pub(crate) fn probe_late_route(&mut self, now: Monotonic, event: &Event, route: &Route, age: Duration) {
+        self.await_late_route(now, event, route, age);
+        self.lanes.insert(lane(event, route).to_owned(), Some(event.id.clone()));
+    }
+
+    /// Shortens the pause of the stalled lanes, because its cause has ended.
+    pub(crate) fn retry_soon(&mut self, now: Monotonic) {
+        self.retry_lanes_at = self.retry_lanes_at.min(now.plus(PAUSE_MIN));
+    }
+
+    /// Records that so many rows wait that the leader cannot read past them. No other event can succeed then, so
+    /// earlier successes are assumed to continue. Otherwise the series would never yield.
+    pub(crate) fn record_blocked_reading(&mut self, now: Monotonic) {
+        if let Some(Series { others_succeeded: Some((_, last)), .. }) = &mut self.series {
+            *last = now;
+        }
+    }
+
+    pub(crate) const fn awaits_route_since(&self) -> Option<Monotonic> {
+        self.awaits_route_since
+    }
+
+    /// Records whether the leader has further rows to read, which the destination could take.
+    pub(crate) fn record_reading(&mut self, now: Monotonic, has_unread_rows: bool) {
+        if !has_unread_rows {
+            self.unread_since = None;
+        } else if self.has_stalled_lanes() {
+            self.unread_since.get_or_insert(now);
+        }
+    }
+
+    /// Returns `retry_lanes_at`, or a later time if the leader must first read on (see [`UNREAD_MAX`]).
+    fn lanes_due_at(&self) -> Monotonic {
+        match self.unread_since.map(|since| since.plus(UNREAD_MAX)) {
+            Some(overdue) if overdue <= self.retry_lanes_at => {
+                self.retry_lanes_at.max(overdue.plus(PAUSE_MAX))
+            }
+            Some(_) | None => self.retry_lanes_at,
+        }
+    }
+
+    /// Stalls the lane of a failed publish. `probe_at` is the time of the next probe if the circuit is open.
+    pub(crate) fn stall_lane(
+        &mut self,
+        now: Monotonic,
+        event: &Event,
+        route: &Route,
+        probe_at: Option<Monotonic>,
+    ) {
+        self.record_waiting(now, event);
+        // Start a new series if its first event seems to have left the table.
+        self.series.take_if(|series| now.since(series.last_seen) >= PATIENCE);
+        let series = self.series.get_or_insert_with(|| Series {
+            first: event.id.clone(),
+            lane: lane(event, route).to_owned(),
+            began: now,
+            last_seen: now,
+            others_succeeded: None,
+            types: HashSet::new(),
+        });
+        series.record_type(event);
+        let age = now.since(series.began);
+        // A failure in another lane does not show that `first` still fails.
+        let is_events_fault = series.lane == lane(event, route)
+            && series.others_succeeded.is_some_and(|(first, last)| last.since(first) >= PATIENCE);
+        if self.lanes.is_empty() {
+            self.retry_lanes_at = now.plus(pause(age));
+        }
+        // If the first event always probed, a fault of its own would keep the circuit open for all.
+        if let Some(probe_at) = probe_at.filter(|_| age >= PATIENCE / 2) {
+            self.retry_lanes_at = probe_at.plus(PROBE_HEAD_START);
+        }
+        self.lanes.insert(lane(event, route).to_owned(), None);
+        if is_events_fault && SourceSafeguard::StallYields.is_enabled() {
+            self.yield_series(now);
+        }
+    }
+
+    /// Records a confirmed publish that began at `started`.
+    pub(crate) fn record_success(&mut self, now: Monotonic, id: &EventId, started: Monotonic) {
+        self.series.take_if(|series| series.first == *id);
+        if let Some(series) = self.series.as_mut().filter(|series| started > series.began) {
+            series.others_succeeded.get_or_insert((now, now)).1 = now;
+        }
+    }
+
+    /// Forgets what was learned about single events, because the adapter has lost or regained its connection.
+    pub(crate) fn record_connection_change(&mut self, now: Monotonic) {
+        self.retry_lanes_at = now;
+        if let Some(series) = &mut self.series {
+            series.last_seen = now;
+            series.others_succeeded = None;
+            series.types.clear();
+        }
+    }
+
+    /// Returns from when some stalled rows are worth reading again, provided that the destination takes them.
+    pub(crate) fn due_at(&self) -> Option<Monotonic> {
+        if self.total_stall_types.is_some() {
+            Some(Monotonic::default())
+        } else {
+            self.has_stalled_lanes().then(|| self.lanes_due_at())
+        }
+    }
+
+    /// Ends the stalls that are due. Only a rewind may do that.
+    pub(crate) fn lift<'a>(&mut self, now: Monotonic, in_flight: impl Iterator<Item = &'a InFlight>) {
+        self.total_stall_types = None;
+        if now >= self.retry_lanes_at || self.yields_all(now) {
+            // Keep the lanes with a publish in flight, unless a failed row would lose its place anyway.
+            let in_flight =
+                in_flight.filter(|publish| publish.pending.lease.is_in_sequence && !self.yields_all(now));
+            let busy: HashSet<&str> =
+                in_flight.map(|publish| lane(&publish.pending.event, &publish.route)).collect();
+            self.lanes.retain(|lane, _| busy.contains(lane.as_str()));
+            self.retry_lanes_at = now.plus(self.pause_of_series(now));
+            self.awaits_route_since = None;
+            self.awaited_route_key = None;
+            // The leader has had its extra time to reach the end of the table, so start that count again.
+            self.unread_since.take_if(|since| now.since(*since) >= UNREAD_MAX + PAUSE_MAX);
+        }
+    }
+}

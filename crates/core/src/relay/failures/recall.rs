@@ -1,0 +1,147 @@
+//! A *recall* makes rows due early that the relay has postponed for an HTTP destination, because that was slow
+//! (`throughput.rs`) or down (`http/wait.rs`). The relay's caller runs it, and finds the rows by their `last_error`.
+//!
+//! After each step of the engine, the caller (`consign/src/relay/recalls.rs`) asks [`poll_recall`], updates the
+//! rows, and reports their number to [`finish_recall`]. These are functions, so that they stay out of the public
+//! API of [`Relay`].
+//!
+//! *Waking* is a recall of the rows of a destination that was down: a `Probe` or a `Recovery`. It is not
+//! [`Input::Wakeup`], which only prompts a claim.
+//!
+//! A long postponement is safe only if a recall can end it, so the caller opts in as far as its table allows:
+//!
+//! - If the table has `last_error`, it calls [`poll_recall`]. That enables the recalls for a slow destination.
+//! - If that column is also long enough for the mark of a waiting row, it calls [`allow_waking`] too.
+
+use std::time::Duration;
+
+use crate::failure::FailureReason;
+use crate::relay::{Input, Phase, Relay};
+use crate::route::DestinationName;
+use crate::time::{Monotonic, RandomSource};
+
+/// The longest postponement, and so the range of due times that a recall searches.
+pub const POSTPONEMENT_MAX: Duration = Duration::from_mins(5);
+
+/// A request to make postponed rows due.
+#[derive(Debug)]
+pub struct Recall {
+    destination: DestinationName,
+    /// Which rows.
+    pub kind: RecallKind,
+}
+
+/// The rows of a [`Recall`].
+#[derive(Debug)]
+pub enum RecallKind {
+    /// A slow destination has time for more rows: up to this number of those whose `last_error` equals
+    /// [`Recall::reason`], in the order of their due times.
+    Surplus(u32),
+    /// An open circuit needs an event to test the destination: the row of these types that is due next, among those
+    /// whose `last_error` ends with [`Recall::reason`]. A fixed choice could take the same failing row every time.
+    Probe(EventTypes),
+    /// The outage is over: all such rows, oldest first. In ordered mode, also the rows that wait behind them.
+    Recovery(EventTypes),
+}
+
+/// A set of event types.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum EventTypes {
+    /// These types.
+    Only(Vec<String>),
+    /// All other types.
+    Except(Vec<String>),
+}
+
+impl Recall {
+    /// Returns the text by which the rows are found.
+    pub fn reason(&self) -> String {
+        match self.kind {
+            RecallKind::Surplus(_) => FailureReason::surplus_of(self.destination.as_str()),
+            RecallKind::Probe(_) | RecallKind::Recovery(_) => {
+                FailureReason::waiting_mark(self.destination.as_str())
+            }
+        }
+    }
+
+    /// Stands in for the store's queries if the table is in memory: returns whether the recall applies to a
+    /// postponed row. The reason of a surplus row is its whole `last_error`, so `ends_with` serves all kinds.
+    pub fn matches(&self, event_type: &str, last_error: &str) -> bool {
+        let has_type = match &self.kind {
+            RecallKind::Surplus(_) => true,
+            RecallKind::Probe(types) | RecallKind::Recovery(types) => match types {
+                EventTypes::Only(listed) => listed.iter().any(|it| it == event_type),
+                EventTypes::Except(listed) => listed.iter().all(|it| it != event_type),
+            },
+        };
+        has_type && last_error.ends_with(&self.reason())
+    }
+
+    /// Returns the maximum number of rows.
+    pub const fn rows_max(&self) -> u32 {
+        match self.kind {
+            RecallKind::Surplus(rows) => rows,
+            RecallKind::Probe(_) => 1,
+            RecallKind::Recovery(_) => u32::MAX,
+        }
+    }
+}
+
+/// [`poll_recall`] sets `Running`, [`finish_recall`] sets `Unclaimed`, and the next successful claim sets `Ready`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum RecallState {
+    /// The caller has never called [`poll_recall`].
+    Impossible,
+    Ready,
+    Running,
+    /// The recalled rows are due, and no claim has succeeded since. The destination's queue still looks empty, so
+    /// this state keeps `needed_surplus` from recalling even more rows.
+    Unclaimed,
+}
+
+/// How long rows wait in the table during an outage.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Waits {
+    /// A few seconds at a time, because no recall would find the rows.
+    Short,
+    /// Up to [`POSTPONEMENT_MAX`], with a mark in `last_error` by which a recall finds them.
+    UntilWoken,
+}
+
+/// Declares that the table keeps the mark of a waiting row, and that the caller calls [`poll_recall`] after each step.
+pub const fn allow_waking<D>(relay: &mut Relay<D>) {
+    relay.waits = Waits::UntilWoken;
+}
+
+/// Returns the recall that the caller should run now, and then pass to [`finish_recall`]. A relay postpones rows by a
+/// provider's speed only after the first call of this function.
+pub fn poll_recall<D: RandomSource>(relay: &mut Relay<D>, now: Monotonic) -> Option<Recall> {
+    if relay.recall == RecallState::Impossible {
+        relay.recall = RecallState::Ready;
+    }
+    if relay.recall == RecallState::Running || relay.phase != Phase::Running {
+        return None;
+    }
+    let providers: Vec<_> =
+        relay.destinations.keys().filter(|name| relay.is_provider(name)).cloned().collect();
+    let recall = providers.into_iter().find_map(|destination| {
+        let waking =
+            (relay.waits == Waits::UntilWoken).then(|| relay.start_waking(now, &destination)).flatten();
+        let kind = waking.or_else(|| relay.needed_surplus(&destination).map(RecallKind::Surplus))?;
+        Some(Recall { destination, kind })
+    })?;
+    relay.recall = RecallState::Running;
+    Some(recall)
+}
+
+/// Records that a recall has made `rows` rows due, and claims them.
+pub fn finish_recall<D: RandomSource>(relay: &mut Relay<D>, now: Monotonic, recall: &Recall, rows: u32) {
+    relay.recall = RecallState::Unclaimed;
+    let destination = relay.destination(&recall.destination);
+    match recall.kind {
+        RecallKind::Surplus(wanted) => destination.throughput.record_recall(rows < wanted),
+        RecallKind::Probe(_) => {}
+        RecallKind::Recovery(_) => destination.provider.waking.record_recall(now, rows),
+    }
+    relay.handle(now, Input::Wakeup);
+}

@@ -1,0 +1,424 @@
+//! A *failure domain*: the events of an HTTP destination that are expected to fail together. All events of
+//! a provider share one domain. For pushes, each event type has its own, because it may have its own handler.
+//!
+//! A domain has two circuit breakers. One admits new events, and the other the backlog and the retries, so that old
+//! events that fail cannot stop new ones. Any answer that shows a working receiver closes both. An open circuit admits
+//! only an occasional call, the *probe*. An event that always fails would keep the circuit open, so the probe should be
+//! the event that is most likely to succeed.
+//!
+//! `judge.rs` records failed calls here, and `queue.rs` asks which row to call next. Three types
+//! describe a row: its [`Group`] selects the circuit, its [`Turn`] is its priority in the queue, and its [`Rank`]
+//! decides whether it becomes the probe. A *released* row has gone back to its table, and is claimed again later.
+//!
+//! Where a function takes `lease`, the length of a claim's lease, it uses it to work out when the event was created.
+
+use std::cmp::Reverse;
+use std::hash::{DefaultHasher, Hash, Hasher};
+use std::time::Duration;
+
+use crate::event::EventId;
+use crate::lease::Claim;
+use crate::relay::failures::circuit::Circuit;
+use crate::safeguard::{Safeguard, is_enabled};
+use crate::time::Monotonic;
+
+use super::evidence::Evidence;
+
+/// A due probe waits for the best row until that row is due plus this margin.
+pub(crate) const RETURN_MARGIN: Duration = Duration::from_secs(2);
+/// Failures in the backlog that do not count towards its circuit after each sign that the receiver works.
+const TOLERATED_FAILURES: u32 = 100;
+/// For this long after a success, the backlog's open circuit is expected to close again soon.
+const RECENT_SUCCESS: Duration = Duration::from_secs(5);
+
+/// An event's class, based on its history.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Group {
+    /// Not tried yet, and not part of the backlog.
+    New,
+    /// Not tried yet, and already waiting while the circuit for new events was open: it may be part of a batch of
+    /// failing events.
+    Backlog,
+    /// The event has failed before.
+    Retry,
+}
+
+/// A row's priority class. The queue is sorted in this order, and `next_call` in `queue.rs` decides which
+/// class gets a free slot.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Turn {
+    /// The row tests the open circuit for new events.
+    NewProbe,
+    /// The row tests the backlog's open circuit, or is the probe of a handler that hangs.
+    BacklogProbe,
+    /// The row has waited for an outage to end.
+    OldestFirst,
+    New,
+    /// The row is in a backlog whose oldest rows fail.
+    YoungestFirst,
+    /// The row has failed, or its handler hangs.
+    Retry,
+    /// The row waits in the queue until its circuit closes.
+    Blocked,
+}
+
+/// How likely a row is to succeed as a probe; the greatest goes first.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Rank {
+    /// Fewest strikes (failures while other events succeeded, see `evidence.rs`), then the oldest failure, so that
+    /// every retry becomes the probe at some time.
+    Retry(Reverse<(u32, Monotonic)>),
+    /// An event that was never tried. The fields are [`creation_key_with_id`], or a hash for an arbitrary order.
+    Untried(i128, usize, String),
+    /// An operator or another relay has made the event due early.
+    Requested,
+}
+
+impl Rank {
+    /// Ranks younger events higher.
+    pub(crate) fn by_youth(claim: &Claim, lease: Duration) -> Self {
+        let (created, length, id) = creation_key_with_id(claim, lease);
+        Self::Untried(created, length, id.into())
+    }
+}
+
+/// Whether a domain's failures are its own, or those of the whole destination.
+///
+/// The states follow each other in this order, and a response in the domain itself resets any of them to `Absent`.
+/// `Own` returns to `Retesting` when another domain's outage ends (`state.rs`).
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Fault {
+    /// Nothing has failed since the last response.
+    Absent,
+    /// Calls have failed since this moment, and no other domain has shown that the destination works.
+    Unexplained(Monotonic),
+    /// Another domain's response has closed the circuits at this moment.
+    Retesting(Monotonic),
+    /// Calls have failed again since this moment, while the destination works for other domains.
+    Own(Monotonic),
+}
+
+/// Decides from which end the backlog is sent. If its oldest rows keep failing, they may begin a batch of bad events,
+/// so the youngest go first for a while.
+#[derive(Debug, Default)]
+struct Direction {
+    /// Consecutive failures of the oldest rows.
+    failures: u32,
+    /// How often the backlog has changed to youngest first, since one of the oldest rows last succeeded. A change
+    /// after a slow failure counts twice.
+    reversals: u32,
+    /// The successes of other rows after which the oldest are tried again.
+    successes_left: u32,
+}
+
+impl Direction {
+    const FAILURES_TO_REVERSE: u32 = 3;
+    /// Each reversal lasts this many times longer, so that old rows that hang cost only a few timeouts.
+    const GROWTH: u32 = 8;
+    /// A failed call that took this long has kept the backlog's healthy rows from a slot.
+    const SLOW_FAILURE: Duration = Duration::from_secs(1);
+
+    const fn is_oldest_first(&self) -> bool {
+        self.successes_left == 0
+    }
+
+    fn record_failure(&mut self, took: Duration) {
+        self.failures += u32::from(self.is_oldest_first());
+        // After a reversal, one failure shows that the batch of bad events goes on.
+        let failures_needed = if self.reversals == 0 { Self::FAILURES_TO_REVERSE } else { 1 };
+        if self.failures == failures_needed {
+            self.failures = 0;
+            self.reversals += u32::from(took >= Self::SLOW_FAILURE);
+            self.successes_left = Self::GROWTH.saturating_pow(self.reversals);
+            self.reversals += 1;
+        }
+    }
+}
+
+#[derive(Debug)]
+pub(crate) struct FailureDomain {
+    /// The past successes and failures of events, which show whether a failing event is itself the cause.
+    pub(crate) evidence: Evidence,
+    /// The circuit breaker of new events.
+    pub(crate) new_circuit: Circuit,
+    /// The circuit breaker of the backlog and the retries.
+    pub(crate) backlog_circuit: Circuit,
+    /// Events created before this moment are the backlog.
+    pub(crate) backlog_until: Option<Monotonic>,
+    pub(crate) fault: Fault,
+    /// Whether a call has hung since the last response, so that new events must leave a slot to other domains.
+    pub(crate) hangs: bool,
+    /// The `last_error` of rows that are released untried, with the latest cause.
+    pub(crate) unavailable_reason: String,
+    /// Set while rows wait in the table for the recovery. From this time, one may be *recalled* (made due early,
+    /// see `recall.rs`) to be the probe.
+    pub(crate) recall_probe_at: Option<Monotonic>,
+    /// The end of the latest `Retry-After`. The circuits may stay open for longer.
+    pub(crate) paused_until: Monotonic,
+    direction: Direction,
+    /// When the last outage ended.
+    recovered_at: Option<Monotonic>,
+    /// Number of backlog probes since the receiver last worked.
+    backlog_probes: u32,
+    /// The remainder of [`TOLERATED_FAILURES`].
+    tolerated_failures_left: u32,
+    /// The released row that would be the best next probe, and until when to wait for it. A claim returns
+    /// only one batch, and the best row may be many batches behind.
+    awaited_probe: Option<(EventId, Rank, Monotonic)>,
+    /// The youngest row of the backlog that was released in this outage.
+    youngest: Option<Rank>,
+    /// The row with [`Rank::Requested`].
+    requested: Option<EventId>,
+}
+
+impl FailureDomain {
+    pub(crate) fn new(now: Monotonic) -> Self {
+        let closed = || {
+            let mut circuit = Circuit::new(now);
+            circuit.mark_available(now);
+            circuit
+        };
+        Self {
+            evidence: Evidence::default(),
+            new_circuit: closed(),
+            backlog_circuit: closed(),
+            backlog_until: None,
+            fault: Fault::Absent,
+            hangs: false,
+            unavailable_reason: String::new(),
+            recall_probe_at: None,
+            paused_until: now,
+            direction: Direction::default(),
+            recovered_at: None,
+            backlog_probes: 0,
+            tolerated_failures_left: 0,
+            awaited_probe: None,
+            youngest: None,
+            requested: None,
+        }
+    }
+
+    /// Returns the circuit that decides whether a call of `group` may start. A `Retry-After` applies to all groups.
+    pub(crate) fn deciding_circuit(&self, now: Monotonic, group: Group) -> &Circuit {
+        if group == Group::New || self.new_circuit.forbids_probes(now) {
+            &self.new_circuit
+        } else {
+            &self.backlog_circuit
+        }
+    }
+
+    pub(crate) const fn circuit_of(&mut self, group: Group) -> &mut Circuit {
+        match group {
+            Group::New => &mut self.new_circuit,
+            Group::Backlog | Group::Retry => &mut self.backlog_circuit,
+        }
+    }
+
+    pub(crate) fn is_healthy(&self) -> bool {
+        self.new_circuit.is_healthy() && self.backlog_circuit.is_healthy()
+    }
+
+    /// Returns whether this domain keeps failing while the destination works for others.
+    pub(crate) const fn fails_alone(&self) -> bool {
+        matches!(self.fault, Fault::Own(_))
+    }
+
+    pub(crate) fn has_just_worked(&self, now: Monotonic) -> bool {
+        self.evidence.has_success_since(now.minus(RECENT_SUCCESS))
+    }
+
+    /// Returns how long the outage has lasted. There is none while only the backlog fails, and new events succeed.
+    pub(crate) fn outage(&self, now: Monotonic) -> Option<Duration> {
+        let (Fault::Unexplained(since) | Fault::Own(since)) = self.fault else { return None };
+        let is_down = !self.new_circuit.is_healthy()
+            || !self.backlog_circuit.is_healthy() && !self.has_just_worked(now);
+        is_down.then(|| now.since(since))
+    }
+
+    /// Closes both circuits, unless a `Retry-After` is in force.
+    pub(crate) fn close_circuits(&mut self, now: Monotonic) {
+        if self.outage(now).is_some() {
+            self.recovered_at = Some(now);
+        }
+        if !self.new_circuit.is_healthy() {
+            self.backlog_until = Some(now);
+            self.direction = Direction::default();
+        }
+        self.new_circuit.record_response(now);
+        self.backlog_circuit.record_response(now);
+        self.backlog_probes = 0;
+        self.awaited_probe = None;
+        self.youngest = None;
+        self.requested = None;
+    }
+
+    /// Records an answer which shows that the receiver works. Returns whether the turn of other rows may have changed.
+    pub(crate) fn record_response(&mut self, now: Monotonic, turn: Turn) -> bool {
+        let was_healthy = self.is_healthy();
+        let was_oldest_first = self.direction.is_oldest_first();
+        self.close_circuits(now);
+        self.fault = Fault::Absent;
+        self.hangs = false;
+        self.tolerated_failures_left = TOLERATED_FAILURES;
+        match turn {
+            Turn::OldestFirst => self.direction = Direction::default(),
+            Turn::BacklogProbe | Turn::YoungestFirst | Turn::Retry => {
+                self.direction.successes_left = self.direction.successes_left.saturating_sub(1);
+            }
+            Turn::NewProbe | Turn::New | Turn::Blocked => {}
+        }
+        !was_healthy || was_oldest_first != self.direction.is_oldest_first()
+    }
+
+    /// Records the failure of a call that began at `started`.
+    pub(crate) fn record_failure(&mut self, now: Monotonic, started: Monotonic, turn: Turn) {
+        self.fault = match self.fault {
+            Fault::Retesting(since) if started >= since => Fault::Own(now),
+            Fault::Absent => Fault::Unexplained(now),
+            Fault::Unexplained(_) | Fault::Retesting(_) | Fault::Own(_) => self.fault,
+        };
+        if turn == Turn::OldestFirst {
+            self.direction.record_failure(now.since(started));
+        }
+    }
+
+    /// Returns true if a failed first attempt in the backlog should not count towards its circuit, so that
+    /// healthy events are found quickly. Never if a failed event has recently succeeded: then failures are
+    /// temporary, as under a rate limit, and more calls would do harm. And never for an in-doubt call that would
+    /// dead-letter its event.
+    pub(crate) fn tolerate_failure(&mut self, now: Monotonic, in_doubt: bool) -> bool {
+        let harmless = (!in_doubt || self.evidence.retries_in_doubt_calls())
+            && self.evidence.recovered_after(now).is_none();
+        let tolerates = harmless && self.tolerated_failures_left > 0 && self.backlog_circuit.is_healthy();
+        self.tolerated_failures_left -= u32::from(tolerates);
+        tolerates
+    }
+
+    /// Makes this row the probe of its open circuit at once, unless a probe is in flight or a `Retry-After` in force.
+    pub(crate) fn request_probe(&mut self, now: Monotonic, claim: &Claim, lease: Duration) {
+        let group = self.group(claim, lease);
+        let circuit = self.circuit_of(group);
+        if circuit.probe_at().is_some() {
+            circuit.mark_available(now);
+            self.requested = Some(claim.event.id.clone());
+        }
+    }
+
+    pub(crate) fn start_probe(&mut self, now: Monotonic, group: Group) {
+        self.circuit_of(group).start_probe();
+        let is_requested = self.requested.take().is_some();
+        self.recall_probe_at = self.recall_probe_at.map(|_| now);
+        match group {
+            // The probe is the youngest new event. If it succeeds, that says little about the older ones.
+            Group::New => self.backlog_until = Some(now),
+            Group::Backlog | Group::Retry => {
+                self.backlog_probes = self.backlog_probes.wrapping_add(1);
+                // A requested probe is an extra one, so the awaited row keeps its turn.
+                if !is_requested {
+                    self.awaited_probe = None;
+                }
+            }
+        }
+    }
+
+    pub(crate) fn group(&self, claim: &Claim, lease: Duration) -> Group {
+        if !is_enabled(Safeguard::UntriedProbe) {
+            Group::New
+        } else if claim.attempt > 1 || self.evidence.last_failure(&claim.event.id, claim.attempt).is_some() {
+            Group::Retry
+        } else if self.backlog_until.is_some_and(|until| created(claim, lease) < nanos(until.since_origin()))
+        {
+            Group::Backlog
+        } else {
+            Group::New
+        }
+    }
+
+    /// Returns the turn of a row whose circuit is closed. A row that has only failed in the outage keeps its place.
+    pub(crate) fn turn(&self, claim: &Claim, group: Group) -> Turn {
+        let failed_in_outage = || {
+            let failed = self.evidence.last_failure(&claim.event.id, claim.attempt);
+            failed.is_some_and(|failed| failed.strikes == 0 && Some(failed.at) <= self.recovered_at)
+        };
+        match (group, self.direction.is_oldest_first()) {
+            (Group::New, _) if self.hangs => Turn::Retry,
+            (Group::New, _) => Turn::New,
+            (Group::Backlog, true) => Turn::OldestFirst,
+            (Group::Backlog, false) => Turn::YoungestFirst,
+            (Group::Retry, true) if failed_in_outage() => Turn::OldestFirst,
+            (Group::Retry, _) => Turn::Retry,
+        }
+    }
+
+    /// The youngest untried event is the least likely to share the cause of the failures. Every second probe of the
+    /// backlog takes an arbitrary one instead, in case healthy events lie between two batches of failing ones.
+    pub(crate) fn rank(&self, claim: &Claim, group: Group, lease: Duration) -> Rank {
+        let id = &claim.event.id;
+        match group {
+            _ if self.requested.as_ref() == Some(id) || !is_enabled(Safeguard::UntriedProbe) => {
+                Rank::Requested
+            }
+            Group::Retry => {
+                let failed = self.evidence.last_failure(id, claim.attempt);
+                Rank::Retry(Reverse(failed.map(|failed| (failed.strikes, failed.at)).unwrap_or_default()))
+            }
+            Group::Backlog if !self.backlog_probes.is_multiple_of(2) => {
+                let mut hasher = DefaultHasher::new();
+                (id.as_str(), self.backlog_probes).hash(&mut hasher);
+                Rank::Untried(hasher.finish().into(), 0, String::new())
+            }
+            Group::New | Group::Backlog => Rank::by_youth(claim, lease),
+        }
+    }
+
+    /// Returns true if the backlog's probe should wait for a released row that ranks above this one.
+    pub(crate) fn awaits_better(&self, now: Monotonic, id: &EventId, rank: &Rank) -> bool {
+        self.awaited_probe
+            .as_ref()
+            .is_some_and(|(other, better, until)| now < *until && other != id && better > rank)
+    }
+
+    /// Remembers the best candidate for the backlog's next probe, which is released for `delay`. The probe waits
+    /// for that row to be claimed again (see [`Self::awaits_better`]).
+    pub(crate) fn expect_back(&mut self, now: Monotonic, id: EventId, rank: Rank, delay: Duration) {
+        self.awaited_probe = Some((id, rank, now.plus(delay + RETURN_MARGIN)));
+    }
+
+    /// Records a row of the backlog, and returns whether no younger one was seen in this outage.
+    pub(crate) fn record_youngest(&mut self, rank: Rank) -> bool {
+        let is_youngest = self.youngest.as_ref().is_none_or(|youngest| rank >= *youngest);
+        if is_youngest {
+            self.youngest = Some(rank);
+        }
+        is_youngest
+    }
+}
+
+/// Returns the creation time in nanoseconds on the relay's clock; negative if it precedes the clock's origin. A
+/// delayed event counts from its first due time.
+fn created(claim: &Claim, lease: Duration) -> i128 {
+    // The lease began when the row was claimed, and `age` is the row's age at that moment.
+    nanos(claim.lease.ends.since_origin()) - nanos(lease) - nanos(claim.age)
+}
+
+/// Returns a sort key that puts younger events last. The rows of one INSERT may have equal keys.
+///
+/// The key is the database's time in microseconds or, for a row without a creation time, [`created`] on the relay's
+/// clock. The two cannot be compared, so the order between a dated and an undated row is arbitrary. Such rows meet
+/// if `created_at` is NULL in some rows, or if a source table lacks the column that its retry table has. That is
+/// tolerable, because the key only chooses probes and sorts a backlog, whose order is not promised. In ordered
+/// mode, the queue has only one event of each aggregate.
+pub(crate) fn creation_key(claim: &Claim, lease: Duration) -> i128 {
+    claim.event.created_at_micros.map_or_else(|| created(claim, lease), i128::from)
+}
+
+/// Like [`creation_key`], but breaks ties by id. The ids of one INSERT often count up, and comparing their lengths
+/// first puts 9 before 10.
+pub(crate) fn creation_key_with_id(claim: &Claim, lease: Duration) -> (i128, usize, &str) {
+    let id = claim.event.id.as_str();
+    (creation_key(claim, lease), id.len(), id)
+}
+
+fn nanos(span: Duration) -> i128 {
+    i128::try_from(span.as_nanos()).unwrap_or(i128::MAX)
+}

@@ -1,0 +1,368 @@
+//! Chooses which claimed row an HTTP destination gets next, so that a backlog is sent in order, and failing events do
+//! not block others (`docs/internals/decisions/0014`). `publisher.rs` enters through `start_calls`.
+//!
+//! The terms come from `domain.rs`:
+//!
+//! - A *domain* is a set of events that are expected to fail together, with its own circuit breakers. An open circuit
+//!   admits only an occasional call, the *probe*.
+//! - A row's [`Group`] is its history: new, in the backlog of an outage, or a retry. It selects the circuit.
+//! - A row's [`Turn`] is its priority class in the queue.
+//! - A row's [`Rank`] estimates how likely it is to succeed as a probe.
+//!
+//! Whenever the queue or a circuit changes, `review_queue` gives each row its turn, and sorts the queue by it. It
+//! releases the rows behind an open circuit to their table (`wait.rs`), so that claims go on and find the
+//! new events. `next_call` then shares the *window*, the slots for concurrent calls, among the turns.
+
+use std::cmp::Ordering;
+use std::collections::{BTreeMap, HashSet, VecDeque};
+use std::ops::Range;
+use std::time::Duration;
+
+use crate::lease::Claim;
+use crate::ports::PublishMode;
+use crate::relay::Relay;
+use crate::relay::destination::DestinationState;
+use crate::relay::failures::circuit::{Admission, Circuit};
+use crate::route::{DestinationName, Route};
+use crate::time::{Monotonic, RandomSource};
+
+use super::domain::{FailureDomain, Group, Rank, Turn, creation_key, creation_key_with_id};
+use super::state::{Call, DomainId};
+use super::wait::{SHORT_WAIT, Until};
+
+/// A call that has no answer for this long, plus twice the average call, may be hanging.
+const HANGING_AFTER: Duration = Duration::from_secs(1);
+/// An unchanged queue is reviewed at most this often, because probes become due and leases run out.
+const REVIEW_INTERVAL: Duration = Duration::from_millis(100);
+
+/// The result of the last review.
+#[derive(Debug, Default)]
+pub(crate) struct Schedule {
+    /// The turn of each row of `DestinationState::waiting`, at the same position. The turns are sorted.
+    turns: VecDeque<Turn>,
+    valid_until: Monotonic,
+}
+
+impl Schedule {
+    pub(crate) fn invalidate(&mut self) {
+        self.valid_until = Monotonic::default();
+    }
+
+    /// Follows the removal of a row from the queue.
+    pub(crate) fn remove(&mut self, position: usize) {
+        self.turns.remove(position);
+    }
+
+    fn positions(&self, turn: Turn) -> Range<usize> {
+        self.turns.partition_point(|other| *other < turn)..self.turns.partition_point(|other| *other <= turn)
+    }
+}
+
+/// A row under review.
+struct Row {
+    claim: Claim,
+    route: Route,
+    group: Group,
+    turn: Turn,
+}
+
+impl Row {
+    fn aggregate(&self) -> Option<(Option<&str>, &str)> {
+        let aggregate = &self.claim.event.aggregate;
+        Some((aggregate.kind.as_deref(), aggregate.id.as_deref()?))
+    }
+
+    /// Returns whether this new event yields to others because a call has no answer yet. Its handler may only be slow.
+    fn waits_for_slow_handler(&self) -> bool {
+        self.group == Group::New && self.turn == Turn::Retry
+    }
+}
+
+impl DestinationState {
+    /// Returns the circuit that decides whether a call may start. That is a circuit of the domain, unless the whole
+    /// destination is unavailable or has sent a `Retry-After`.
+    pub(crate) fn deciding_circuit(&self, now: Monotonic, domain: DomainId, group: Group) -> &Circuit {
+        if self.circuit.forbids_probes(now) {
+            &self.circuit
+        } else {
+            self.provider[domain].deciding_circuit(now, group)
+        }
+    }
+
+    /// Returns the *risky* calls in flight, which are more likely to fail or hang, with their start times: those of
+    /// the backlog, of retries, and of domains whose handler hangs.
+    fn risky_calls(&self) -> impl Iterator<Item = (Call, Monotonic)> {
+        let calls = self.in_flight.values().filter_map(|publish| Some((publish.call?, publish.started)));
+        calls.filter(|(call, _)| call.group != Group::New || self.provider[call.domain].hangs)
+    }
+
+    fn is_hanging(&self, now: Monotonic, started: Monotonic) -> bool {
+        now.since(started) >= HANGING_AFTER + 2 * self.throughput.average().unwrap_or_default()
+    }
+
+    /// Marks the domains that have a hanging call, if there are other event types that need the slots.
+    fn mark_hanging_handlers(&mut self, now: Monotonic) {
+        for publish in self.in_flight.values() {
+            if let Some(call) = publish.call
+                && self.provider.has_several_types()
+                && self.is_hanging(now, publish.started)
+            {
+                self.provider[call.domain].hangs = true;
+            }
+        }
+    }
+
+    /// Returns the position in the queue of the row to call next, if fewer than `window` calls are in flight.
+    fn next_call(&self, window: usize) -> Option<usize> {
+        if self.in_flight.len() >= window || self.is_quarantining() {
+            return None;
+        }
+        let first = |turn| self.provider.schedule.positions(turn).next();
+        let new = first(Turn::New);
+        // Risky calls may hang until their deadline, so they leave one slot to new events, unless there is only one.
+        let risky_calls = self.risky_calls().count();
+        let risky_calls_max = window.saturating_sub(1).max(1);
+        if risky_calls >= risky_calls_max {
+            return first(Turn::NewProbe).or(new);
+        }
+        // Retries and the rows of a failing backlog yield to new events, but get one slot so that they do not starve.
+        let may_precede_new = new.is_none() || risky_calls == 0 && window > 1;
+        let retry = first(Turn::Retry).filter(|_| may_precede_new);
+        let has_no_retry_in_flight = || self.risky_calls().all(|(call, _)| call.turn != Turn::Retry);
+
+        // Probes go first, because they can end an outage. With only one slot, a new event precedes the backlog's
+        // probe.
+        let probe = first(Turn::NewProbe)
+            .or_else(|| first(Turn::BacklogProbe).filter(|_| window > 1 || new.is_none()));
+        // One retry at a time may pass the backlog. Further retries come after it.
+        let single_retry = || retry.filter(|_| has_no_retry_in_flight());
+        // A working backlog precedes new events, which keeps the order. A failing one is sent youngest first.
+        let backlog =
+            || first(Turn::OldestFirst).or_else(|| first(Turn::YoungestFirst).filter(|_| may_precede_new));
+        probe.or_else(single_retry).or_else(backlog).or(retry).or(new)
+    }
+}
+
+impl<D: RandomSource> Relay<D> {
+    /// Starts the calls that the window and the circuits allow.
+    pub(crate) fn start_calls(&mut self, now: Monotonic, name: &DestinationName, window: usize) {
+        let window_bytes = self.settings.window_bytes;
+        // Just after an outage, the rows that waited in the table must be claimed first, or they would be overtaken.
+        let awaits_recall = self.destination(name).provider.waking.holds_calls(now);
+        loop {
+            if now >= self.destinations[name].provider.schedule.valid_until {
+                self.review_queue(now, name);
+            }
+            let destination = self.destination(name);
+            let Some(position) = destination.next_call(window).filter(|_| !awaits_recall) else { return };
+            let weight = destination.in_flight_weight + destination.waiting[position].0.weight();
+            if !destination.in_flight.is_empty() && weight > window_bytes {
+                return;
+            }
+            let Some((claim, route)) = destination.dequeue_at(position) else { return };
+            self.start(now, claim, route, PublishMode::Window);
+        }
+    }
+
+    /// Returns the role that this row's call would have now, and whether it may start. It can make a probe due.
+    pub(crate) fn plan_call(
+        &mut self,
+        now: Monotonic,
+        name: &DestinationName,
+        claim: &Claim,
+    ) -> (Call, Admission) {
+        let destination = self.destinations.get_mut(name).expect("routes only name configured destinations");
+        let id = destination.provider.domain_of(now, &self.routes, name, claim.event());
+        // An operator or a recall has made this released row due ahead of time, so it may probe at once.
+        if destination.provider.has_returned_early(now, claim) {
+            destination.provider[id].request_probe(now, claim, self.settings.lease);
+        }
+        let domain = &destination.provider[id];
+        let group = domain.group(claim, self.settings.lease);
+        let admission = destination.deciding_circuit(now, id, group).admission(now);
+        let turn = match (admission, group) {
+            (Admission::Full, _) => domain.turn(claim, group),
+            (Admission::Probe | Admission::Wait(_), Group::New) => Turn::NewProbe,
+            (Admission::Probe | Admission::Wait(_), Group::Backlog | Group::Retry) => Turn::BacklogProbe,
+        };
+        let provider_works_for_others =
+            domain.evidence.provider_works_for_others(&claim.event.id, claim.attempt);
+        (Call { domain: id, group, turn, provider_works_for_others }, admission)
+    }
+
+    /// Rebuilds the queue in the order of the turns, and releases the rows that cannot be called soon.
+    fn review_queue(&mut self, now: Monotonic, name: &DestinationName) {
+        self.destination(name).mark_hanging_handlers(now);
+        let DestinationState { waiting, provider, .. } = self.destination(name);
+        // Rows with equal creation times would otherwise stay reversed when the backlog is sent oldest first again.
+        waiting.make_contiguous()[provider.schedule.positions(Turn::YoungestFirst)].reverse();
+        let mut kept = Vec::with_capacity(waiting.len());
+        // The rows behind each open circuit. The turn, `NewProbe` or `BacklogProbe`, tells a domain's circuits apart.
+        let mut blocked: BTreeMap<(DomainId, Turn), Vec<Row>> = BTreeMap::new();
+        while let Some((claim, route)) = self.destination(name).dequeue() {
+            // Too little of the lease is left for the call's timeout. A new claim brings a full lease.
+            if self.would_be_cut_short(now, &claim, name) {
+                self.push_settlement(now, claim.release(Duration::ZERO, ""));
+                continue;
+            }
+            let (Call { domain, group, turn, .. }, admission) = self.plan_call(now, name, &claim);
+            let rows = if admission == Admission::Full {
+                &mut kept
+            } else {
+                blocked.entry((domain, turn)).or_default()
+            };
+            rows.push(Row { claim, route, group, turn });
+        }
+        for ((domain, _), rows) in blocked {
+            kept.extend(self.choose_probe(now, name, domain, rows));
+        }
+        sort_by_turn(&mut kept, self.settings.lease);
+        self.release_behind_hanging_calls(now, name, &mut kept);
+        let turns = kept.iter().map(|row| row.turn).collect();
+        let destination = self.destination(name);
+        for Row { claim, route, .. } in kept {
+            destination.queue(claim, route);
+        }
+        destination.provider.schedule = Schedule { turns, valid_until: now.plus(REVIEW_INTERVAL) };
+    }
+
+    /// Takes the rows behind one open circuit, returns the best one if it can be called soon, and releases the
+    /// others.
+    ///
+    /// The best and the youngest row are released only until the next probe, and all others until the recovery.
+    fn choose_probe(
+        &mut self,
+        now: Monotonic,
+        name: &DestinationName,
+        id: DomainId,
+        rows: Vec<Row>,
+    ) -> Option<Row> {
+        let lease = self.settings.lease;
+        let destination = self.destination(name);
+        let is_probe_due =
+            destination.deciding_circuit(now, id, rows.first()?.group).admission(now) == Admission::Probe;
+        let domain = &mut destination.provider[id];
+        let (rank, best) = highest_ranked(domain, &rows, lease)?;
+        let best_id = rows[best].claim.event.id.clone();
+        let best_group = rows[best].group;
+        // An earlier review may have released an even better row, for which the backlog's probe waits.
+        let best_may_probe = best_group == Group::New || !domain.awaits_better(now, &best_id, &rank);
+        let youngest = record_youngest_of_backlog(domain, &rows, lease);
+        // The turn with which the best row stays in the queue, if it does.
+        let kept_turn = if best_may_probe && is_probe_due {
+            // The probe of a handler that hangs must not take the slot of the other types' new events.
+            Some(if domain.hangs { Turn::BacklogProbe } else { rows[best].turn })
+        } else if best_group == Group::Backlog && domain.has_just_worked(now) {
+            // Each success of a new event closes the circuit for a few calls. Released rows return in the same order,
+            // so this one could otherwise be claimed just too late every time.
+            Some(Turn::Blocked)
+        } else {
+            None
+        };
+
+        let mut kept = None;
+        let mut backlog_probe_delay = None;
+        for (position, row) in rows.into_iter().enumerate() {
+            if let Some(turn) = kept_turn.filter(|_| position == best) {
+                kept = Some(Row { turn, ..row });
+                continue;
+            }
+            let is_next_probe = position == best && best_may_probe;
+            let until =
+                if is_next_probe || Some(position) == youngest { Until::NextProbe } else { Until::Recovery };
+            let delay = self.release_blocked(now, name, (id, row.group), row.claim, until);
+            if is_next_probe && best_group != Group::New {
+                backlog_probe_delay = Some(delay);
+            }
+        }
+        if let Some(delay) = backlog_probe_delay {
+            self.destination(name).provider[id].expect_back(now, best_id, rank, delay);
+        }
+        kept
+    }
+
+    /// While a risky call hangs, shortens a long queue by releasing its last backlog rows and retries. They would
+    /// otherwise fill the relay, and stop the claims that find new events.
+    fn release_behind_hanging_calls(&mut self, now: Monotonic, name: &DestinationName, rows: &mut Vec<Row>) {
+        let batch_rows = self.sizes().batch_rows as usize;
+        // Keep half of the row count at which the relay would stop claiming or start releasing new rows.
+        let rows_max =
+            if self.destinations.len() > 1 { batch_rows } else { self.sizes().held_rows - batch_rows } / 2;
+        let destination = &self.destinations[name];
+        if rows.len() <= rows_max
+            || destination.risky_calls().all(|(_, started)| !destination.is_hanging(now, started))
+        {
+            return;
+        }
+        // A released row loses its place, so new events stay until a failure has opened their circuit.
+        let is_releasable = |row: &Row| {
+            matches!(row.turn, Turn::OldestFirst | Turn::YoungestFirst | Turn::Retry)
+                && !row.waits_for_slow_handler()
+        };
+        // The first of these rows stays, and gets the next free slot.
+        let releasable =
+            (0..rows.len()).filter(|position| is_releasable(&rows[*position])).skip(1).collect::<Vec<_>>();
+        let excess_rows = rows.len() - rows_max;
+        let Some(&from) = releasable.get(releasable.len().saturating_sub(excess_rows)) else { return };
+        for Row { claim, .. } in rows.extract_if(from.., |row| is_releasable(row)) {
+            let delay = self.destination(name).return_delay(now, SHORT_WAIT);
+            self.push_settlement(now, claim.release(delay, ""));
+        }
+    }
+}
+
+/// Returns the rank and position of the best row for a probe. Among equal ranks, that is the first row.
+fn highest_ranked(domain: &FailureDomain, rows: &[Row], lease: Duration) -> Option<(Rank, usize)> {
+    let ranked =
+        rows.iter().enumerate().map(|(position, row)| (domain.rank(&row.claim, row.group, lease), position));
+    ranked.rev().max_by(|(one, _), (other, _)| one.cmp(other))
+}
+
+/// Records the youngest row of the backlog among `rows`. Returns its position, unless the domain has seen a younger
+/// one in this outage. Every second probe takes the youngest row, so that row must come back soon.
+fn record_youngest_of_backlog(domain: &mut FailureDomain, rows: &[Row], lease: Duration) -> Option<usize> {
+    let backlog = rows.iter().enumerate().filter(|(_, row)| row.group == Group::Backlog);
+    let (rank, position) =
+        backlog.map(|(position, row)| (Rank::by_youth(&row.claim, lease), position)).max()?;
+    domain.record_youngest(rank).then_some(position)
+}
+
+/// Gives a new event the turn of the waiting events of its aggregate, so that it does not pass them.
+fn keep_aggregates_together(rows: &mut [Row]) {
+    let in_backlog: HashSet<_> =
+        rows.iter().filter(|row| row.turn == Turn::OldestFirst).filter_map(Row::aggregate).collect();
+    let mut behind_slow_handler = HashSet::new();
+    let mut followers = Vec::new();
+    for (position, row) in
+        rows.iter().enumerate().filter(|(_, row)| row.group == Group::New && row.turn >= Turn::New)
+    {
+        let Some(aggregate) = row.aggregate() else { continue };
+        if in_backlog.contains(&aggregate) {
+            followers.push((position, Turn::OldestFirst));
+        } else if row.waits_for_slow_handler() {
+            behind_slow_handler.insert(aggregate);
+        } else if behind_slow_handler.contains(&aggregate) {
+            followers.push((position, Turn::Retry));
+        }
+    }
+    for (position, turn) in followers {
+        rows[position].turn = turn;
+    }
+}
+
+fn sort_by_turn(rows: &mut [Row], lease: Duration) {
+    if rows.iter().all(|row| row.turn == Turn::New) {
+        return;
+    }
+    keep_aggregates_together(rows);
+    // The sort is stable, so rows otherwise stay in the order of their claims.
+    rows.sort_by(|one, other| {
+        one.turn.cmp(&other.turn).then_with(|| match one.turn {
+            Turn::OldestFirst => creation_key(&one.claim, lease).cmp(&creation_key(&other.claim, lease)),
+            Turn::YoungestFirst => {
+                creation_key_with_id(&other.claim, lease).cmp(&creation_key_with_id(&one.claim, lease))
+            }
+            Turn::NewProbe | Turn::BacklogProbe | Turn::New | Turn::Retry | Turn::Blocked => Ordering::Equal,
+        })
+    });
+}

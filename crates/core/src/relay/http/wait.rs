@@ -1,0 +1,230 @@
+//! Lets the rows of an HTTP destination wait in their table during an outage, and wakes them when it ends.
+//!
+//! A waiting row is postponed for a multiple of the outage's length, and its `last_error` gets a mark. Only the
+//! candidates for the next probe come back sooner. After a success, a recall (`recall.rs`) makes the marked rows due,
+//! oldest first. The mark is in the table, so any relay can do that. A row that waits for its schedule, its backoff or a
+//! `Retry-After` has no mark. In a table that cannot hold the mark, all rows come back every few seconds.
+
+use std::time::Duration;
+
+use crate::failure::FailureReason;
+use crate::lease::Claim;
+use crate::relay::Relay;
+use crate::relay::failures::circuit::Admission;
+use crate::relay::failures::recall::{EventTypes, POSTPONEMENT_MAX, RecallKind, Waits};
+use crate::route::DestinationName;
+use crate::time::{Monotonic, RandomSource};
+
+use super::domain::{Group, RETURN_MARGIN};
+use super::state::DomainId;
+
+/// Delay of a row that was not chosen as the probe, or that is queued behind hanging calls.
+pub(crate) const SHORT_WAIT: Duration = Duration::from_secs(1);
+/// The shortest pause of a circuit after its jitter, and so the least that a released probe has waited.
+const PROBE_WAIT_MIN: Duration = Duration::from_millis(500);
+/// A waiting row is postponed for this multiple of the outage so far, and for up to twice as long.
+const OUTAGE_MULTIPLE: u32 = 4;
+const POSTPONEMENT_MIN: Duration = Duration::from_secs(20);
+/// The number of different delays. Rows that share one are updated by one statement.
+const DELAY_STEPS: f64 = 8.0;
+/// This share of the rows comes back sooner, so that probes can find healthy events among failing ones.
+const SAMPLED_SHARE: f64 = 0.125;
+/// The longest time for which calls wait for the older rows that are being woken.
+const HOLD_MAX: Duration = Duration::from_secs(2);
+/// The pause after a recall that found rows, and after one that found none.
+const RECALL_INTERVAL_MIN: Duration = Duration::from_secs(2);
+const RECALL_INTERVAL_MAX: Duration = Duration::from_secs(30);
+
+/// Until when a row behind an open circuit is not needed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Until {
+    NextProbe,
+    Recovery,
+}
+
+/// Decides when to wake the waiting rows of one destination. A recovery takes these steps:
+///
+/// 1. `record_recovery` asks for a recall, and begins a [`Hold`].
+/// 2. `start_recall` lets the recall run, once the relay has written all of its postponements.
+/// 3. `record_recall` notes that the rows are due.
+/// 4. `record_claim` ends the hold, because the rows are in the queue. Otherwise it ends after [`HOLD_MAX`].
+#[derive(Debug)]
+pub(crate) struct Waking {
+    wanted: Option<Wanted>,
+    /// The earliest time for the next recall.
+    not_before: Monotonic,
+    /// Whether the last recall found rows, so that it may have left some.
+    has_found_rows: bool,
+    /// The pause after the next recall, if it finds nothing. The recall at the start has none, because relays that start
+    /// together have not postponed any row yet.
+    pause_if_empty: Duration,
+    hold: Option<Hold>,
+}
+
+/// Why a recall is wanted.
+#[derive(Clone, Copy, Debug)]
+enum Wanted {
+    /// Another process or an earlier recall may have left rows waiting.
+    Leftovers,
+    /// An outage has ended. Its rows are in the table once the relay has written this many settlements.
+    Recovery { settlements: u64 },
+}
+
+/// A pause of all calls while the woken rows are on their way to the queue, so that newer rows do not overtake them.
+#[derive(Debug)]
+struct Hold {
+    until: Monotonic,
+    /// When the recall finished.
+    woken_at: Option<Monotonic>,
+}
+
+impl Waking {
+    /// The new process may have the corrected config, so it does not leave the rows of an earlier one waiting.
+    pub(crate) fn at_start() -> Self {
+        Self {
+            wanted: Some(Wanted::Leftovers),
+            not_before: Monotonic::default(),
+            has_found_rows: false,
+            pause_if_empty: Duration::ZERO,
+            hold: None,
+        }
+    }
+
+    /// Records the end of an outage. `settlements` counts all that the relay has queued so far. The recall waits
+    /// until they are written, because it would miss a row whose postponement is not in the table yet.
+    pub(crate) fn record_recovery(&mut self, now: Monotonic, settlements: u64) {
+        self.wanted = Some(Wanted::Recovery { settlements });
+        self.not_before = now;
+        self.hold = Some(Hold { until: now.plus(HOLD_MAX), woken_at: None });
+    }
+
+    /// Records a response outside a recovery, and asks for a recall if rows may still wait. An event whose `age`
+    /// shows that it has waited may have been released as a probe by another relay, which then has postponed others
+    /// too.
+    pub(crate) fn record_response(&mut self, age: Duration) {
+        if age >= PROBE_WAIT_MIN || self.has_found_rows {
+            self.wanted.get_or_insert(Wanted::Leftovers);
+        }
+    }
+
+    const fn has_pending_recovery(&self) -> bool {
+        matches!(self.wanted, Some(Wanted::Recovery { .. }))
+    }
+
+    /// Returns whether a recall can start, given the number of `written` settlements, and records that it does.
+    fn start_recall(&mut self, now: Monotonic, written: u64) -> bool {
+        let is_ready = |wanted: &mut Wanted| match *wanted {
+            Wanted::Leftovers => true,
+            Wanted::Recovery { settlements } => written >= settlements,
+        };
+        now >= self.not_before && self.wanted.take_if(is_ready).is_some()
+    }
+
+    /// Records that a recall has made this many `rows` due.
+    pub(crate) fn record_recall(&mut self, now: Monotonic, rows: u32) {
+        self.has_found_rows = rows > 0;
+        // A recovery during this recall needs its own.
+        if !self.has_pending_recovery() {
+            self.not_before = now.plus(if rows > 0 { RECALL_INTERVAL_MIN } else { self.pause_if_empty });
+            self.pause_if_empty = RECALL_INTERVAL_MAX;
+            if let Some(hold) = &mut self.hold {
+                hold.woken_at = Some(now);
+            }
+        }
+    }
+
+    /// Ends the hold if the claim that `began` at this time has seen the woken rows, or if it was full and the recall
+    /// has started.
+    pub(crate) fn record_claim(&mut self, began: Monotonic, is_full: bool) {
+        let has_recall_started = !self.has_pending_recovery();
+        self.hold
+            .take_if(|hold| hold.woken_at.is_some_and(|at| began >= at) || is_full && has_recall_started);
+    }
+
+    /// Returns whether a [`Hold`] is in force, after dropping an expired one.
+    pub(crate) fn holds_calls(&mut self, now: Monotonic) -> bool {
+        self.hold.take_if(|hold| now >= hold.until);
+        self.hold.is_some()
+    }
+
+    pub(crate) fn timer(&self) -> Option<Monotonic> {
+        self.hold.as_ref().map(|hold| hold.until)
+    }
+}
+
+impl<D: RandomSource> Relay<D> {
+    /// Sends a row whose circuit is open back to its table, and returns its delay. `id` and `group` select that
+    /// circuit. A row that has failed keeps its own error.
+    pub(crate) fn release_blocked(
+        &mut self,
+        now: Monotonic,
+        name: &DestinationName,
+        (id, group): (DomainId, Group),
+        claim: Claim,
+        until: Until,
+    ) -> Duration {
+        let destination = self.destinations.get_mut(name).expect("routes only name configured destinations");
+        let circuit = destination.deciding_circuit(now, id, group);
+        let wait = match circuit.admission(now) {
+            Admission::Wait(delay) => delay,
+            Admission::Full | Admission::Probe => SHORT_WAIT,
+        };
+        let domain = &destination.provider[id];
+        let mut why = match domain.evidence.last_failure(&claim.event.id, claim.attempt) {
+            Some(failed) => failed.error.clone(),
+            None if destination.circuit.forbids_probes(now) => destination.unavailable_reason.clone(),
+            None => domain.unavailable_reason.clone(),
+        };
+        // A `Retry-After` is in force, or the destination is unavailable. The row then gets no mark.
+        let is_paused = now < domain.paused_until || destination.circuit.forbids_probes(now);
+        // Set only if the row gets the mark, so that a recall can wake it.
+        let outage = domain.outage(now).filter(|_| self.waits == Waits::UntilWoken && !is_paused);
+        let delay = match (outage, until) {
+            (None, _) => destination.return_delay(now, wait),
+            (Some(_), Until::NextProbe) => circuit.probe_at().map_or(wait, |at| at.since(now).max(wait)),
+            (Some(length), Until::Recovery) => {
+                let shortest =
+                    length.saturating_mul(OUTAGE_MULTIPLE).clamp(POSTPONEMENT_MIN, POSTPONEMENT_MAX / 2);
+                // A random extra delay keeps the rows from all becoming due at once.
+                let spread = shortest.mul_f64((self.draw.fraction() * DELAY_STEPS).floor() / DELAY_STEPS);
+                spread + if self.draw.fraction() < SAMPLED_SHARE { SHORT_WAIT } else { shortest }
+            }
+        };
+        if outage.is_some() {
+            why.push_str(&FailureReason::waiting_mark(name.as_str()));
+            // Note that the domain has waiting rows. Its recovery then asks for a recall, and until then
+            // `start_waking` may recall one of them as a probe.
+            destination.provider[id].recall_probe_at.get_or_insert(now);
+        }
+        destination.provider.record_release(now, &claim.event.id, delay);
+        self.push_settlement(now, claim.release(delay, why));
+        delay
+    }
+
+    /// Returns the recall that is due for this destination, and records that it starts. It wakes either all rows of
+    /// the failure domains (`domain.rs`) that have no outage, or one row as the probe of an open circuit.
+    pub(crate) fn start_waking(&mut self, now: Monotonic, name: &DestinationName) -> Option<RecallKind> {
+        let written = self.written_settlements();
+        let destination = self.destination(name);
+        if destination.paused.is_some() {
+            return None;
+        }
+        let state = &mut destination.provider;
+        if state.waking.start_recall(now, written) {
+            let types = state.event_types(|id| state[id].outage(now).is_none());
+            if types != EventTypes::Only(Vec::new()) {
+                return Some(RecallKind::Recovery(types));
+            }
+        }
+        // The candidate for a probe may not come back: it was discarded or dead-lettered, or another relay took it.
+        let lacks_probe = |id: &DomainId| {
+            let domain = &state[*id];
+            let probe_at = domain.backlog_circuit.probe_at().or_else(|| domain.new_circuit.probe_at());
+            let times = domain.recall_probe_at.zip(probe_at);
+            times.is_some_and(|(recall_at, probe_at)| now >= recall_at.max(probe_at).plus(RETURN_MARGIN))
+        };
+        let id = state.domain_ids().find(lacks_probe)?;
+        state[id].recall_probe_at = Some(now.plus(RECALL_INTERVAL_MAX));
+        Some(RecallKind::Probe(state.event_types(|other| other == id)))
+    }
+}

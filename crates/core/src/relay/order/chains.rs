@@ -1,0 +1,212 @@
+//! Ordered mode: the claimed events of an aggregate form a chain, and each is published after the previous is
+//! SENT.
+//!
+//! ```text
+//! claimed A1 A2 A3 B1 ──► A1 and B1 are published; A2 and A3 wait
+//! A1 is SENT          ──► A2 is published
+//! A2 must be retried  ──► A3 is released with the same delay, up to 30 s
+//! ```
+//!
+//! The event that is being published is the chain's *head*, and the others are its *followers*. Chains hold only
+//! this relay's rows. The store's claim guarantees that no earlier event is unfinished elsewhere.
+//!
+//! The leader of a source table learns of a failure only when the row is settled, and may have read later rows of
+//! the aggregate by then. The aggregate is therefore *stalled*: its rows go back to the table unpublished, until
+//! the leader reads from the first pending row again (`rewind.rs`).
+
+use std::collections::{HashMap, HashSet, VecDeque};
+use std::time::Duration;
+
+use crate::event::EventId;
+use crate::lease::Claim;
+use crate::relay::Relay;
+use crate::relay::settings::{DeadHead, Order};
+use crate::safeguard::{Safeguard, is_enabled};
+use crate::settle::{Settlement, Transition};
+use crate::time::{Monotonic, RandomSource};
+
+/// Delay for the events behind a DEAD event, and the longest behind any other. An operator may discard the head at
+/// any time, and its followers should not then wait for the rest of a long backoff. Longer delays are left to the
+/// store, which can undo them.
+const BLOCKED_DELAY: Duration = Duration::from_secs(30);
+/// Delay for the events behind one that another relay took over.
+const LOST_DELAY: Duration = Duration::from_secs(1);
+/// The `last_error` of a row that is released with an earlier event of its aggregate.
+pub const BEHIND: &str = "an earlier event of its aggregate is not SENT yet";
+const BEHIND_DEAD: &str = "an earlier event of its aggregate is DEAD";
+
+/// The aggregate's type and id.
+type AggregateKey = (Option<String>, String);
+
+/// The first claim of a chain.
+#[derive(Debug)]
+struct Head {
+    aggregate: AggregateKey,
+    /// Whether the row comes straight from a source table, so that its failure stalls the aggregate.
+    is_in_sequence: bool,
+}
+
+#[derive(Debug)]
+pub(crate) struct Chains {
+    order: Order,
+    /// The claims that wait behind each aggregate's head, in order. Every aggregate with a head has an entry.
+    followers: HashMap<AggregateKey, VecDeque<Claim>>,
+    /// The event of each aggregate that is being published or settled, by id and lease token. A relay may hold an id
+    /// twice, even in two aggregates if the application has rewritten the row.
+    heads: HashMap<(EventId, u128), Head>,
+    /// The aggregates whose rows of a source table are returned.
+    stalled: HashSet<AggregateKey>,
+    /// The number of all followers.
+    rows: usize,
+    /// The size of all followers in bytes.
+    weight: usize,
+}
+
+impl Chains {
+    pub(crate) fn new(order: Order) -> Self {
+        Self {
+            order,
+            followers: HashMap::new(),
+            heads: HashMap::new(),
+            stalled: HashSet::new(),
+            rows: 0,
+            weight: 0,
+        }
+    }
+
+    /// Returns the number of rows that wait behind a head.
+    pub(crate) fn rows(&self) -> usize {
+        self.rows
+    }
+
+    pub(crate) fn weight(&self) -> usize {
+        self.weight
+    }
+
+    pub(crate) fn has_stalled_aggregates(&self) -> bool {
+        !self.stalled.is_empty()
+    }
+
+    pub(crate) fn lift_stalls(&mut self) {
+        self.stalled.clear();
+    }
+
+    /// Returns whether the leader may have read this row without knowing that an earlier one has failed.
+    pub(crate) fn holds_back(&self, claim: &Claim) -> bool {
+        let aggregate = &claim.event.aggregate;
+        let is_stalled = |id: &String| self.stalled.contains(&(aggregate.kind.clone(), id.clone()));
+        claim.lease.is_in_sequence
+            && self.has_stalled_aggregates()
+            && aggregate.id.as_ref().is_some_and(is_stalled)
+    }
+
+    /// Adds a claim to its aggregate's chain. Returns the claim if it can be published now.
+    pub(crate) fn add_claim(&mut self, claim: Claim) -> Option<Claim> {
+        if self.order == Order::Competing || !is_enabled(Safeguard::Chain) {
+            return Some(claim);
+        }
+        let aggregate = &claim.event.aggregate;
+        let Some(id) = &aggregate.id else { return Some(claim) };
+        let key = (aggregate.kind.clone(), id.clone());
+        if let Some(followers) = self.followers.get_mut(&key) {
+            self.rows += 1;
+            self.weight += claim.weight();
+            followers.push_back(claim);
+            return None;
+        }
+        self.make_head(&claim, key.clone());
+        self.followers.insert(key, VecDeque::new());
+        Some(claim)
+    }
+
+    fn make_head(&mut self, claim: &Claim, aggregate: AggregateKey) {
+        let head = Head { aggregate, is_in_sequence: claim.lease.is_in_sequence };
+        self.heads.insert((claim.event.id.clone(), claim.lease.token.bits()), head);
+    }
+
+    /// Removes the head that `settlement` belongs to, and returns it.
+    fn remove_head(&mut self, settlement: &Settlement) -> Option<Head> {
+        if self.heads.is_empty() {
+            return None;
+        }
+        self.heads.remove(&(settlement.id().clone(), settlement.token().bits()))
+    }
+
+    /// Makes the next event of the finished event's aggregate the head, and returns it.
+    fn next(&mut self, finished: &Settlement) -> Option<Claim> {
+        let key = self.remove_head(finished)?.aggregate;
+        let Some(claim) = self.followers.get_mut(&key).and_then(VecDeque::pop_front) else {
+            self.followers.remove(&key);
+            return None;
+        };
+        self.rows -= 1;
+        self.weight -= claim.weight();
+        self.make_head(&claim, key);
+        Some(claim)
+    }
+
+    /// Releases the rest of the chain if `settlement` retries or blocks its head.
+    pub(crate) fn release_if_blocked(&mut self, settlement: &Settlement) -> Vec<Settlement> {
+        let (delay, why) = match (settlement.to(), self.order) {
+            (Transition::Sent(_), _)
+            | (Transition::Dead { .. }, Order::PerAggregate { dead: DeadHead::Skip })
+            | (_, Order::Competing) => return Vec::new(),
+            (Transition::Dead { .. }, Order::PerAggregate { dead: DeadHead::Block })
+                if !is_enabled(Safeguard::ChainStopsAtDead) =>
+            {
+                return Vec::new();
+            }
+            (Transition::Dead { .. }, Order::PerAggregate { dead: DeadHead::Block }) => {
+                (BLOCKED_DELAY, BEHIND_DEAD)
+            }
+            _ if !is_enabled(Safeguard::ChainGoesBack) => return Vec::new(),
+            (Transition::Retry { delay, .. } | Transition::Release { delay, .. }, _) => {
+                (BLOCKED_DELAY.min(*delay), BEHIND)
+            }
+        };
+        self.cut_chain(settlement, delay, why)
+    }
+
+    /// Ends the chain whose head `settlement` belongs to, and releases its followers with `delay`.
+    fn cut_chain(&mut self, settlement: &Settlement, delay: Duration, why: &str) -> Vec<Settlement> {
+        let Some(head) = self.remove_head(settlement) else { return Vec::new() };
+        let followers = self.followers.remove(&head.aggregate).unwrap_or_default();
+        if head.is_in_sequence || followers.iter().any(|claim| claim.lease.is_in_sequence) {
+            self.stalled.insert(head.aggregate);
+        }
+        self.rows -= followers.len();
+        self.weight -= followers.iter().map(Claim::weight).sum::<usize>();
+        followers.into_iter().map(|claim| claim.release(delay, why)).collect()
+    }
+
+    /// Releases the followers of all chains without a delay, for a shutdown.
+    pub(crate) fn release_followers(&mut self) -> Vec<Settlement> {
+        self.rows = 0;
+        self.weight = 0;
+        // The map's own order differs between runs, and the engine must be deterministic.
+        let mut chains: Vec<_> = self.followers.iter_mut().collect();
+        chains.sort_unstable_by_key(|(aggregate, _)| *aggregate);
+        let all = chains.into_iter().flat_map(|(_, followers)| followers.drain(..));
+        all.map(|claim| claim.release(Duration::ZERO, "")).collect()
+    }
+
+    /// Drops all chains. Their leases expire, and a sweep recovers the rows.
+    pub(crate) fn clear(&mut self) {
+        *self = Self::new(self.order);
+    }
+}
+
+impl<D: RandomSource> Relay<D> {
+    pub(crate) fn start_next_in_chain(&mut self, now: Monotonic, finished: &Settlement) {
+        if let Some(claim) = self.chains.next(finished) {
+            self.route_claim(now, claim);
+        }
+    }
+
+    /// Releases the rows behind an event that this relay lost, so that they cannot overtake it.
+    pub(crate) fn cut_chain(&mut self, now: Monotonic, lost: &Settlement) {
+        for settlement in self.chains.cut_chain(lost, LOST_DELAY, BEHIND) {
+            self.push_settlement(now, settlement);
+        }
+    }
+}

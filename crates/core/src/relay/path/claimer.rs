@@ -1,0 +1,256 @@
+//! Decides when to claim and how many rows, and queues each claimed row for its destination.
+//!
+//! The engine calls `claim` after every input, and runs one claim at a time. `handle_claimed` takes the result, and
+//! passes each row to `route_claim`. In ordered mode, a row first waits for the earlier events of its aggregate
+//! (`chains.rs`). A row that cannot be queued is *released*: it becomes NEW again, and no attempt is counted.
+//!
+//! A leader keeps the order after a failure by leaving rows pending in their table. It then *rewinds*: it reads
+//! from the first pending row again (`rewind.rs`).
+
+use std::time::Duration;
+
+use crate::failure::FailureReason;
+use crate::lease::{Claim, ClaimRequest};
+use crate::ports::{Claimed, StoreError};
+use crate::relay::destination::DestinationState;
+use crate::relay::failures::circuit::Admission;
+use crate::relay::failures::recall::RecallState;
+use crate::relay::order::rewind::release_behind;
+use crate::relay::settings::{DeadHead, Order, RelaySettings};
+use crate::relay::{Command, Phase, Relay, Report};
+use crate::route::Route;
+use crate::safeguard::{Safeguard, is_enabled};
+use crate::settle::{Settlement, Transition};
+use crate::time::{Monotonic, RandomSource};
+
+/// Maximum delay of an event that has no route.
+const NO_ROUTE_DELAY: Duration = Duration::from_secs(30);
+/// Delay of an unreadable row when the table or its mapping may be the cause.
+const UNREADABLE_DELAY: Duration = Duration::from_secs(10);
+/// The lease token of every claim in the mutation test that reuses tokens.
+const MUTANT_TOKEN: [u8; 16] = [7; 16];
+
+impl<D: RandomSource> Relay<D> {
+    /// Returns whether the relay may claim, and has room for a full batch in both rows and bytes.
+    pub(crate) fn has_capacity(&self) -> bool {
+        let held_bytes = self.held_bytes();
+        let RelaySettings { batch_bytes, held_bytes: held_bytes_max, .. } = self.settings;
+        // A suspected poison message is published while the relay holds no other row.
+        let has_suspect = self.alone.is_some() || self.alone_publish.is_some();
+        let draining = self.phase != Phase::Running && is_enabled(Safeguard::NoClaimInDrain);
+        let claiming = self.claiming && is_enabled(Safeguard::OneClaim);
+        // Do not claim more rows while results cannot be recorded.
+        let unsettled = self.settle_backoff.is_failing() && is_enabled(Safeguard::NoClaimWhileUnsettled);
+        !draining
+            && !claiming
+            && !unsettled
+            && !has_suspect
+            // The rows that the rewind will read again must be settled first.
+            && !self.rewind.is_pending
+            && (self.has_room_for_batch(self.held()) || !is_enabled(Safeguard::RoomBeforeClaim))
+            // A relay that holds nothing can always claim.
+            && held_bytes + batch_bytes <= held_bytes_max.max(batch_bytes)
+    }
+
+    fn held_bytes(&self) -> usize {
+        self.destinations.values().map(DestinationState::held_weight).sum::<usize>() + self.chains.weight()
+    }
+
+    /// Returns whether a relay that holds `rows` rows may claim another batch.
+    pub(crate) fn has_room_for_batch(&self, rows: usize) -> bool {
+        let sizes = self.sizes();
+        rows + sizes.batch_rows as usize <= sizes.held_rows
+    }
+
+    /// Returns how many rows to claim now, if any.
+    ///
+    /// If no circuit is closed, the claim only has to find a *probe*, the one event that tests a destination. One
+    /// row is enough, unless the first rows may be unusable: they may belong to another destination, or have to
+    /// wait behind a failed row (`stall.rs`).
+    pub(crate) fn claim_size(&self, now: Monotonic) -> Option<u32> {
+        if !self.has_capacity() {
+            return None;
+        }
+        let taking_rows = self.destinations.iter().filter(|(_, destination)| destination.takes_rows());
+        // Claims go on while the circuit of an HTTP provider is open. It is probed with an event that has not failed
+        // yet, which may lie behind any number of failing ones.
+        let mut admissions =
+            taking_rows.map(|(name, destination)| match destination.circuit.admission(now) {
+                _ if self.is_provider(name) && !destination.circuit.forbids_probes(now) => Admission::Full,
+                admission => admission,
+            });
+        let probe = admissions.clone().any(|admission| admission == Admission::Probe);
+        let may_skip_rows = self.destinations.len() > 1
+            || self.destinations.values().any(|destination| destination.stall.has_stalled_lanes());
+        let rows = self.sizes().batch_rows.min(self.claim_limit.rows);
+        if admissions.any(|admission| admission == Admission::Full) || self.destinations.is_empty() {
+            Some(self.room_of_only_provider().map_or(rows, |room| room.min(rows))).filter(|rows| *rows > 0)
+        } else {
+            probe.then_some(if may_skip_rows { rows } else { 1 })
+        }
+    }
+
+    /// Emits the command to claim, if a claim is due and allowed.
+    pub(crate) fn claim(&mut self, now: Monotonic) {
+        if now < self.claim_due || self.handover.standby().is_some() {
+            return;
+        }
+        let Some(limit) = self.claim_size(now) else { return };
+        let bits = if is_enabled(Safeguard::FreshToken) { self.draw.bits() } else { MUTANT_TOKEN };
+        let mut request = ClaimRequest::new(limit, self.settings.batch_bytes, self.settings.lease, bits, now);
+        // A new count makes a leader rewind. It need not read the stalled types, whose rows would only wait.
+        request.rewinds = self.rewind.count;
+        request.stalled_types = self.stalled_types();
+        request.held_bytes = self.held_bytes();
+        self.claiming = true;
+        self.claim_limit.record_request(now, limit);
+        self.commands.push_back(Command::Claim(request));
+    }
+
+    /// Schedules the next claim, and routes the claimed rows. The poll interval doubles while claims find
+    /// nothing.
+    pub(crate) fn handle_claimed(&mut self, now: Monotonic, claimed: Claimed) {
+        self.claiming = false;
+        self.backlog = claimed.more;
+        // A *recall* makes the postponed rows of an HTTP destination due early (`recall.rs`). This claim may have
+        // fetched them, so the next recall and the calls that waited for those rows may be able to start.
+        if self.recall == RecallState::Unclaimed {
+            self.recall = RecallState::Ready;
+        }
+        for destination in self.destinations.values_mut() {
+            destination
+                .provider
+                .waking
+                .record_claim(self.claim_limit.began, claimed.more && !claimed.claims.is_empty());
+        }
+        self.claim_limit.record_rows(&claimed, self.settings.batch_bytes);
+        self.claim_backoff.record_success();
+        let rows = claimed.claims.len() + claimed.malformed.len();
+        self.totals.claimed += rows as u64;
+        // Postponed rows count as progress, because they uncover the rows behind them.
+        let progress = rows + claimed.deferred;
+        self.poll =
+            if progress == 0 { self.settings.bounded_poll(self.poll * 2) } else { self.settings.poll_min };
+        // If rows are due but none were returned, other relays have locked them. Wait for the poll interval.
+        self.claim_due = if claimed.more && progress > 0 { now } else { now.plus(self.poll) };
+        for settlement in claimed.malformed {
+            let settlement = self.postpone_if_systemic(now, settlement);
+            self.push_settlement(now, settlement);
+        }
+        // Build the chains before publishing, so that releasing a head also releases all of its followers.
+        let mut publishable = Vec::with_capacity(claimed.claims.len());
+        for claim in claimed.claims {
+            // The leader may have read this row before it learned that an earlier event of the aggregate had
+            // failed.
+            if self.chains.holds_back(&claim) {
+                self.push_settlement(now, release_behind(claim));
+            } else {
+                publishable.extend(self.chains.add_claim(claim));
+            }
+        }
+        for claim in publishable {
+            self.route_claim(now, claim);
+        }
+    }
+
+    /// Releases an unreadable row instead of marking it DEAD if all rows are unreadable. With
+    /// `DeadHead::Skip` it always becomes DEAD, because later events of its aggregate were published.
+    fn postpone_if_systemic(&mut self, now: Monotonic, settlement: Settlement) -> Settlement {
+        let skips = self.settings.order == Order::PerAggregate { dead: DeadHead::Skip };
+        let why = match settlement.to() {
+            Transition::Dead { reason }
+                if !skips && !self.unreadable.is_at_fault(settlement.id(), now, self.sent_at) =>
+            {
+                reason.clone()
+            }
+            Transition::Dead { .. }
+            | Transition::Sent(_)
+            | Transition::Retry { .. }
+            | Transition::Release { .. } => return settlement,
+        };
+        if self.log_limiter.should_log(now, None, "") {
+            self.report(Report::Unreadable(settlement.id().clone(), why.clone()));
+        }
+        let delay = self.stagger(now, UNREADABLE_DELAY);
+        settlement.with_transition(Transition::Release { delay, why })
+    }
+
+    /// Adjusts `delay` so that the rows postponed by it do not all become due at once.
+    pub(crate) fn stagger(&mut self, now: Monotonic, delay: Duration) -> Duration {
+        self.postponed.entry(delay).or_default().next(now, delay)
+    }
+
+    /// Queues a claimed row for its destination. Releases it instead during shutdown, or if it has no route. A
+    /// *suspect*, a row whose lease has expired twice, may crash relays, so it is set aside to be published alone.
+    pub(crate) fn route_claim(&mut self, now: Monotonic, claim: Claim) {
+        if self.phase != Phase::Running {
+            return self.push_settlement(now, claim.release(Duration::ZERO, ""));
+        }
+        match self.routes.resolve(claim.event()) {
+            Err(error) => {
+                if self.log_limiter.should_log(now, None, &claim.event().event_type) {
+                    self.report(Report::NoRoute(claim.event().id.clone(), error.to_string()));
+                    self.handover.request(now, &error);
+                }
+                let delay = self.stagger(now, unrouted_delay(claim.age));
+                self.push_settlement(now, claim.release(delay, error.to_string()));
+            }
+            Ok(route) if !claim.suspect || !is_enabled(Safeguard::SuspectAlone) => {
+                self.queue_claim(now, claim, route);
+            }
+            Ok(route) if self.alone.is_none() => self.alone = Some((claim, route)),
+            Ok(_) => {
+                self.push_settlement(now, claim.release(Duration::ZERO, FailureReason::AnotherSuspectFirst));
+            }
+        }
+    }
+
+    /// Queues a row, or releases it as *surplus* if its destination's queue is full and other destinations need the
+    /// relay's capacity. A broker's row that a leader has read in order is always queued, because later rows would
+    /// overtake it.
+    fn queue_claim(&mut self, now: Monotonic, claim: Claim, route: Route) {
+        const SURPLUS_DELAY: Duration = Duration::from_secs(1);
+        let may_release = self.destinations.len() > 1
+            && (!claim.lease.is_in_sequence || self.is_provider(&route.destination));
+        let name = &route.destination;
+        let is_surplus = may_release && {
+            let rows = self.queue_capacity(name).unwrap_or(usize::MAX).min(self.sizes().batch_rows as usize);
+            self.destinations[name].is_crowded(rows, self.settings.batch_bytes)
+        };
+        if is_surplus {
+            let settlement = match self.surplus_delay(now, name) {
+                Some(delay) => claim.release(delay, FailureReason::surplus_of(name.as_str())),
+                None => claim.release(
+                    self.destination(name).return_delay(now, SURPLUS_DELAY),
+                    FailureReason::DestinationSlow,
+                ),
+            };
+            self.push_settlement(now, settlement);
+        } else {
+            self.destination(name).queue(claim, route);
+        }
+    }
+
+    pub(crate) fn claim_failed(&mut self, now: Monotonic, error: StoreError) {
+        self.claiming = false;
+        self.claim_limit.record_failure(now);
+        let waited = now.since(self.claim_limit.began);
+        self.claim_due = now.plus(self.claim_backoff.record_failure_after(waited, &error, &mut self.draw));
+        self.report(Report::Store("claim", error));
+    }
+
+    /// Claims at once, unless the database is failing. A missed wake-up only adds latency.
+    pub(crate) fn wake(&mut self, now: Monotonic) {
+        self.poll = self.settings.poll_min;
+        if !self.claim_backoff.is_failing() {
+            self.claim_due = now;
+        }
+    }
+}
+
+/// Returns the delay of an event without a route. It is short for a young event, so that a relay with its
+/// route gets it soon after a handover. It is a quarter of the age, rounded down to a power of two, so that
+/// events that no relay can route cost little.
+fn unrouted_delay(age: Duration) -> Duration {
+    Duration::from_secs(1 << (age.as_secs() / 4).max(1).ilog2()).min(NO_ROUTE_DELAY)
+}
