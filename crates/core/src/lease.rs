@@ -9,7 +9,7 @@ use crate::fencing::Lease;
 use crate::outcome::Proof;
 use crate::route::Route;
 use crate::safeguard::{Safeguard, is_enabled};
-use crate::settle::{Settlement, Transition, Trial, Tries};
+use crate::settle::{ReleaseCause, Settlement, Transition, Trial, Tries};
 use crate::time::Monotonic;
 
 pub use crate::fencing::LeaseToken;
@@ -187,6 +187,12 @@ impl Claim {
         self.untried(Transition::Release { delay, why: why.into() })
     }
 
+    /// Releases the row because an earlier one waits in the table.
+    pub(crate) fn release_behind(self) -> Settlement {
+        self.release(Duration::ZERO, FailureReason::BehindEarlierEvent)
+            .because(ReleaseCause::BehindEarlierEvent)
+    }
+
     /// Marks the row DEAD without publishing it.
     pub fn dead(self, reason: impl Into<String>) -> Settlement {
         self.untried(Transition::Dead { reason: reason.into() })
@@ -266,10 +272,15 @@ pub struct Pending {
 }
 
 impl Pending {
-    /// Releases a row whose only publish was never passed to its destination.
-    pub(crate) fn withdraw(self, why: FailureReason<'_>) -> Settlement {
+    /// Takes back the row's only publish, which was never passed to its destination.
+    pub(crate) fn withdraw(self) -> Self {
         Self { trial: Trial::Untried, ..self }
-            .settle(Transition::Release { delay: Duration::ZERO, why: why.into() })
+    }
+
+    /// Releases the row because an earlier one waits in the table.
+    pub(crate) fn release_behind(self) -> Settlement {
+        self.release(Duration::ZERO, FailureReason::BehindEarlierEvent)
+            .because(ReleaseCause::BehindEarlierEvent)
     }
 
     /// Publishes again under the same lease, for example after a channel closed. If too little of the lease
@@ -284,7 +295,8 @@ impl Pending {
         const LEAST_WAIT: Duration = Duration::from_millis(500);
         let latest = self.lease.ends.minus(limits.margin);
         if now.plus(LEAST_WAIT.min(limits.deadline)) > latest && is_enabled(Safeguard::LeaseBudget) {
-            return Err(self.release(Duration::ZERO, &FailureReason::LeaseTooShort.to_string()));
+            let settlement = self.release(Duration::ZERO, FailureReason::LeaseTooShort);
+            return Err(settlement.because(ReleaseCause::LeaseTooShort));
         }
         let timeout = now.plus(limits.deadline);
         let deadline = if is_enabled(Safeguard::DeadlineInLease) { timeout.min(latest) } else { timeout };
@@ -302,7 +314,7 @@ impl Pending {
         self.settle(Transition::Sent(proof))
     }
 
-    fn release(self, delay: Duration, why: &str) -> Settlement {
+    pub(crate) fn release(self, delay: Duration, why: impl Into<String>) -> Settlement {
         self.settle(Transition::Release { delay, why: why.into() })
     }
 }

@@ -63,6 +63,24 @@ pub struct Settlement {
     /// Whether the release is a return. The leader then skips the row until it reads from the first pending row
     /// again.
     pub(crate) is_returned: bool,
+    pub(crate) cause: ReleaseCause,
+}
+
+/// Why a row is released, as far as a decision depends on that. The text in its [`Transition`] is only stored.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum ReleaseCause {
+    /// An operator has paused the destination.
+    Paused,
+    /// An earlier event has not been sent.
+    BehindEarlierEvent,
+    LeaseTooShort,
+    /// The circuit of the row's route is open.
+    RouteOpen,
+    /// The row's route refuses events for now, as a full queue does.
+    RouteRefused,
+    /// The row's topic or binding does not exist.
+    Unroutable,
+    Other,
 }
 
 /// A row's attempt count, including the current claim, and its age.
@@ -85,7 +103,21 @@ impl Settlement {
     pub(crate) fn new(id: EventId, lease: Lease, trial: Trial, tries: Tries, to: Transition) -> Self {
         let ending =
             if let Transition::Sent(Proof::Answered(ending)) = &to { Some(Arc::clone(ending)) } else { None };
-        Self { id, lease, trial, tries, to, ending, released_event: None, is_returned: false }
+        Self {
+            id,
+            lease,
+            trial,
+            tries,
+            to,
+            ending,
+            released_event: None,
+            is_returned: false,
+            cause: ReleaseCause::Other,
+        }
+    }
+
+    pub(crate) fn because(self, cause: ReleaseCause) -> Self {
+        Self { cause, ..self }
     }
 
     /// Like `new`, but keeps the event if the row may be returned.

@@ -7,8 +7,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use crate::event::EventId;
-use crate::failure::FailureReason;
-use crate::settle::{Settlement, Transition};
+use crate::settle::{ReleaseCause, Settlement, Transition};
 use crate::time::Monotonic;
 
 /// A failure of a destination, for which rows wait in the source table.
@@ -38,8 +37,8 @@ impl ReturnedRows {
         let Transition::Release { why, .. } = settlement.to() else { return };
         let is_failure = !why.is_empty()
             && !matches!(
-                FailureReason::parse(why),
-                FailureReason::Paused(_) | FailureReason::BehindEarlierEvent | FailureReason::LeaseTooShort
+                settlement.cause,
+                ReleaseCause::Paused | ReleaseCause::BehindEarlierEvent | ReleaseCause::LeaseTooShort
             );
         if is_failure {
             let event_id = settlement.id().clone();

@@ -22,7 +22,7 @@ use crate::lease::Claim;
 use crate::relay::Relay;
 use crate::relay::settings::{DeadHead, Order};
 use crate::safeguard::{Safeguard, is_enabled};
-use crate::settle::{Settlement, Transition};
+use crate::settle::{ReleaseCause, Settlement, Transition};
 use crate::time::{Monotonic, RandomSource};
 
 /// Delay for the events behind a DEAD event, and the longest behind any other. An operator may discard the head at
@@ -176,7 +176,10 @@ impl Chains {
         }
         self.rows -= followers.len();
         self.weight -= followers.iter().map(Claim::weight).sum::<usize>();
-        followers.into_iter().map(|claim| claim.release(delay, why)).collect()
+        followers
+            .into_iter()
+            .map(|claim| claim.release(delay, why).because(ReleaseCause::BehindEarlierEvent))
+            .collect()
     }
 
     /// Releases the followers of all chains without a delay, for a shutdown.

@@ -30,7 +30,6 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use crate::event::Event;
-use crate::failure::FailureReason;
 use crate::lease::{Claim, PublishId};
 use crate::ports::PublishMode;
 use crate::relay::broker::late_routes::longest_wait;
@@ -38,7 +37,7 @@ use crate::relay::destination::{DestinationState, InFlight};
 use crate::relay::failures::circuit::Admission;
 use crate::relay::{Order, Relay};
 use crate::route::{DestinationName, Route};
-use crate::settle::{Settlement, Transition, Trial};
+use crate::settle::{ReleaseCause, Settlement, Transition, Trial};
 use crate::source::{LISTED_MAX, SourceSafeguard};
 use crate::time::{Monotonic, RandomSource};
 
@@ -64,11 +63,6 @@ pub(crate) fn precedes_rewind(settlement: &Settlement) -> bool {
     settlement.is_in_sequence() && !matches!(settlement.to(), Transition::Sent(_))
 }
 
-/// Releases a row because an earlier one waits in the table.
-pub(crate) fn release_behind(claim: Claim) -> Settlement {
-    claim.release(Duration::ZERO, FailureReason::BehindEarlierEvent)
-}
-
 /// Takes back a publish that the caller has not started, if an earlier event of its lane has failed since the engine's
 /// command. Returns whether it did. The caller asks about all such publishes in their order.
 pub fn withdraw_if_behind<D: RandomSource>(relay: &mut Relay<D>, now: Monotonic, id: PublishId) -> bool {
@@ -87,7 +81,7 @@ pub fn withdraw_if_behind<D: RandomSource>(relay: &mut Relay<D>, now: Monotonic,
         Some(publish)
     });
     let Some(InFlight { pending, .. }) = withdrawn else { return false };
-    relay.push_settlement(now, pending.withdraw(FailureReason::BehindEarlierEvent));
+    relay.push_settlement(now, pending.withdraw().release_behind());
     true
 }
 
@@ -153,9 +147,9 @@ impl<D: RandomSource> Relay<D> {
     pub(crate) fn return_if_in_sequence(&mut self, now: Monotonic, settlement: &mut Settlement) {
         // Only the release of a row with `is_in_sequence` carries its event.
         let Some(event) = settlement.released_event.take() else { return };
-        let Transition::Release { delay, why } = settlement.to() else { return };
-        let reason = FailureReason::parse(why);
-        let is_behind = reason == FailureReason::BehindEarlierEvent;
+        let Transition::Release { delay, .. } = settlement.to() else { return };
+        let cause = settlement.cause;
+        let is_behind = cause == ReleaseCause::BehindEarlierEvent;
         // Such a row was neither published nor postponed for a reason of its own.
         let is_unstarted = settlement.trial() == Trial::Untried && (is_behind || delay.is_zero());
         let route = self.routes.resolve(&event).ok();
@@ -163,9 +157,9 @@ impl<D: RandomSource> Relay<D> {
             |route: &Route| self.settings.order == Order::Competing && !self.is_provider(&route.destination);
         let is_returned = match route.filter(has_lanes) {
             // A route's circuit may stay open for a long time, so its rows lose their place.
-            _ if matches!(reason, FailureReason::RouteOpen(_)) => false,
+            _ if cause == ReleaseCause::RouteOpen => false,
             Some(route) if is_unstarted || self.keeps_place(now, &route.destination, &event) => {
-                self.stall_behind(now, &event, &route, settlement.trial(), reason);
+                self.stall_behind(now, &event, &route, settlement.trial(), cause);
                 true
             }
             // The stall yields, so the row is retried later and is overtaken.
@@ -191,7 +185,7 @@ impl<D: RandomSource> Relay<D> {
             route.destination == *name && self.destinations[name].holds_back(claim, route)
         };
         if let Some((claim, _)) = self.alone.take_if(is_held_back) {
-            self.push_settlement(now, release_behind(claim));
+            self.push_settlement(now, claim.release_behind());
         }
         let DestinationState { suspects, stall, .. } = self.destination(name);
         if suspects.is_empty() || !stall.is_active() {
@@ -206,8 +200,7 @@ impl<D: RandomSource> Relay<D> {
         );
         *suspects = free;
         for InFlight { pending, .. } in held_back {
-            let why = FailureReason::BehindEarlierEvent.into();
-            self.push_settlement(now, pending.settle(Transition::Release { delay: Duration::ZERO, why }));
+            self.push_settlement(now, pending.release_behind());
         }
     }
 
@@ -218,7 +211,7 @@ impl<D: RandomSource> Relay<D> {
         event: &Event,
         route: &Route,
         trial: Trial,
-        reason: FailureReason<'_>,
+        cause: ReleaseCause,
     ) {
         self.rewind.returned_rows += 1;
         // Each read lists the returned rows to leave them out, and that list has a limit. Beyond it, the leader stops
@@ -226,8 +219,7 @@ impl<D: RandomSource> Relay<D> {
         let starves_others = self.rewind.returned_rows > LISTED_MAX && self.destinations.len() > 1;
         let DestinationState { stall, circuit, throttle, late_routes, .. } =
             self.destination(&route.destination);
-        let is_refused =
-            matches!(reason, FailureReason::RouteRefused(_)) && SourceSafeguard::PauseStallsLane.is_enabled();
+        let is_refused = cause == ReleaseCause::RouteRefused && SourceSafeguard::PauseStallsLane.is_enabled();
         if is_refused {
             let until = throttle.as_ref().and_then(|throttle| throttle.paused_until(now, event, route));
             stall.await_route(now, event, route, trial, until.unwrap_or(now));
@@ -235,7 +227,7 @@ impl<D: RandomSource> Relay<D> {
         // A tried row has failed itself. An untried row waits for its route or lane, or else for the whole
         // destination.
         match trial {
-            Trial::Tried if matches!(reason, FailureReason::Unroutable(_)) => {
+            Trial::Tried if cause == ReleaseCause::Unroutable => {
                 stall.await_late_route(
                     now,
                     event,
@@ -244,7 +236,7 @@ impl<D: RandomSource> Relay<D> {
                 );
             }
             Trial::Tried => stall.stall_lane(now, event, route, circuit.probe_at()),
-            Trial::Untried if is_refused || reason == FailureReason::BehindEarlierEvent => {
+            Trial::Untried if is_refused || cause == ReleaseCause::BehindEarlierEvent => {
                 stall.record_waiting(now, event);
             }
             Trial::Untried => stall.stall_all(now, event),
@@ -275,7 +267,7 @@ impl<D: RandomSource> Relay<D> {
         let held_back: Vec<Claim> =
             self.destinations.values_mut().flat_map(DestinationState::take_held_back).collect();
         for claim in held_back {
-            self.push_settlement(now, release_behind(claim));
+            self.push_settlement(now, claim.release_behind());
         }
         let unsettled = self.unsettled.iter().flat_map(|batch| &batch.settlements);
         let is_unsettled = self.settling > 0 && self.rewind.awaits_settle

@@ -15,7 +15,6 @@ use crate::ports::{Claimed, StoreError};
 use crate::relay::destination::DestinationState;
 use crate::relay::failures::circuit::Admission;
 use crate::relay::failures::recall::RecallState;
-use crate::relay::order::rewind::release_behind;
 use crate::relay::settings::{DeadHead, Order, RelaySettings};
 use crate::relay::{Command, Phase, Relay, Report};
 use crate::route::Route;
@@ -143,7 +142,7 @@ impl<D: RandomSource> Relay<D> {
             // The leader may have read this row before it learned that an earlier event of the aggregate had
             // failed.
             if self.chains.holds_back(&claim) {
-                self.push_settlement(now, release_behind(claim));
+                self.push_settlement(now, claim.release_behind());
             } else {
                 publishable.extend(self.chains.add_claim(claim));
             }

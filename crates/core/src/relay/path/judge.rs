@@ -27,7 +27,7 @@ use crate::relay::{Phase, Relay, Report};
 use crate::retry::{RetryPolicy, UnroutablePolicy, exhausted_reason};
 use crate::route::DestinationName;
 use crate::safeguard::{Safeguard, is_enabled};
-use crate::settle::Transition;
+use crate::settle::{ReleaseCause, Transition};
 use crate::source::SourceSafeguard;
 use crate::time::{Monotonic, RandomSource};
 
@@ -203,7 +203,7 @@ impl<D: RandomSource> Relay<D> {
         } else {
             self.attribute_failure(now, &publish, why, when)
         };
-        self.push_settlement(now, publish.pending.settle(to));
+        self.push_settlement(now, publish.pending.settle(to).because(ReleaseCause::Unroutable));
     }
 
     /// Settles a publish that may or may not have reached the broker. It counts as an attempt only if the event may
@@ -312,7 +312,7 @@ impl<D: RandomSource> Relay<D> {
             self.report(Report::Paused(route_scope(name, event_type, &publish.route.key), why.clone()));
         }
         let delay = self.refused_delay(&publish.pending, name);
-        self.push_settlement(now, publish.pending.settle(Transition::Release { delay, why }));
+        self.push_settlement(now, publish.pending.release(delay, why).because(ReleaseCause::RouteRefused));
     }
 
     /// Queues a message from a closed channel for a retry alone, since it may be the cause.

@@ -18,11 +18,10 @@ use crate::relay::failures::circuit::Admission;
 use crate::relay::failures::route_circuit::ROW_WAIT;
 use crate::relay::http::state::Call;
 use crate::relay::http::wait::Until;
-use crate::relay::order::rewind::release_behind;
 use crate::relay::{Command, Relay, Report};
 use crate::route::{DestinationName, Route};
 use crate::safeguard::{Safeguard, is_enabled};
-use crate::settle::{Settlement, Transition};
+use crate::settle::{ReleaseCause, Settlement, Transition};
 use crate::time::{Monotonic, RandomSource};
 
 impl<D: RandomSource> Relay<D> {
@@ -102,11 +101,11 @@ impl<D: RandomSource> Relay<D> {
             }
             let Some((claim, route)) = destination.dequeue() else { return };
             if is_behind {
-                self.push_settlement(now, release_behind(claim));
+                self.push_settlement(now, claim.release_behind());
             } else if let Some(Flow::PausedUntil(until)) = flow {
                 let why = destination.refusal_reason(&route);
                 let delay = self.stagger(now, row_delay(until.since(now)));
-                self.push_settlement(now, claim.release(delay, why));
+                self.push_settlement(now, claim.release(delay, why).because(ReleaseCause::RouteRefused));
             } else {
                 self.start(now, claim, route, PublishMode::Window);
             }
@@ -153,7 +152,7 @@ impl<D: RandomSource> Relay<D> {
                 let delay = self.open_route_delay(now, &route.destination);
                 let cause = self.route_circuits.open_cause(&self.routes, &route.destination, claim.event());
                 let why = FailureReason::RouteOpen(&FailureReason::without_unknown(cause)).to_string();
-                self.push_settlement(now, claim.release(delay, why));
+                self.push_settlement(now, claim.release(delay, why).because(ReleaseCause::RouteOpen));
                 return None;
             }
             Admission::Probe | Admission::Full => {}

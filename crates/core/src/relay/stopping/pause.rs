@@ -10,7 +10,7 @@ use crate::failure::FailureReason;
 use crate::relay::Relay;
 use crate::relay::destination::InFlight;
 use crate::route::DestinationName;
-use crate::settle::Transition;
+use crate::settle::ReleaseCause;
 use crate::time::{Monotonic, RandomSource};
 
 /// The start of every [`pause_reason`]. It is stored in tables, so do not change it.
@@ -50,11 +50,11 @@ impl<D: RandomSource> Relay<D> {
         };
         for (claim, _) in claims {
             let (delay, why) = wait(self);
-            self.push_settlement(now, claim.release(delay, why));
+            self.push_settlement(now, claim.release(delay, why).because(ReleaseCause::Paused));
         }
         for InFlight { pending, .. } in suspects {
             let (delay, why) = wait(self);
-            self.push_settlement(now, pending.settle(Transition::Release { delay, why }));
+            self.push_settlement(now, pending.release(delay, why).because(ReleaseCause::Paused));
         }
     }
 }
