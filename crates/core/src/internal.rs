@@ -12,11 +12,11 @@ pub use crate::forwarded::forwarded_json;
 use crate::lease::{Claim, ClaimRequest};
 use crate::operation::Comparison;
 pub use crate::printed::{is_hidden, printed_time, printed_utc, shell_operand, shell_option, shell_word};
+pub use crate::relay::broker::returns::withdraw_if_behind;
 pub use crate::relay::cooperation::reach::yield_to_wider_reach;
 pub use crate::relay::failures::recall::{
     EventTypes, POSTPONEMENT_MAX, Recall, RecallKind, allow_waking, finish_recall, poll_recall,
 };
-pub use crate::relay::order::rewind::withdraw_if_behind;
 use crate::route::{DestinationName, RouteTable};
 pub use crate::statement::scan::sql_tokens;
 

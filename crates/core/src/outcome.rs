@@ -57,15 +57,6 @@ pub enum Outcome {
     },
 }
 
-impl Outcome {
-    /// Returns the reason of a refusal that concerns only the queue behind the event's route key. A refusal with
-    /// `retry_after` does not count, because that delay applies to the whole destination.
-    pub(crate) fn route_refusal(&self) -> Option<&str> {
-        let Self::Refused { reason, retry_after: None } = self else { return None };
-        matches!(FailureReason::parse(reason), FailureReason::RouteRefused(_)).then_some(reason)
-    }
-}
-
 /// Evidence that a destination accepted a message. Each variant needs data that only a confirmation carries.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Proof {

@@ -11,7 +11,8 @@
 //! |---|---|
 //! | `path` | the steps of a row; start here |
 //! | `destination` | the queue and the publishes of one destination |
-//! | `broker`, `http` | the rules that only this kind of destination has |
+//! | `broker`, `http` | the two policies: the rules and state that only this kind of destination has |
+//! | `policy` | chooses between those two |
 //! | `failures` | circuit breakers, and the delays of rows that wait behind them |
 //! | `order` | ordered mode, and the order under a leader |
 //! | `cooperation` | what several relays agree on |
@@ -20,7 +21,7 @@
 //! `is_enabled(Safeguard::…)` is always true in a shipped binary. Mutation tests switch each safeguard off, to show
 //! that the simulator notices.
 
-mod broker;
+pub(crate) mod broker;
 pub(crate) mod cooperation;
 mod destination;
 pub(crate) mod failures;
@@ -28,8 +29,9 @@ mod http;
 mod log_limiter;
 #[cfg(feature = "mutants")]
 mod mutants;
-pub(crate) mod order;
+mod order;
 mod path;
+mod policy;
 mod report;
 mod settings;
 mod stopping;
@@ -62,6 +64,7 @@ use log_limiter::LogLimiter;
 use order::chains::Chains;
 use order::rewind::Rewind;
 use path::sizing::{ClaimLimit, Load, Sizes, Sizing};
+use policy::Policy;
 
 /// A result or notification that the caller passes to the engine.
 #[derive(Debug)]
@@ -163,9 +166,9 @@ pub struct Relay<D> {
     sizing: Sizing,
     /// Shrinks the claims while payloads are large.
     claim_limit: ClaimLimit,
-    /// The progress of making rows due early that were postponed for an HTTP destination.
+    /// The progress of making postponed rows due early.
     recall: RecallState,
-    /// How long rows are postponed during an outage of an HTTP destination.
+    /// How long rows are postponed during an outage.
     waits: Waits,
     claim_due: Monotonic,
     claim_backoff: Backoff,
@@ -199,8 +202,8 @@ pub struct Relay<D> {
 impl<D: RandomSource> Relay<D> {
     /// Creates an engine that starts with a sweep and a claim.
     pub fn new(settings: RelaySettings, routes: RouteTable, draw: D, now: Monotonic) -> Self {
-        let destinations =
-            routes.destinations().iter().map(|name| (name.clone(), DestinationState::new(now))).collect();
+        let state_of = |name| DestinationState::new(now, Policy::new(now, routes.limits(name)));
+        let destinations = routes.destinations().iter().map(|name| (name.clone(), state_of(name))).collect();
         let poll = settings.poll_min;
         let chains = Chains::new(settings.order);
         let mut relay = Self {
@@ -322,23 +325,14 @@ impl<D: RandomSource> Relay<D> {
         let settle = if self.settling == 0 { self.settle_due } else { None };
         let settle = settle.map(|due| due.max(self.lingers_until()));
         let exchange = self.route_circuits.exchange_at().filter(|_| running);
-        let rewind = self.rewind_timer().filter(|_| running);
-        // After an outage, HTTP calls pause until this time at most, so that new rows do not overtake recalled
-        // ones.
-        let hold =
-            self.destinations.values().filter_map(|destination| destination.provider.waking.timer()).min();
-        [claim.filter(|_| running), hold.filter(|_| running), rewind, sweep, exchange, settle, drain]
-            .into_iter()
-            .flatten()
-            .min()
+        let policy = self.policy_timer().filter(|_| running);
+
+        [claim.filter(|_| running), policy, sweep, exchange, settle, drain].into_iter().flatten().min()
     }
 
     /// Returns true if the destination's circuit breaker is open, because too many publishes failed in a row.
     pub fn circuit_is_open(&self, now: Monotonic, name: &DestinationName) -> bool {
-        let open = |destination: &DestinationState| {
-            destination.circuit.is_open(now) || destination.provider.has_open_circuit(now)
-        };
-        self.destinations.get(name).is_some_and(open)
+        self.destinations.get(name).is_some_and(|destination| destination.has_open_circuit(now))
     }
 
     /// Returns the counters since the engine started.
@@ -384,7 +378,7 @@ impl<D: RandomSource> Relay<D> {
         let load = Load { has_backlog: self.backlog, held_rows: self.held(), sent_rows: self.totals.sent };
         self.sizing.update(now, load, &self.settings);
         for destination in self.destinations.values_mut() {
-            destination.throughput.expire(now);
+            destination.policy.expire(now);
         }
         self.abandon_drain(now);
         self.start_publishes(now);

@@ -4,38 +4,26 @@
 //!
 //! `claimer.rs` adds rows to `waiting`, `publisher.rs` moves them to `in_flight`, and `judge.rs` removes them when
 //! their outcome arrives. Use the methods for that, because they also keep the sums of the weights.
-//!
-//! A leader that keeps an order marks its rows with `is_in_sequence`. If such a row fails, it is *returned* to its
-//! place in the table, and later rows wait behind it (`rewind.rs`).
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use crate::failure::FailureReason;
 use crate::lease::{Claim, Pending, PublishId};
-use crate::outcome::Outcome;
 use crate::ports::PublishMode;
 use crate::route::Route;
-use crate::settle::Settlement;
 use crate::time::Monotonic;
 
-use super::broker::late_routes::LateRoutes;
-use super::broker::stall::Stall;
-use super::broker::throttle::{Flow, Throttle};
 use super::failures::circuit::Circuit;
 use super::failures::stagger::Stagger;
-use super::http::state::{Call, ProviderState};
-use super::http::throughput::Throughput;
+use super::policy::Policy;
 
 const UNAVAILABLE: &str = "the destination is unavailable";
 
 #[derive(Debug)]
 pub(crate) struct DestinationState {
     pub(crate) circuit: Circuit,
-    /// The further circuits of an HTTP destination. A broker does not use them.
-    pub(crate) provider: ProviderState,
-    /// How fast an HTTP destination answers.
-    pub(crate) throughput: Throughput,
+    pub(crate) policy: Policy,
     /// The `last_error` of rows that are released because of the destination, with the latest cause.
     pub(crate) unavailable_reason: String,
     /// Claimed rows that wait for a place in the window.
@@ -47,14 +35,8 @@ pub(crate) struct DestinationState {
     pub(crate) in_flight_weight: usize,
     /// Set while an operator has paused the destination, to the delay of its rows.
     pub(crate) paused: Option<Duration>,
-    /// Tracks the returned rows, and decides which later rows must wait behind them.
-    pub(crate) stall: Stall,
-    /// The topics and bindings that may not exist yet.
-    pub(crate) late_routes: LateRoutes,
     /// When the adapter last lost or regained its connection.
     pub(crate) readiness_changed_at: Monotonic,
-    /// Set while some route has recently refused an event.
-    pub(crate) throttle: Option<Throttle>,
     /// The number of suspected poison messages in flight.
     quarantined: usize,
     /// Spreads the due times of the rows that are released because of this destination.
@@ -72,16 +54,13 @@ pub(crate) struct InFlight {
     pub(crate) overlapped: bool,
     /// Whether the circuit was closed when the publish started.
     pub(crate) healthy_start: bool,
-    /// Set for an HTTP call.
-    pub(crate) call: Option<Call>,
 }
 
 impl DestinationState {
-    pub(crate) fn new(now: Monotonic) -> Self {
+    pub(crate) fn new(now: Monotonic, policy: Policy) -> Self {
         Self {
             circuit: Circuit::new(now),
-            provider: ProviderState::new(now),
-            throughput: Throughput::default(),
+            policy,
             unavailable_reason: UNAVAILABLE.into(),
             waiting: VecDeque::new(),
             waiting_weight: 0,
@@ -89,10 +68,7 @@ impl DestinationState {
             in_flight: BTreeMap::new(),
             in_flight_weight: 0,
             paused: None,
-            stall: Stall::default(),
-            late_routes: LateRoutes::default(),
             readiness_changed_at: now,
-            throttle: None,
             quarantined: 0,
             stagger: Stagger::default(),
         }
@@ -115,7 +91,7 @@ impl DestinationState {
     pub(crate) fn queue(&mut self, claim: Claim, route: Route) {
         self.waiting_weight += claim.weight();
         self.waiting.push_back((claim, route));
-        self.provider.schedule.invalidate();
+        self.policy.record_queued();
     }
 
     pub(crate) fn dequeue(&mut self) -> Option<(Claim, Route)> {
@@ -125,65 +101,14 @@ impl DestinationState {
     pub(crate) fn dequeue_at(&mut self, position: usize) -> Option<(Claim, Route)> {
         let (claim, route) = self.waiting.remove(position)?;
         self.waiting_weight -= claim.weight();
-        self.provider.schedule.remove(position);
+        self.policy.record_dequeued(position);
         Some((claim, route))
-    }
-
-    /// Removes the queued rows that must wait behind a returned row.
-    pub(crate) fn take_held_back(&mut self) -> Vec<Claim> {
-        let mut held_back = Vec::new();
-        let rows_to_check = if self.stall.is_active() { self.waiting.len() } else { 0 };
-        for _ in 0..rows_to_check {
-            let Some((claim, route)) = self.dequeue() else { break };
-            if self.holds_back(&claim, &route) {
-                held_back.push(claim);
-            } else {
-                self.queue(claim, route);
-            }
-        }
-        held_back
-    }
-
-    /// Returns whether the row's route takes it now.
-    pub(crate) fn flow(&self, now: Monotonic, claim: &Claim, route: &Route) -> Flow {
-        let Some(throttle) = &self.throttle else { return Flow::Publish };
-        // If the route's pause has ended while earlier rows wait in their table, one of those must test the route.
-        // Otherwise later rows would take every place that becomes free in the broker's queue.
-        let waiting_since = self.stall.awaits_route_since().filter(|_| claim.lease.is_in_sequence);
-        if waiting_since.is_some_and(|since| throttle.probe_became_due(since, now, claim.event(), route)) {
-            return Flow::PausedUntil(now);
-        }
-        throttle.flow(now, claim.event(), route, self.in_flight.values())
-    }
-
-    /// Adapts the flow on the route of a publish to its outcome.
-    pub(crate) fn update_throttle(&mut self, now: Monotonic, publish: &InFlight, outcome: &Outcome) {
-        self.throttle.take_if(|throttle| throttle.is_outdated(now));
-        if let Some(cause) = outcome.route_refusal() {
-            self.throttle.get_or_insert_with(|| Throttle::new(now)).record_refusal(now, publish, cause);
-        } else if let Some(throttle) = &mut self.throttle {
-            if matches!(outcome, Outcome::Confirmed(_)) {
-                throttle.record_success(now, publish);
-            } else {
-                throttle.record_other_failure(publish);
-            }
-        }
-    }
-
-    /// Returns the `last_error` of a row whose route refuses events.
-    pub(crate) fn refusal_reason(&self, route: &Route) -> String {
-        self.throttle.as_ref().map(|throttle| throttle.reason(route)).unwrap_or_default()
     }
 
     /// Sets `unavailable_reason`. Untried rows get that text, so it must not say that an event may have arrived.
     pub(crate) fn note_cause(&mut self, cause: &str) {
         self.unavailable_reason =
             FailureReason::DestinationUnavailable(&FailureReason::without_unknown(cause)).into();
-    }
-
-    /// Releases a row unpublished because of its broker.
-    pub(crate) fn release_unsent(&mut self, now: Monotonic, claim: Claim, delay: Duration) -> Settlement {
-        claim.release(self.return_delay(now, delay), self.unavailable_reason.clone())
     }
 
     /// Returns the staggered delay, at least `delay`, for a row that is released because of the destination.
@@ -213,7 +138,7 @@ impl DestinationState {
         id: PublishId,
         pending: Pending,
         route: Route,
-        (mode, call): (PublishMode, Option<Call>),
+        mode: PublishMode,
         now: Monotonic,
     ) {
         let weight = pending.event.weight();
@@ -224,32 +149,16 @@ impl DestinationState {
                 publish.overlapped = true;
             }
         }
-        if let Some(throttle) = &mut self.throttle {
-            throttle.record_start(&pending.event, &route);
-        }
-        // While the route may not exist yet, the later events of this aggregate wait for this one.
-        // A row that `yields` would lose its place if it failed, so nothing waits for such a row.
-        if let Some(age) = self.late_routes.awaited_for(now, &route)
-            && pending.lease.is_in_sequence
-            && mode == PublishMode::Window
-            && !self.stall.yields(now, &pending.event)
-        {
-            self.stall.probe_late_route(now, &pending.event, &route, age);
-        }
-        if pending.lease.is_in_sequence {
-            self.late_routes.record_start(id, &pending.event);
-        }
+
         self.in_flight_weight += weight;
         self.quarantined += usize::from(mode == PublishMode::Quarantine);
         let healthy_start = self.circuit.is_healthy();
-        let publish =
-            InFlight { pending, route, mode, weight, started: now, overlapped, healthy_start, call };
+        let publish = InFlight { pending, route, mode, weight, started: now, overlapped, healthy_start };
         self.in_flight.insert(id, publish);
     }
 
     pub(crate) fn finish_publish(&mut self, id: PublishId) -> Option<InFlight> {
         let publish = self.in_flight.remove(&id)?;
-        self.late_routes.record_end(id, &publish.pending.event);
         self.in_flight_weight -= publish.weight;
         self.quarantined -= usize::from(publish.mode == PublishMode::Quarantine);
         Some(publish)
@@ -285,7 +194,7 @@ mod tests {
     }
 
     fn queued(payloads: &[usize]) -> DestinationState {
-        let mut destination = DestinationState::new(NOW);
+        let mut destination = DestinationState::new(NOW, Policy::new(NOW, None));
         for bytes in payloads {
             let (claim, route) = claim(*bytes);
             destination.queue(claim, route);
@@ -297,7 +206,7 @@ mod tests {
         let limits = PublishLimits { deadline: Duration::from_secs(15), margin: Duration::from_secs(5) };
         let (claim, route) = destination.dequeue().unwrap();
         let (_, pending) = claim.start(NOW, limits, route.clone()).unwrap();
-        destination.begin_publish(PublishId(id), pending, route, (mode, None), NOW);
+        destination.begin_publish(PublishId(id), pending, route, mode, NOW);
     }
 
     #[test]

@@ -1,4 +1,4 @@
 //! The order of events: `chains` keeps it in ordered mode, and `rewind` under a leader.
 
 pub(super) mod chains;
-pub(crate) mod rewind;
+pub(super) mod rewind;

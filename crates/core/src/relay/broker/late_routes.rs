@@ -50,7 +50,7 @@ struct Incident {
 
 /// The route keys of one destination that have had an unroutable event.
 #[derive(Debug)]
-pub(crate) struct LateRoutes {
+pub(super) struct LateRoutes {
     incidents: History<String, Incident>,
     /// When the latest confirmed publish to the destination started.
     last_success: Monotonic,
@@ -70,7 +70,7 @@ impl Default for LateRoutes {
 }
 
 /// Returns how long rows may wait, without postponing the dead letters that the policy asks for.
-pub(crate) fn longest_wait(policy: &RetryPolicy) -> Duration {
+pub(super) fn longest_wait(policy: &RetryPolicy) -> Duration {
     match policy.unroutable {
         UnroutablePolicy::Dead => Duration::ZERO,
         UnroutablePolicy::Retry => {
@@ -81,25 +81,25 @@ pub(crate) fn longest_wait(policy: &RetryPolicy) -> Duration {
 
 impl LateRoutes {
     /// Tracks the publish if its event type is untested.
-    pub(crate) fn record_start(&mut self, id: PublishId, event: &Event) {
+    pub(super) fn record_start(&mut self, id: PublishId, event: &Event) {
         if self.tested_types.len() < TESTED_TYPES_MAX && !self.tested_types.contains(&event.event_type) {
             self.untested_publishes.insert(id);
         }
     }
 
     /// Counts the event type as tested, whatever the outcome.
-    pub(crate) fn record_end(&mut self, id: PublishId, event: &Event) {
+    pub(super) fn record_end(&mut self, id: PublishId, event: &Event) {
         if self.untested_publishes.remove(&id) {
             self.tested_types.insert(event.event_type.clone());
         }
     }
 
-    pub(crate) fn untested_publishes(&self) -> impl Iterator<Item = &PublishId> {
+    pub(super) fn untested_publishes(&self) -> impl Iterator<Item = &PublishId> {
         self.untested_publishes.iter()
     }
 
     /// Records an unroutable event. Returns whether its key is awaited, which lasts at most `wait_max` from now.
-    pub(crate) fn record_failure(&mut self, now: Monotonic, publish: &InFlight, wait_max: Duration) -> bool {
+    pub(super) fn record_failure(&mut self, now: Monotonic, publish: &InFlight, wait_max: Duration) -> bool {
         let key = &publish.route.key;
         let is_over =
             |incident: &Incident| incident.has_recovered && now.since(incident.last_failure) >= PATIENCE;
@@ -124,7 +124,7 @@ impl LateRoutes {
     }
 
     /// Records a confirmed event. Returns whether its key was awaited.
-    pub(crate) fn record_success(&mut self, now: Monotonic, publish: &InFlight) -> bool {
+    pub(super) fn record_success(&mut self, now: Monotonic, publish: &InFlight) -> bool {
         self.last_success = self.last_success.max(publish.started);
         let key = &publish.route.key;
         let was_awaited = self.awaited_for(now, &publish.route).is_some();
@@ -137,7 +137,7 @@ impl LateRoutes {
     }
 
     /// Returns how long the route's key has been awaited, if it still is.
-    pub(crate) fn awaited_for(&self, now: Monotonic, route: &Route) -> Option<Duration> {
+    pub(super) fn awaited_for(&self, now: Monotonic, route: &Route) -> Option<Duration> {
         let incident = self.incidents.get(&route.key)?;
         (!incident.has_recovered && now < incident.awaited_until).then(|| now.since(incident.began))
     }

@@ -30,7 +30,7 @@ use crate::time::Monotonic;
 
 /// How long an event may fail while others succeed, before they overtake it. Kafka elects a new leader for a partition
 /// in less time. A stall also stops yielding after this long without a failure.
-pub(crate) const PATIENCE: Duration = Duration::from_mins(1);
+pub(super) const PATIENCE: Duration = Duration::from_mins(1);
 /// The bounds of the pause before a stalled lane is tried again.
 const PAUSE_MIN: Duration = Duration::from_millis(100);
 const PAUSE_MAX: Duration = Duration::from_secs(5);
@@ -82,7 +82,7 @@ impl Series {
 
 /// The waiting lanes of one destination. A row that *loses its place* is retried later, and stalls no lane.
 #[derive(Debug, Default)]
-pub(crate) struct Stall {
+pub(super) struct Stall {
     /// Set while all lanes are stalled. It collects the event types that are known to have this destination, so that
     /// the leader's reads can leave them out.
     total_stall_types: Option<BTreeSet<String>>,
@@ -104,52 +104,52 @@ pub(crate) struct Stall {
 }
 
 impl Stall {
-    pub(crate) fn is_active(&self) -> bool {
+    pub(super) fn is_active(&self) -> bool {
         self.total_stall_types.is_some() || self.has_stalled_lanes()
     }
 
-    pub(crate) fn has_stalled_lanes(&self) -> bool {
+    pub(super) fn has_stalled_lanes(&self) -> bool {
         !self.lanes.is_empty()
     }
 
-    pub(crate) const fn is_total(&self) -> bool {
+    pub(super) const fn is_total(&self) -> bool {
         self.total_stall_types.is_some()
     }
 
     /// Returns the event types that the leader need not read while all lanes are stalled.
-    pub(crate) fn types(&self) -> impl Iterator<Item = &String> {
+    pub(super) fn types(&self) -> impl Iterator<Item = &String> {
         self.total_stall_types.iter().flatten()
     }
 
     /// Returns whether an earlier event of this one's lane waits in the table.
-    pub(crate) fn holds_back(&self, event: &Event, route: &Route) -> bool {
+    pub(super) fn holds_back(&self, event: &Event, route: &Route) -> bool {
         let is_behind = |probe: &Option<EventId>| probe.as_ref() != Some(&event.id);
         self.total_stall_types.is_some() || self.lanes.get(lane(event, route)).is_some_and(is_behind)
     }
 
     /// Returns whether a row of this event's lane has gone back to the table. False if the lane only awaits a
     /// probe.
-    pub(crate) fn has_returned_row(&self, event: &Event, route: &Route) -> bool {
+    pub(super) fn has_returned_row(&self, event: &Event, route: &Route) -> bool {
         self.lanes.get(lane(event, route)).is_some_and(Option::is_none)
     }
 
     /// Returns whether this event's row loses its place if it fails.
-    pub(crate) fn yields(&self, now: Monotonic, event: &Event) -> bool {
+    pub(super) fn yields(&self, now: Monotonic, event: &Event) -> bool {
         self.yields_all(now) || self.yielding_types.get(&event.event_type).is_some_and(|until| now < *until)
     }
 
-    pub(crate) fn yields_all(&self, now: Monotonic) -> bool {
+    pub(super) fn yields_all(&self, now: Monotonic) -> bool {
         now < self.all_yield_until
     }
 
     /// Lets the failed rows of all event types lose their place, for [`PATIENCE`].
-    pub(crate) fn yield_all(&mut self, now: Monotonic) {
+    pub(super) fn yield_all(&mut self, now: Monotonic) {
         self.all_yield_until = now.plus(PATIENCE);
         self.series = None;
     }
 
     /// Prolongs the yielding of this event's type, because another of its rows has failed and lost its place.
-    pub(crate) fn keep_yielding(&mut self, now: Monotonic, event: &Event) {
+    pub(super) fn keep_yielding(&mut self, now: Monotonic, event: &Event) {
         if self.yields_all(now) {
             self.yield_all(now);
         } else if let Some(until) = self.yielding_types.get_mut(&event.event_type) {
@@ -169,13 +169,13 @@ impl Stall {
     }
 
     /// Stalls all lanes, because the destination could not take this event.
-    pub(crate) fn stall_all(&mut self, now: Monotonic, event: &Event) {
+    pub(super) fn stall_all(&mut self, now: Monotonic, event: &Event) {
         self.total_stall_types.get_or_insert_default();
         self.record_waiting(now, event);
     }
 
     /// Records a row that waits behind others.
-    pub(crate) fn record_waiting(&mut self, now: Monotonic, event: &Event) {
+    pub(super) fn record_waiting(&mut self, now: Monotonic, event: &Event) {
         if let Some(types) = &mut self.total_stall_types
             // An event that names its own destination does not show where the rest of its type goes.
             && event.destination.is_none()
@@ -191,7 +191,7 @@ impl Stall {
 
     /// Stalls the lane of a row whose route is paused `until` then. The rewind at that time makes the first row the
     /// probe. `trial` says whether the route has refused this row, or whether the row was released unpublished.
-    pub(crate) fn await_route(
+    pub(super) fn await_route(
         &mut self,
         now: Monotonic,
         event: &Event,
@@ -224,7 +224,7 @@ impl Stall {
     }
 
     /// Stalls the lane of a row whose route has been late for `age` (`late_routes.rs`).
-    pub(crate) fn await_late_route(&mut self, now: Monotonic, event: &Event, route: &Route, age: Duration) {
+    pub(super) fn await_late_route(&mut self, now: Monotonic, event: &Event, route: &Route, age: Duration) {
         if self.lanes.is_empty() {
             self.retry_lanes_at = now.plus(pause(age));
         }
@@ -233,30 +233,30 @@ impl Stall {
 
     /// Makes this event the only one of its lane that is published to a late route. If the route appeared between two
     /// publishes, the second event would overtake the first.
-    pub(crate) fn probe_late_route(&mut self, now: Monotonic, event: &Event, route: &Route, age: Duration) {
+    pub(super) fn probe_late_route(&mut self, now: Monotonic, event: &Event, route: &Route, age: Duration) {
         self.await_late_route(now, event, route, age);
         self.lanes.insert(lane(event, route).to_owned(), Some(event.id.clone()));
     }
 
     /// Shortens the pause of the stalled lanes, because its cause has ended.
-    pub(crate) fn retry_soon(&mut self, now: Monotonic) {
+    pub(super) fn retry_soon(&mut self, now: Monotonic) {
         self.retry_lanes_at = self.retry_lanes_at.min(now.plus(PAUSE_MIN));
     }
 
     /// Records that so many rows wait that the leader cannot read past them. No other event can succeed then, so
     /// earlier successes are assumed to continue. Otherwise the series would never yield.
-    pub(crate) fn record_blocked_reading(&mut self, now: Monotonic) {
+    pub(super) fn record_blocked_reading(&mut self, now: Monotonic) {
         if let Some(Series { others_succeeded: Some((_, last)), .. }) = &mut self.series {
             *last = now;
         }
     }
 
-    pub(crate) const fn awaits_route_since(&self) -> Option<Monotonic> {
+    pub(super) const fn awaits_route_since(&self) -> Option<Monotonic> {
         self.awaits_route_since
     }
 
     /// Records whether the leader has further rows to read, which the destination could take.
-    pub(crate) fn record_reading(&mut self, now: Monotonic, has_unread_rows: bool) {
+    pub(super) fn record_reading(&mut self, now: Monotonic, has_unread_rows: bool) {
         if !has_unread_rows {
             self.unread_since = None;
         } else if self.has_stalled_lanes() {
@@ -275,7 +275,7 @@ impl Stall {
     }
 
     /// Stalls the lane of a failed publish. `probe_at` is the time of the next probe if the circuit is open.
-    pub(crate) fn stall_lane(
+    pub(super) fn stall_lane(
         &mut self,
         now: Monotonic,
         event: &Event,
@@ -312,7 +312,7 @@ impl Stall {
     }
 
     /// Records a confirmed publish that began at `started`.
-    pub(crate) fn record_success(&mut self, now: Monotonic, id: &EventId, started: Monotonic) {
+    pub(super) fn record_success(&mut self, now: Monotonic, id: &EventId, started: Monotonic) {
         self.series.take_if(|series| series.first == *id);
         if let Some(series) = self.series.as_mut().filter(|series| started > series.began) {
             series.others_succeeded.get_or_insert((now, now)).1 = now;
@@ -320,7 +320,7 @@ impl Stall {
     }
 
     /// Forgets what was learned about single events, because the adapter has lost or regained its connection.
-    pub(crate) fn record_connection_change(&mut self, now: Monotonic) {
+    pub(super) fn record_connection_change(&mut self, now: Monotonic) {
         self.retry_lanes_at = now;
         if let Some(series) = &mut self.series {
             series.last_seen = now;
@@ -330,7 +330,7 @@ impl Stall {
     }
 
     /// Returns from when some stalled rows are worth reading again, provided that the destination takes them.
-    pub(crate) fn due_at(&self) -> Option<Monotonic> {
+    pub(super) fn due_at(&self) -> Option<Monotonic> {
         if self.total_stall_types.is_some() {
             Some(Monotonic::default())
         } else {
@@ -339,7 +339,7 @@ impl Stall {
     }
 
     /// Ends the stalls that are due. Only a rewind may do that.
-    pub(crate) fn lift<'a>(&mut self, now: Monotonic, in_flight: impl Iterator<Item = &'a InFlight>) {
+    pub(super) fn lift<'a>(&mut self, now: Monotonic, in_flight: impl Iterator<Item = &'a InFlight>) {
         self.total_stall_types = None;
         if now >= self.retry_lanes_at || self.yields_all(now) {
             // Keep the lanes with a publish in flight, unless a failed row would lose its place anyway.

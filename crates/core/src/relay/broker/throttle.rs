@@ -10,8 +10,7 @@
 //! A route is an event type with one exact route key here, because the key selects the queues. A circuit of
 //! `route_circuit.rs` covers all keys of a template, and would close at full speed as soon as the queue has one place.
 //!
-//! `publisher.rs` asks for the [`Flow`] before each publish, and `judge.rs` reports each outcome, both through
-//! `destination.rs`.
+//! `publisher.rs` asks for the [`Flow`] before each publish, and `judge.rs` reports each outcome.
 
 use std::collections::BTreeSet;
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -45,7 +44,7 @@ const TRACKED_MAX: usize = 100_000;
 const MEMORY: Duration = Duration::from_mins(2);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Flow {
+pub(super) enum Flow {
     Publish,
     /// The route's window is full, so the row waits in the relay.
     AwaitOutcome,
@@ -107,7 +106,7 @@ fn longest_pause(refused_for: Duration) -> Duration {
 
 /// The recent refusals of one destination.
 #[derive(Debug)]
-pub(crate) struct Throttle {
+pub(super) struct Throttle {
     /// The throttled routes, by [`route_id`].
     routes: History<u64, ThrottledRoute>,
     events: History<EventId, RefusedEvent>,
@@ -129,7 +128,7 @@ fn route_id(event: &Event, route: &Route) -> u64 {
 
 /// Returns the delay of a released row whose pause has `left` to run. There are few values, because the store
 /// updates rows with equal delays in one statement. A row that returns before the pause ends is released again.
-pub(crate) fn row_delay(left: Duration) -> Duration {
+pub(super) fn row_delay(left: Duration) -> Duration {
     [PAUSE_MAX / 10, PAUSE_MAX / 2, PAUSE_MAX]
         .into_iter()
         .find(|delay| *delay >= left)
@@ -137,7 +136,7 @@ pub(crate) fn row_delay(left: Duration) -> Duration {
 }
 
 impl Throttle {
-    pub(crate) fn new(now: Monotonic) -> Self {
+    pub(super) fn new(now: Monotonic) -> Self {
         Self {
             routes: History::new(TRACKED_MAX, MEMORY),
             events: History::new(TRACKED_MAX, MEMORY),
@@ -149,17 +148,17 @@ impl Throttle {
         }
     }
 
-    pub(crate) fn is_outdated(&self, now: Monotonic) -> bool {
+    pub(super) fn is_outdated(&self, now: Monotonic) -> bool {
         now.since(self.last_refusal) >= MEMORY
     }
 
     /// Returns the `last_error` of a row that waits for this route.
-    pub(crate) fn reason(&self, route: &Route) -> String {
+    pub(super) fn reason(&self, route: &Route) -> String {
         format!("{} (route key {:?})", self.cause, route.key)
     }
 
     /// Decides whether an event may be published, beside the destination's publishes that are `in_flight`.
-    pub(crate) fn flow<'a>(
+    pub(super) fn flow<'a>(
         &self,
         now: Monotonic,
         event: &Event,
@@ -185,7 +184,7 @@ impl Throttle {
     }
 
     /// Returns when this event may be published, if that time is in the future.
-    pub(crate) fn paused_until(&self, now: Monotonic, event: &Event, route: &Route) -> Option<Monotonic> {
+    pub(super) fn paused_until(&self, now: Monotonic, event: &Event, route: &Route) -> Option<Monotonic> {
         let throttled = self.routes.get(&route_id(event, route))?;
         let set_aside = self.events.get(&event.id).filter(|refused| refused.is_set_aside());
         let of_event = set_aside.map(|refused| refused.resumes_at());
@@ -197,7 +196,7 @@ impl Throttle {
     }
 
     /// Returns whether the route's pause has ended after `since`, and the route has accepted nothing yet.
-    pub(crate) fn probe_became_due(
+    pub(super) fn probe_became_due(
         &self,
         since: Monotonic,
         now: Monotonic,
@@ -213,7 +212,7 @@ impl Throttle {
         if now < self.period_ends { self.failed_probes } else { 0 }
     }
 
-    pub(crate) fn record_start(&mut self, event: &Event, route: &Route) {
+    pub(super) fn record_start(&mut self, event: &Event, route: &Route) {
         let id = route_id(event, route);
         if self.routes.get(&id).is_some_and(|throttled| throttled.accepted == 0) {
             self.probing.insert(id);
@@ -221,11 +220,11 @@ impl Throttle {
     }
 
     /// Records a publish that was taken back before it reached the broker.
-    pub(crate) fn record_withdrawal(&mut self, publish: &InFlight) {
+    pub(super) fn record_withdrawal(&mut self, publish: &InFlight) {
         self.probing.remove(&route_id(&publish.pending.event, &publish.route));
     }
 
-    pub(crate) fn record_success(&mut self, now: Monotonic, publish: &InFlight) {
+    pub(super) fn record_success(&mut self, now: Monotonic, publish: &InFlight) {
         let id = route_id(&publish.pending.event, &publish.route);
         self.probing.remove(&id);
         self.events.remove(&publish.pending.event.id);
@@ -242,7 +241,7 @@ impl Throttle {
     }
 
     /// Pauses the route, unless the publish began before its last pause or the event is set aside.
-    pub(crate) fn record_refusal(&mut self, now: Monotonic, publish: &InFlight, cause: &str) {
+    pub(super) fn record_refusal(&mut self, now: Monotonic, publish: &InFlight, cause: &str) {
         let event = &publish.pending.event;
         let id = route_id(event, &publish.route);
         self.last_refusal = now;
@@ -278,7 +277,7 @@ impl Throttle {
     }
 
     /// Stops throttling a route that fails in another way. One timeout after the other would hold up all routes.
-    pub(crate) fn record_other_failure(&mut self, publish: &InFlight) {
+    pub(super) fn record_other_failure(&mut self, publish: &InFlight) {
         let id = route_id(&publish.pending.event, &publish.route);
         self.probing.remove(&id);
         self.routes.remove(&id);

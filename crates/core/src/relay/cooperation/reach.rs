@@ -14,7 +14,6 @@
 use std::time::Duration;
 
 use crate::relay::Relay;
-use crate::relay::destination::DestinationState;
 use crate::route::DestinationName;
 use crate::systemic::{SystemicFailure, SystemicFailureNote};
 use crate::time::{Monotonic, RandomSource};
@@ -73,10 +72,6 @@ impl<D: RandomSource> Relay<D> {
         if let Some((lacking, (_, offer))) = lacking.zip(offer) {
             self.handover.stand_by(lacking, now.plus(time_left(offer)));
         }
-    }
-
-    fn brokers(&self) -> impl Iterator<Item = (&DestinationName, &DestinationState)> {
-        self.destinations.iter().filter(|(name, _)| !self.is_provider(name))
     }
 
     /// Returns a text such as `kafka; lacks: rabbit`, if this relay has lost a broker and still reaches some

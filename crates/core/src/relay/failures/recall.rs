@@ -26,7 +26,7 @@ pub const POSTPONEMENT_MAX: Duration = Duration::from_mins(5);
 /// A request to make postponed rows due.
 #[derive(Debug)]
 pub struct Recall {
-    destination: DestinationName,
+    pub(crate) destination: DestinationName,
     /// Which rows.
     pub kind: RecallKind,
 }
@@ -122,14 +122,7 @@ pub fn poll_recall<D: RandomSource>(relay: &mut Relay<D>, now: Monotonic) -> Opt
     if relay.recall == RecallState::Running || relay.phase != Phase::Running {
         return None;
     }
-    let providers: Vec<_> =
-        relay.destinations.keys().filter(|name| relay.is_provider(name)).cloned().collect();
-    let recall = providers.into_iter().find_map(|destination| {
-        let waking =
-            (relay.waits == Waits::UntilWoken).then(|| relay.start_waking(now, &destination)).flatten();
-        let kind = waking.or_else(|| relay.needed_surplus(&destination).map(RecallKind::Surplus))?;
-        Some(Recall { destination, kind })
-    })?;
+    let recall = relay.start_policy_recall(now)?;
     relay.recall = RecallState::Running;
     Some(recall)
 }
@@ -137,11 +130,6 @@ pub fn poll_recall<D: RandomSource>(relay: &mut Relay<D>, now: Monotonic) -> Opt
 /// Records that a recall has made `rows` rows due, and claims them.
 pub fn finish_recall<D: RandomSource>(relay: &mut Relay<D>, now: Monotonic, recall: &Recall, rows: u32) {
     relay.recall = RecallState::Unclaimed;
-    let destination = relay.destination(&recall.destination);
-    match recall.kind {
-        RecallKind::Surplus(wanted) => destination.throughput.record_recall(rows < wanted),
-        RecallKind::Probe(_) => {}
-        RecallKind::Recovery(_) => destination.provider.waking.record_recall(now, rows),
-    }
+    relay.finish_http_recall(now, &recall.destination, &recall.kind, rows);
     relay.handle(now, Input::Wakeup);
 }

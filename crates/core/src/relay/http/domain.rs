@@ -25,7 +25,7 @@ use crate::time::Monotonic;
 use super::evidence::Evidence;
 
 /// A due probe waits for the best row until that row is due plus this margin.
-pub(crate) const RETURN_MARGIN: Duration = Duration::from_secs(2);
+pub(super) const RETURN_MARGIN: Duration = Duration::from_secs(2);
 /// Failures in the backlog that do not count towards its circuit after each sign that the receiver works.
 const TOLERATED_FAILURES: u32 = 100;
 /// For this long after a success, the backlog's open circuit is expected to close again soon.
@@ -33,7 +33,7 @@ const RECENT_SUCCESS: Duration = Duration::from_secs(5);
 
 /// An event's class, based on its history.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Group {
+pub(super) enum Group {
     /// Not tried yet, and not part of the backlog.
     New,
     /// Not tried yet, and already waiting while the circuit for new events was open: it may be part of a batch of
@@ -46,7 +46,7 @@ pub(crate) enum Group {
 /// A row's priority class. The queue is sorted in this order, and `next_call` in `queue.rs` decides which
 /// class gets a free slot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Turn {
+pub(super) enum Turn {
     /// The row tests the open circuit for new events.
     NewProbe,
     /// The row tests the backlog's open circuit, or is the probe of a handler that hangs.
@@ -64,7 +64,7 @@ pub(crate) enum Turn {
 
 /// How likely a row is to succeed as a probe; the greatest goes first.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Rank {
+pub(super) enum Rank {
     /// Fewest strikes (failures while other events succeeded, see `evidence.rs`), then the oldest failure, so that
     /// every retry becomes the probe at some time.
     Retry(Reverse<(u32, Monotonic)>),
@@ -76,7 +76,7 @@ pub(crate) enum Rank {
 
 impl Rank {
     /// Ranks younger events higher.
-    pub(crate) fn by_youth(claim: &Claim, lease: Duration) -> Self {
+    pub(super) fn by_youth(claim: &Claim, lease: Duration) -> Self {
         let (created, length, id) = creation_key_with_id(claim, lease);
         Self::Untried(created, length, id.into())
     }
@@ -87,7 +87,7 @@ impl Rank {
 /// The states follow each other in this order, and a response in the domain itself resets any of them to `Absent`.
 /// `Own` returns to `Retesting` when another domain's outage ends (`state.rs`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Fault {
+pub(super) enum Fault {
     /// Nothing has failed since the last response.
     Absent,
     /// Calls have failed since this moment, and no other domain has shown that the destination works.
@@ -136,25 +136,25 @@ impl Direction {
 }
 
 #[derive(Debug)]
-pub(crate) struct FailureDomain {
+pub(super) struct FailureDomain {
     /// The past successes and failures of events, which show whether a failing event is itself the cause.
-    pub(crate) evidence: Evidence,
+    pub(super) evidence: Evidence,
     /// The circuit breaker of new events.
-    pub(crate) new_circuit: Circuit,
+    pub(super) new_circuit: Circuit,
     /// The circuit breaker of the backlog and the retries.
-    pub(crate) backlog_circuit: Circuit,
+    pub(super) backlog_circuit: Circuit,
     /// Events created before this moment are the backlog.
-    pub(crate) backlog_until: Option<Monotonic>,
-    pub(crate) fault: Fault,
+    pub(super) backlog_until: Option<Monotonic>,
+    pub(super) fault: Fault,
     /// Whether a call has hung since the last response, so that new events must leave a slot to other domains.
-    pub(crate) hangs: bool,
+    pub(super) hangs: bool,
     /// The `last_error` of rows that are released untried, with the latest cause.
-    pub(crate) unavailable_reason: String,
+    pub(super) unavailable_reason: String,
     /// Set while rows wait in the table for the recovery. From this time, one may be *recalled* (made due early,
     /// see `recall.rs`) to be the probe.
-    pub(crate) recall_probe_at: Option<Monotonic>,
+    pub(super) recall_probe_at: Option<Monotonic>,
     /// The end of the latest `Retry-After`. The circuits may stay open for longer.
-    pub(crate) paused_until: Monotonic,
+    pub(super) paused_until: Monotonic,
     direction: Direction,
     /// When the last outage ended.
     recovered_at: Option<Monotonic>,
@@ -172,7 +172,7 @@ pub(crate) struct FailureDomain {
 }
 
 impl FailureDomain {
-    pub(crate) fn new(now: Monotonic) -> Self {
+    pub(super) fn new(now: Monotonic) -> Self {
         let closed = || {
             let mut circuit = Circuit::new(now);
             circuit.mark_available(now);
@@ -199,7 +199,7 @@ impl FailureDomain {
     }
 
     /// Returns the circuit that decides whether a call of `group` may start. A `Retry-After` applies to all groups.
-    pub(crate) fn deciding_circuit(&self, now: Monotonic, group: Group) -> &Circuit {
+    pub(super) fn deciding_circuit(&self, now: Monotonic, group: Group) -> &Circuit {
         if group == Group::New || self.new_circuit.forbids_probes(now) {
             &self.new_circuit
         } else {
@@ -207,28 +207,28 @@ impl FailureDomain {
         }
     }
 
-    pub(crate) const fn circuit_of(&mut self, group: Group) -> &mut Circuit {
+    pub(super) const fn circuit_of(&mut self, group: Group) -> &mut Circuit {
         match group {
             Group::New => &mut self.new_circuit,
             Group::Backlog | Group::Retry => &mut self.backlog_circuit,
         }
     }
 
-    pub(crate) fn is_healthy(&self) -> bool {
+    pub(super) fn is_healthy(&self) -> bool {
         self.new_circuit.is_healthy() && self.backlog_circuit.is_healthy()
     }
 
     /// Returns whether this domain keeps failing while the destination works for others.
-    pub(crate) const fn fails_alone(&self) -> bool {
+    pub(super) const fn fails_alone(&self) -> bool {
         matches!(self.fault, Fault::Own(_))
     }
 
-    pub(crate) fn has_just_worked(&self, now: Monotonic) -> bool {
+    pub(super) fn has_just_worked(&self, now: Monotonic) -> bool {
         self.evidence.has_success_since(now.minus(RECENT_SUCCESS))
     }
 
     /// Returns how long the outage has lasted. There is none while only the backlog fails, and new events succeed.
-    pub(crate) fn outage(&self, now: Monotonic) -> Option<Duration> {
+    pub(super) fn outage(&self, now: Monotonic) -> Option<Duration> {
         let (Fault::Unexplained(since) | Fault::Own(since)) = self.fault else { return None };
         let is_down = !self.new_circuit.is_healthy()
             || !self.backlog_circuit.is_healthy() && !self.has_just_worked(now);
@@ -236,7 +236,7 @@ impl FailureDomain {
     }
 
     /// Closes both circuits, unless a `Retry-After` is in force.
-    pub(crate) fn close_circuits(&mut self, now: Monotonic) {
+    pub(super) fn close_circuits(&mut self, now: Monotonic) {
         if self.outage(now).is_some() {
             self.recovered_at = Some(now);
         }
@@ -253,7 +253,7 @@ impl FailureDomain {
     }
 
     /// Records an answer which shows that the receiver works. Returns whether the turn of other rows may have changed.
-    pub(crate) fn record_response(&mut self, now: Monotonic, turn: Turn) -> bool {
+    pub(super) fn record_response(&mut self, now: Monotonic, turn: Turn) -> bool {
         let was_healthy = self.is_healthy();
         let was_oldest_first = self.direction.is_oldest_first();
         self.close_circuits(now);
@@ -271,7 +271,7 @@ impl FailureDomain {
     }
 
     /// Records the failure of a call that began at `started`.
-    pub(crate) fn record_failure(&mut self, now: Monotonic, started: Monotonic, turn: Turn) {
+    pub(super) fn record_failure(&mut self, now: Monotonic, started: Monotonic, turn: Turn) {
         self.fault = match self.fault {
             Fault::Retesting(since) if started >= since => Fault::Own(now),
             Fault::Absent => Fault::Unexplained(now),
@@ -286,7 +286,7 @@ impl FailureDomain {
     /// healthy events are found quickly. Never if a failed event has recently succeeded: then failures are
     /// temporary, as under a rate limit, and more calls would do harm. And never for an in-doubt call that would
     /// dead-letter its event.
-    pub(crate) fn tolerate_failure(&mut self, now: Monotonic, in_doubt: bool) -> bool {
+    pub(super) fn tolerate_failure(&mut self, now: Monotonic, in_doubt: bool) -> bool {
         let harmless = (!in_doubt || self.evidence.retries_in_doubt_calls())
             && self.evidence.recovered_after(now).is_none();
         let tolerates = harmless && self.tolerated_failures_left > 0 && self.backlog_circuit.is_healthy();
@@ -295,7 +295,7 @@ impl FailureDomain {
     }
 
     /// Makes this row the probe of its open circuit at once, unless a probe is in flight or a `Retry-After` in force.
-    pub(crate) fn request_probe(&mut self, now: Monotonic, claim: &Claim, lease: Duration) {
+    pub(super) fn request_probe(&mut self, now: Monotonic, claim: &Claim, lease: Duration) {
         let group = self.group(claim, lease);
         let circuit = self.circuit_of(group);
         if circuit.probe_at().is_some() {
@@ -304,7 +304,7 @@ impl FailureDomain {
         }
     }
 
-    pub(crate) fn start_probe(&mut self, now: Monotonic, group: Group) {
+    pub(super) fn start_probe(&mut self, now: Monotonic, group: Group) {
         self.circuit_of(group).start_probe();
         let is_requested = self.requested.take().is_some();
         self.recall_probe_at = self.recall_probe_at.map(|_| now);
@@ -321,7 +321,7 @@ impl FailureDomain {
         }
     }
 
-    pub(crate) fn group(&self, claim: &Claim, lease: Duration) -> Group {
+    pub(super) fn group(&self, claim: &Claim, lease: Duration) -> Group {
         if !is_enabled(Safeguard::UntriedProbe) {
             Group::New
         } else if claim.attempt > 1 || self.evidence.last_failure(&claim.event.id, claim.attempt).is_some() {
@@ -335,7 +335,7 @@ impl FailureDomain {
     }
 
     /// Returns the turn of a row whose circuit is closed. A row that has only failed in the outage keeps its place.
-    pub(crate) fn turn(&self, claim: &Claim, group: Group) -> Turn {
+    pub(super) fn turn(&self, claim: &Claim, group: Group) -> Turn {
         let failed_in_outage = || {
             let failed = self.evidence.last_failure(&claim.event.id, claim.attempt);
             failed.is_some_and(|failed| failed.strikes == 0 && Some(failed.at) <= self.recovered_at)
@@ -352,7 +352,7 @@ impl FailureDomain {
 
     /// The youngest untried event is the least likely to share the cause of the failures. Every second probe of the
     /// backlog takes an arbitrary one instead, in case healthy events lie between two batches of failing ones.
-    pub(crate) fn rank(&self, claim: &Claim, group: Group, lease: Duration) -> Rank {
+    pub(super) fn rank(&self, claim: &Claim, group: Group, lease: Duration) -> Rank {
         let id = &claim.event.id;
         match group {
             _ if self.requested.as_ref() == Some(id) || !is_enabled(Safeguard::UntriedProbe) => {
@@ -372,7 +372,7 @@ impl FailureDomain {
     }
 
     /// Returns true if the backlog's probe should wait for a released row that ranks above this one.
-    pub(crate) fn awaits_better(&self, now: Monotonic, id: &EventId, rank: &Rank) -> bool {
+    pub(super) fn awaits_better(&self, now: Monotonic, id: &EventId, rank: &Rank) -> bool {
         self.awaited_probe
             .as_ref()
             .is_some_and(|(other, better, until)| now < *until && other != id && better > rank)
@@ -380,12 +380,12 @@ impl FailureDomain {
 
     /// Remembers the best candidate for the backlog's next probe, which is released for `delay`. The probe waits
     /// for that row to be claimed again (see [`Self::awaits_better`]).
-    pub(crate) fn expect_back(&mut self, now: Monotonic, id: EventId, rank: Rank, delay: Duration) {
+    pub(super) fn expect_back(&mut self, now: Monotonic, id: EventId, rank: Rank, delay: Duration) {
         self.awaited_probe = Some((id, rank, now.plus(delay + RETURN_MARGIN)));
     }
 
     /// Records a row of the backlog, and returns whether no younger one was seen in this outage.
-    pub(crate) fn record_youngest(&mut self, rank: Rank) -> bool {
+    pub(super) fn record_youngest(&mut self, rank: Rank) -> bool {
         let is_youngest = self.youngest.as_ref().is_none_or(|youngest| rank >= *youngest);
         if is_youngest {
             self.youngest = Some(rank);
@@ -408,13 +408,13 @@ fn created(claim: &Claim, lease: Duration) -> i128 {
 /// if `created_at` is NULL in some rows, or if a source table lacks the column that its retry table has. That is
 /// tolerable, because the key only chooses probes and sorts a backlog, whose order is not promised. In ordered
 /// mode, the queue has only one event of each aggregate.
-pub(crate) fn creation_key(claim: &Claim, lease: Duration) -> i128 {
+pub(super) fn creation_key(claim: &Claim, lease: Duration) -> i128 {
     claim.event.created_at_micros.map_or_else(|| created(claim, lease), i128::from)
 }
 
 /// Like [`creation_key`], but breaks ties by id. The ids of one INSERT often count up, and comparing their lengths
 /// first puts 9 before 10.
-pub(crate) fn creation_key_with_id(claim: &Claim, lease: Duration) -> (i128, usize, &str) {
+pub(super) fn creation_key_with_id(claim: &Claim, lease: Duration) -> (i128, usize, &str) {
     let id = claim.event.id.as_str();
     (creation_key(claim, lease), id.len(), id)
 }

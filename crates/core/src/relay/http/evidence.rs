@@ -26,7 +26,7 @@ const MEMORY: Duration = Duration::from_hours(1);
 /// The recent results of this relay's calls in one *failure domain*: the events of an HTTP destination that are
 /// expected to fail together (`domain.rs`).
 #[derive(Debug)]
-pub(crate) struct Evidence {
+pub(super) struct Evidence {
     failed: History<EventId, Failed>,
     /// When the latest successful call started. Its answer may arrive after an outage has begun, so the end proves less.
     success_started: Option<Monotonic>,
@@ -44,27 +44,27 @@ pub(crate) struct Evidence {
 
 /// An event whose last attempt failed.
 #[derive(Debug)]
-pub(crate) struct Failed {
+pub(super) struct Failed {
     /// When the attempt ended.
-    pub(crate) at: Monotonic,
-    pub(crate) strikes: u32,
-    pub(crate) error: String,
+    pub(super) at: Monotonic,
+    pub(super) strikes: u32,
+    pub(super) error: String,
     in_doubt: bool,
     attempt: u32,
 }
 
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct FailedCall<'a> {
-    pub(crate) event: &'a EventId,
-    pub(crate) attempt: u32,
-    pub(crate) error: &'a str,
-    pub(crate) started: Monotonic,
+pub(super) struct FailedCall<'a> {
+    pub(super) event: &'a EventId,
+    pub(super) attempt: u32,
+    pub(super) error: &'a str,
+    pub(super) started: Monotonic,
     /// The failure is a strike against the event.
-    pub(crate) strike: bool,
+    pub(super) strike: bool,
     /// The call may have had its effect.
-    pub(crate) in_doubt: bool,
+    pub(super) in_doubt: bool,
     /// The answer had a `Retry-After`.
-    pub(crate) asks_to_wait: bool,
+    pub(super) asks_to_wait: bool,
 }
 
 impl Default for Evidence {
@@ -82,13 +82,13 @@ impl Default for Evidence {
 
 impl Evidence {
     /// Returns the event's last failure, unless a lower attempt count shows that an operator has requeued it.
-    pub(crate) fn last_failure(&self, event: &EventId, attempt: u32) -> Option<&Failed> {
+    pub(super) fn last_failure(&self, event: &EventId, attempt: u32) -> Option<&Failed> {
         self.failed.get(event).filter(|failed| failed.attempt <= attempt)
     }
 
     /// Returns true if a failure now would be a strike: another event has succeeded since this one failed,
     /// and no event has failed its first attempt since that success.
-    pub(crate) fn provider_works_for_others(&self, event: &EventId, attempt: u32) -> bool {
+    pub(super) fn provider_works_for_others(&self, event: &EventId, attempt: u32) -> bool {
         self.last_failure(event, attempt).is_some_and(|failed| {
             self.success_started >= Some(failed.at).max(self.failed_first_attempt_started)
                 || !is_enabled(Safeguard::StrikeNeedsSuccess)
@@ -97,7 +97,7 @@ impl Evidence {
 
     /// Records a failure, and returns `Poison` once the event has enough strikes. The destination's circuits decide
     /// whether the failure is systemic.
-    pub(crate) fn record_failure(&mut self, now: Monotonic, call: FailedCall<'_>) -> Verdict {
+    pub(super) fn record_failure(&mut self, now: Monotonic, call: FailedCall<'_>) -> Verdict {
         let before = self.failed.remove(call.event).filter(|failed| failed.attempt <= call.attempt);
         if before.is_none() && call.attempt <= 1 {
             self.failed_first_attempt_started = self.failed_first_attempt_started.max(Some(call.started));
@@ -122,7 +122,7 @@ impl Evidence {
         if is_proven { Verdict::Poison } else { Verdict::Undecided }
     }
 
-    pub(crate) fn record_success(&mut self, now: Monotonic, event: &EventId, started: Monotonic) {
+    pub(super) fn record_success(&mut self, now: Monotonic, event: &EventId, started: Monotonic) {
         self.success_started = self.success_started.max(Some(started));
         if let Some(Failed { strikes, .. }) = self.failed.remove(event) {
             self.delays_single_events = false;
@@ -132,24 +132,24 @@ impl Evidence {
         }
     }
 
-    pub(crate) fn forget_event(&mut self, event: &EventId) {
+    pub(super) fn forget_event(&mut self, event: &EventId) {
         self.failed.remove(event);
     }
 
-    pub(crate) fn delays_single_events(&self) -> bool {
+    pub(super) fn delays_single_events(&self) -> bool {
         self.delays_single_events
     }
 
-    pub(crate) fn retries_in_doubt_calls(&self) -> bool {
+    pub(super) fn retries_in_doubt_calls(&self) -> bool {
         self.retries_in_doubt_calls
     }
 
-    pub(crate) fn has_success_since(&self, moment: Monotonic) -> bool {
+    pub(super) fn has_success_since(&self, moment: Monotonic) -> bool {
         self.success_started >= Some(moment)
     }
 
     /// Returns the highest strike count after which an event recently succeeded.
-    pub(crate) fn recovered_after(&self, now: Monotonic) -> Option<u32> {
+    pub(super) fn recovered_after(&self, now: Monotonic) -> Option<u32> {
         self.recovery.filter(|(_, at)| now.since(*at) < MEMORY).map(|(strikes, _)| strikes)
     }
 }

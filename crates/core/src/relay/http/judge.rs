@@ -1,4 +1,4 @@
-//! Decides what happens to an event after its HTTP call failed: a retry, a release, or a dead letter.
+//! Decides what happens to an event after its HTTP call. A failure leads to a retry, a release, or a dead letter.
 //!
 //! The status code does not show whether the event or the provider is at fault, so `evidence.rs` compares
 //! events. A *strike* is a repeated failure of an event while other events succeed. Only a strike counts as
@@ -19,13 +19,14 @@ use std::time::Duration;
 
 use crate::answer::Ending;
 use crate::failure::{FailureReason, Verdict};
+use crate::lease::PublishId;
 use crate::outcome::{Outcome, UnknownReason};
 use crate::relay::cooperation::route_circuits::route_scope;
 use crate::relay::destination::InFlight;
 use crate::relay::failures::circuit::capped_retry_after;
+use crate::relay::path::judge::DeadLetterWhen;
 use crate::relay::{Relay, Report};
 use crate::retry::{UnroutablePolicy, exhausted_reason};
-use crate::route::DestinationName;
 use crate::safeguard::{Safeguard, is_enabled};
 use crate::settle::Transition;
 use crate::time::{Monotonic, RandomSource};
@@ -40,11 +41,11 @@ const NEXT_STRIKE_DELAY: Duration = Duration::from_secs(1);
 const LOGGED_WITHOUT_SUCCESS: Duration = Duration::from_mins(1);
 
 /// Maximum interval between checks of an in-doubt call, unless the provider needs longer.
-pub(crate) const IN_DOUBT_POLL: Duration = Duration::from_mins(1);
+const IN_DOUBT_POLL: Duration = Duration::from_mins(1);
 
 /// A failure that either the event or the provider may have caused.
 #[derive(Debug)]
-pub(crate) struct Failure {
+struct Failure {
     why: String,
     kind: Kind,
     retry_after: Option<Duration>,
@@ -69,64 +70,167 @@ enum Kind {
 /// Returns true if a rejection dead-letters its event without further evidence: 402 at once, and 400, 409, 413 and
 /// 422 on a retry. Other statuses, such as 415, may affect all events because of the config. `ending` holds the
 /// provider's answer.
-pub(crate) fn is_final(ending: &Ending, attempt: u32) -> bool {
+fn is_final(ending: &Ending, attempt: u32) -> bool {
     let repeated = attempt > 1;
     matches!((ending.answer.status, repeated), (Some(402), _) | (Some(400 | 409 | 413 | 422), true))
         && is_enabled(Safeguard::DeclineIsFinal)
 }
 
 /// Returns true if the rejection would be final on a retry.
-pub(crate) fn is_final_on_retry(ending: &Ending) -> bool {
+fn is_final_on_retry(ending: &Ending) -> bool {
     is_final(ending, u32::MAX)
 }
 
 impl Failure {
-    /// Returns `None` for an outcome that `judge.rs` handles for all destinations.
-    pub(crate) fn of(outcome: &Outcome) -> Option<Self> {
-        let is_answer = |reason| matches!(FailureReason::parse(reason), FailureReason::Answered(_));
-        let in_doubt = |cause: &str| FailureReason::Unknown(cause).to_string();
-        let (why, kind, retry_after) = match outcome {
-            Outcome::Refused { reason, retry_after } => {
-                (reason.clone(), if is_answer(reason) { Kind::Refused } else { Kind::Unsent }, *retry_after)
+    fn in_doubt(unknown: &UnknownReason) -> Self {
+        let (cause, retry_after) = match unknown {
+            UnknownReason::Inconclusive(answer) => (answer.clone(), None),
+            UnknownReason::Answered { retry_after, .. } => (unknown.to_string(), *retry_after),
+            UnknownReason::ConfirmTimedOut => {
+                ("the provider did not answer before the deadline".into(), None)
             }
-            Outcome::Unroutable { text, .. } => {
-                (FailureReason::Unroutable(text).into(), Kind::Unroutable, None)
+            UnknownReason::ConnectionLost(_) | UnknownReason::ChannelClosed(_) | UnknownReason::Abandoned => {
+                (unknown.to_string(), None)
             }
-            Outcome::Unknown(UnknownReason::Inconclusive(answer)) => (in_doubt(answer), Kind::Unknown, None),
-            Outcome::Unknown(unknown @ UnknownReason::Answered { retry_after, .. }) => {
-                (in_doubt(&unknown.to_string()), Kind::Unknown, *retry_after)
-            }
-            Outcome::Unknown(UnknownReason::ConfirmTimedOut) => {
-                (in_doubt("the provider did not answer before the deadline"), Kind::Unknown, None)
-            }
-            Outcome::Unknown(unknown @ UnknownReason::ConnectionLost(_)) => {
-                (in_doubt(&unknown.to_string()), Kind::Unknown, None)
-            }
-            Outcome::Doubtful { reason, again: again @ Some(_) } if is_answer(reason) => {
-                (reason.clone(), Kind::Busy, *again)
-            }
-            Outcome::Declined { reason, ending, for_good: false } if !is_final_on_retry(ending) => {
-                (reason.clone(), Kind::Rejected(Arc::clone(ending)), None)
-            }
-            Outcome::Confirmed(_)
-            | Outcome::Rejected { .. }
-            | Outcome::Declined { .. }
-            | Outcome::Doubtful { .. }
-            | Outcome::Unknown(UnknownReason::ChannelClosed(_) | UnknownReason::Abandoned) => return None,
         };
-        Some(Self { why, kind, retry_after })
+        Self { why: FailureReason::Unknown(&cause).into(), kind: Kind::Unknown, retry_after }
     }
 }
 
+/// Returns whether the request has reached the provider, which the adapter states in its reason.
+fn is_answer(reason: &str) -> bool {
+    matches!(FailureReason::parse(reason), FailureReason::Answered(_))
+}
+
 impl<D: RandomSource> Relay<D> {
+    pub(crate) fn judge_call(&mut self, now: Monotonic, id: PublishId, publish: InFlight, outcome: Outcome) {
+        let name = &publish.route.destination.clone();
+        let call = self.http(name).calls.remove(&id).expect("every publish of this policy is a call");
+        self.settle_call(now, publish, call, outcome);
+
+        // A probe that neither closed nor reopened its circuit was inconclusive, so allow another.
+        if call.is_probe() {
+            self.http(name)[call.domain].circuit_of(call.group).probe_withdrawn(now);
+        }
+    }
+
+    fn settle_call(&mut self, now: Monotonic, publish: InFlight, call: Call, outcome: Outcome) {
+        let name = &publish.route.destination;
+        let event = &publish.pending.event.id;
+        let failure = match outcome {
+            // These outcomes need no comparison with other calls.
+            Outcome::Confirmed(proof) => {
+                self.measure_call(now, name, call.started);
+                self.record_answer(now, &publish, call);
+                self.http(name)[call.domain].evidence.record_success(now, event, call.started);
+                return self.settle_confirmed(now, publish, proof);
+            }
+            // The adapter has rejected the request before sending it, so the provider has not answered.
+            Outcome::Rejected { reason } => return self.settle_rejected(now, publish, reason),
+            Outcome::Declined { reason, ending, for_good } if for_good || is_final_on_retry(&ending) => {
+                self.record_answer(now, &publish, call);
+                if for_good || is_final(&ending, publish.pending.attempt) {
+                    self.http(name)[call.domain].evidence.forget_event(event);
+                }
+                return self.settle_declined(now, publish, reason, ending, for_good);
+            }
+            Outcome::Doubtful { reason, again } if again.is_none() || !is_answer(&reason) => {
+                return self.settle_in_doubt(now, publish, reason, again);
+            }
+            Outcome::Unknown(unknown @ UnknownReason::Abandoned) => {
+                self.totals.unknown += 1;
+                let why = Failure::in_doubt(&unknown).why;
+                return self.push_settlement(now, publish.pending.release(Duration::ZERO, why));
+            }
+
+            // Either the event or the provider may have caused these.
+            Outcome::Refused { reason, retry_after } => {
+                let kind = if is_answer(&reason) { Kind::Refused } else { Kind::Unsent };
+                Failure { why: reason, kind, retry_after }
+            }
+            Outcome::Unroutable { text, .. } => Failure {
+                why: FailureReason::Unroutable(&text).into(),
+                kind: Kind::Unroutable,
+                retry_after: None,
+            },
+            Outcome::Declined { reason, ending, .. } => {
+                Failure { why: reason, kind: Kind::Rejected(ending), retry_after: None }
+            }
+            Outcome::Doubtful { reason, again } => {
+                Failure { why: reason, kind: Kind::Busy, retry_after: again }
+            }
+            Outcome::Unknown(unknown) => Failure::in_doubt(&unknown),
+        };
+        self.call_failed(now, publish, call, failure);
+    }
+
+    /// Records that the provider has answered, even with a rejection. That closes its circuits, and may wake the rows
+    /// that have waited for its recovery.
+    fn record_answer(&mut self, now: Monotonic, publish: &InFlight, call: Call) {
+        let settlements = self.queued_settlements;
+        let destination = self.destination(&publish.route.destination);
+        destination.circuit.record_response(now);
+
+        let http = destination.policy.http_mut();
+        if http.record_response(now, call) {
+            http.waking.record_recovery(now, settlements);
+        } else {
+            http.waking.record_response(publish.pending.age);
+        }
+    }
+
+    /// Settles a call that the provider has rejected with the answer in `ending`.
+    pub(crate) fn settle_declined(
+        &mut self,
+        now: Monotonic,
+        publish: InFlight,
+        reason: String,
+        ending: Arc<Ending>,
+        for_good: bool,
+    ) {
+        let reason = self.reason_for(&publish, reason);
+        let to = if for_good || is_final(&ending, publish.pending.attempt) {
+            Transition::Dead { reason }
+        } else if is_final_on_retry(&ending) {
+            Transition::Retry {
+                delay: self.backoff(&publish.pending, &publish.route.destination),
+                why: reason,
+            }
+        } else {
+            self.attribute_failure(now, &publish, reason, DeadLetterWhen::AtOnce)
+        };
+        self.push_settlement(now, publish.pending.settle(to).declined(ending));
+    }
+
+    /// Settles an event whose earlier call is in doubt. It is checked `again` later, or left to an operator.
+    pub(crate) fn settle_in_doubt(
+        &mut self,
+        now: Monotonic,
+        publish: InFlight,
+        reason: String,
+        again: Option<Duration>,
+    ) {
+        let to = match again {
+            Some(again) => {
+                let backoff = self.refused_delay(&publish.pending, &publish.route.destination);
+                Transition::Release {
+                    delay: backoff.min(IN_DOUBT_POLL).max(capped_retry_after(again)),
+                    why: reason,
+                }
+            }
+            None => Transition::Dead { reason },
+        };
+        self.push_settlement(now, publish.pending.settle(to));
+    }
+
     /// Returns the reason to store for a failed call.
-    pub(crate) fn reason_for(&self, publish: &InFlight, why: String) -> String {
+    fn reason_for(&self, publish: &InFlight, why: String) -> String {
         let is_push = self.routes.is_push(&publish.pending.event, &publish.route.destination);
         if is_push { FailureReason::parse(&why).of_push().into() } else { why }
     }
 
     /// Records a failed call, updates the circuit breakers, and settles the row.
-    pub(crate) fn call_failed(&mut self, now: Monotonic, publish: InFlight, call: Call, failure: Failure) {
+    fn call_failed(&mut self, now: Monotonic, publish: InFlight, call: Call, failure: Failure) {
         let failure = Failure { why: self.reason_for(&publish, failure.why), ..failure };
         let name = &publish.route.destination;
         let pending = &publish.pending;
@@ -135,7 +239,7 @@ impl<D: RandomSource> Relay<D> {
         let policy = self.retry_policy(event, name);
         let sent = !matches!(failure.kind, Kind::Unsent);
         let busy = matches!(failure.kind, Kind::Busy);
-        let provider = &mut self.destination(name).provider;
+        let provider = self.http(name);
         provider.schedule.invalidate();
         let domain = &mut provider[call.domain];
         // Weigh the evidence against the event.
@@ -183,7 +287,7 @@ impl<D: RandomSource> Relay<D> {
         // A retry counts the attempt, and a release does not.
         let to = match (strike, is_out_of_attempts) {
             (true, true) if proven => {
-                self.destination(name).provider[call.domain].evidence.forget_event(&event.id);
+                self.http(name)[call.domain].evidence.forget_event(&event.id);
                 let reason = if skips_retries { why } else { exhausted_reason(attempt, &why) };
                 Transition::Dead { reason }
             }
@@ -194,7 +298,7 @@ impl<D: RandomSource> Relay<D> {
             (false, _) => Transition::Release { delay: asked.unwrap_or(backoff), why },
         };
         if let Transition::Retry { delay, .. } | Transition::Release { delay, .. } = to {
-            self.destination(name).provider.record_release(now, &event.id, delay);
+            self.http(name).record_release(now, &event.id, delay);
         }
         let settlement = publish.pending.settle(to);
         let settlement =
@@ -208,7 +312,7 @@ impl<D: RandomSource> Relay<D> {
         let name = &publish.route.destination;
         let destination = self.destinations.get_mut(name).expect("routes only name configured destinations");
         destination.note_cause(&failure.why);
-        let domain = &mut destination.provider[call.domain];
+        let domain = &mut destination.policy.http_mut()[call.domain];
         domain.unavailable_reason.clone_from(&destination.unavailable_reason);
         let was_closed = domain.new_circuit.is_healthy();
         // A `Retry-After` pauses all calls, unless this receiver is known to send it for single events or domains.
@@ -265,10 +369,5 @@ impl<D: RandomSource> Relay<D> {
             let report = if strike { Report::Accused } else { Report::Unroutable };
             self.report(report(event.id.clone(), name.clone(), failure.why.clone()));
         }
-    }
-
-    /// Returns true for an HTTP provider. Only providers have their own limits.
-    pub(crate) fn is_provider(&self, name: &DestinationName) -> bool {
-        self.routes.limits(name).is_some()
     }
 }

@@ -1,5 +1,5 @@
 //! Chooses which claimed row an HTTP destination gets next, so that a backlog is sent in order, and failing events do
-//! not block others (`docs/internals/decisions/0014`). `publisher.rs` enters through `start_calls`.
+//! not block others (`docs/internals/decisions/0014`).
 //!
 //! The terms come from `domain.rs`:
 //!
@@ -18,7 +18,7 @@ use std::collections::{BTreeMap, HashSet, VecDeque};
 use std::ops::Range;
 use std::time::Duration;
 
-use crate::lease::Claim;
+use crate::lease::{Claim, PublishId};
 use crate::ports::PublishMode;
 use crate::relay::Relay;
 use crate::relay::destination::DestinationState;
@@ -81,34 +81,33 @@ impl Row {
 impl DestinationState {
     /// Returns the circuit that decides whether a call may start. That is a circuit of the domain, unless the whole
     /// destination is unavailable or has sent a `Retry-After`.
-    pub(crate) fn deciding_circuit(&self, now: Monotonic, domain: DomainId, group: Group) -> &Circuit {
+    pub(super) fn deciding_circuit(&self, now: Monotonic, domain: DomainId, group: Group) -> &Circuit {
         if self.circuit.forbids_probes(now) {
             &self.circuit
         } else {
-            self.provider[domain].deciding_circuit(now, group)
+            self.policy.http()[domain].deciding_circuit(now, group)
         }
     }
 
-    /// Returns the *risky* calls in flight, which are more likely to fail or hang, with their start times: those of
-    /// the backlog, of retries, and of domains whose handler hangs.
-    fn risky_calls(&self) -> impl Iterator<Item = (Call, Monotonic)> {
-        let calls = self.in_flight.values().filter_map(|publish| Some((publish.call?, publish.started)));
-        calls.filter(|(call, _)| call.group != Group::New || self.provider[call.domain].hangs)
+    /// Returns the *risky* calls in flight, which are more likely to fail or hang: those of the backlog, of retries,
+    /// and of domains whose handler hangs.
+    fn risky_calls(&self) -> impl Iterator<Item = &Call> {
+        let http = self.policy.http();
+        http.calls.values().filter(|call| call.group != Group::New || http[call.domain].hangs)
     }
 
     fn is_hanging(&self, now: Monotonic, started: Monotonic) -> bool {
-        now.since(started) >= HANGING_AFTER + 2 * self.throughput.average().unwrap_or_default()
+        now.since(started) >= HANGING_AFTER + 2 * self.policy.http().throughput.average().unwrap_or_default()
     }
 
     /// Marks the domains that have a hanging call, if there are other event types that need the slots.
     fn mark_hanging_handlers(&mut self, now: Monotonic) {
-        for publish in self.in_flight.values() {
-            if let Some(call) = publish.call
-                && self.provider.has_several_types()
-                && self.is_hanging(now, publish.started)
-            {
-                self.provider[call.domain].hangs = true;
-            }
+        let http = self.policy.http();
+        let hanging =
+            http.calls.values().filter(|call| http.has_several_types() && self.is_hanging(now, call.started));
+        let domains: Vec<_> = hanging.map(|call| call.domain).collect();
+        for domain in domains {
+            self.policy.http_mut()[domain].hangs = true;
         }
     }
 
@@ -117,7 +116,7 @@ impl DestinationState {
         if self.in_flight.len() >= window || self.is_quarantining() {
             return None;
         }
-        let first = |turn| self.provider.schedule.positions(turn).next();
+        let first = |turn| self.policy.http().schedule.positions(turn).next();
         let new = first(Turn::New);
         // Risky calls may hang until their deadline, so they leave one slot to new events, unless there is only one.
         let risky_calls = self.risky_calls().count();
@@ -128,7 +127,7 @@ impl DestinationState {
         // Retries and the rows of a failing backlog yield to new events, but get one slot so that they do not starve.
         let may_precede_new = new.is_none() || risky_calls == 0 && window > 1;
         let retry = first(Turn::Retry).filter(|_| may_precede_new);
-        let has_no_retry_in_flight = || self.risky_calls().all(|(call, _)| call.turn != Turn::Retry);
+        let has_no_retry_in_flight = || self.risky_calls().all(|call| call.turn != Turn::Retry);
 
         // Probes go first, because they can end an outage. With only one slot, a new event precedes the backlog's
         // probe.
@@ -145,12 +144,13 @@ impl DestinationState {
 
 impl<D: RandomSource> Relay<D> {
     /// Starts the calls that the window and the circuits allow.
-    pub(crate) fn start_calls(&mut self, now: Monotonic, name: &DestinationName, window: usize) {
+    pub(crate) fn start_calls(&mut self, now: Monotonic, name: &DestinationName) {
+        let window = self.http(name).limits.window;
         let window_bytes = self.settings.window_bytes;
         // Just after an outage, the rows that waited in the table must be claimed first, or they would be overtaken.
-        let awaits_recall = self.destination(name).provider.waking.holds_calls(now);
+        let awaits_recall = self.http(name).waking.holds_calls(now);
         loop {
-            if now >= self.destinations[name].provider.schedule.valid_until {
+            if now >= self.destinations[name].policy.http().schedule.valid_until {
                 self.review_queue(now, name);
             }
             let destination = self.destination(name);
@@ -160,24 +160,67 @@ impl<D: RandomSource> Relay<D> {
                 return;
             }
             let Some((claim, route)) = destination.dequeue_at(position) else { return };
-            self.start(now, claim, route, PublishMode::Window);
+            self.start_call(now, claim, route, PublishMode::Window);
         }
     }
 
+    /// Starts one call and returns its id. Returns `None` if the row is released instead, because a circuit is open or
+    /// the lease is too short.
+    pub(crate) fn start_call(
+        &mut self,
+        now: Monotonic,
+        claim: Claim,
+        route: Route,
+        mode: PublishMode,
+    ) -> Option<PublishId> {
+        let name = &route.destination.clone();
+        let (call, admission) = self.plan_call(now, name, &claim);
+        if matches!(admission, Admission::Wait(_)) {
+            self.release_blocked(now, name, (call.domain, call.group), claim, Until::NextProbe);
+            return None;
+        }
+
+        let claim = self.admit_to_route(now, claim, &route)?;
+        if self.would_be_cut_short(now, &claim, name) {
+            self.push_settlement(now, claim.release(Duration::ZERO, ""));
+            return None;
+        }
+        let id = self.start_publish(now, claim, route, mode)?;
+
+        let http = self.http(name);
+        if admission == Admission::Probe {
+            http[call.domain].start_probe(now, call.group);
+        }
+        http.calls.insert(id, call);
+        Some(id)
+    }
+
+    /// Returns true if the lease would shorten the call's timeout, which risks a needless in-doubt call.
+    fn would_be_cut_short(&self, now: Monotonic, claim: &Claim, name: &DestinationName) -> bool {
+        now.plus(self.lease_needed(self.publish_limits(name).deadline)) > claim.lease.ends
+    }
+
+    /// Returns how much of a lease must remain when an HTTP call starts. A row may always start in the first fifth of its
+    /// lease; otherwise a short lease would allow no calls.
+    pub(super) fn lease_needed(&self, deadline: Duration) -> Duration {
+        let margin = self.settings.publish.margin;
+        deadline.min(self.settings.lease.saturating_sub(margin) * 4 / 5) + margin
+    }
+
     /// Returns the role that this row's call would have now, and whether it may start. It can make a probe due.
-    pub(crate) fn plan_call(
+    pub(super) fn plan_call(
         &mut self,
         now: Monotonic,
         name: &DestinationName,
         claim: &Claim,
     ) -> (Call, Admission) {
         let destination = self.destinations.get_mut(name).expect("routes only name configured destinations");
-        let id = destination.provider.domain_of(now, &self.routes, name, claim.event());
+        let id = destination.policy.http_mut().domain_of(now, &self.routes, name, claim.event());
         // An operator or a recall has made this released row due ahead of time, so it may probe at once.
-        if destination.provider.has_returned_early(now, claim) {
-            destination.provider[id].request_probe(now, claim, self.settings.lease);
+        if destination.policy.http_mut().has_returned_early(now, claim) {
+            destination.policy.http_mut()[id].request_probe(now, claim, self.settings.lease);
         }
-        let domain = &destination.provider[id];
+        let domain = &destination.policy.http()[id];
         let group = domain.group(claim, self.settings.lease);
         let admission = destination.deciding_circuit(now, id, group).admission(now);
         let turn = match (admission, group) {
@@ -187,15 +230,15 @@ impl<D: RandomSource> Relay<D> {
         };
         let provider_works_for_others =
             domain.evidence.provider_works_for_others(&claim.event.id, claim.attempt);
-        (Call { domain: id, group, turn, provider_works_for_others }, admission)
+        (Call { started: now, domain: id, group, turn, provider_works_for_others }, admission)
     }
 
     /// Rebuilds the queue in the order of the turns, and releases the rows that cannot be called soon.
     fn review_queue(&mut self, now: Monotonic, name: &DestinationName) {
         self.destination(name).mark_hanging_handlers(now);
-        let DestinationState { waiting, provider, .. } = self.destination(name);
+        let DestinationState { waiting, policy, .. } = self.destination(name);
         // Rows with equal creation times would otherwise stay reversed when the backlog is sent oldest first again.
-        waiting.make_contiguous()[provider.schedule.positions(Turn::YoungestFirst)].reverse();
+        waiting.make_contiguous()[policy.http().schedule.positions(Turn::YoungestFirst)].reverse();
         let mut kept = Vec::with_capacity(waiting.len());
         // The rows behind each open circuit. The turn, `NewProbe` or `BacklogProbe`, tells a domain's circuits apart.
         let mut blocked: BTreeMap<(DomainId, Turn), Vec<Row>> = BTreeMap::new();
@@ -223,7 +266,7 @@ impl<D: RandomSource> Relay<D> {
         for Row { claim, route, .. } in kept {
             destination.queue(claim, route);
         }
-        destination.provider.schedule = Schedule { turns, valid_until: now.plus(REVIEW_INTERVAL) };
+        destination.policy.http_mut().schedule = Schedule { turns, valid_until: now.plus(REVIEW_INTERVAL) };
     }
 
     /// Takes the rows behind one open circuit, returns the best one if it can be called soon, and releases the
@@ -241,7 +284,7 @@ impl<D: RandomSource> Relay<D> {
         let destination = self.destination(name);
         let is_probe_due =
             destination.deciding_circuit(now, id, rows.first()?.group).admission(now) == Admission::Probe;
-        let domain = &mut destination.provider[id];
+        let domain = &mut destination.policy.http_mut()[id];
         let (rank, best) = highest_ranked(domain, &rows, lease)?;
         let best_id = rows[best].claim.event.id.clone();
         let best_group = rows[best].group;
@@ -276,7 +319,7 @@ impl<D: RandomSource> Relay<D> {
             }
         }
         if let Some(delay) = backlog_probe_delay {
-            self.destination(name).provider[id].expect_back(now, best_id, rank, delay);
+            self.http(name)[id].expect_back(now, best_id, rank, delay);
         }
         kept
     }
@@ -290,7 +333,7 @@ impl<D: RandomSource> Relay<D> {
             if self.destinations.len() > 1 { batch_rows } else { self.sizes().held_rows - batch_rows } / 2;
         let destination = &self.destinations[name];
         if rows.len() <= rows_max
-            || destination.risky_calls().all(|(_, started)| !destination.is_hanging(now, started))
+            || destination.risky_calls().all(|call| !destination.is_hanging(now, call.started))
         {
             return;
         }

@@ -18,13 +18,15 @@ use std::time::Duration;
 
 use crate::event::{Event, EventId};
 use crate::failure::History;
-use crate::lease::Claim;
+use crate::lease::{Claim, PublishId};
+use crate::ports::Claimed;
 use crate::relay::failures::recall::{EventTypes, POSTPONEMENT_MAX};
-use crate::route::{DestinationName, RouteTable};
+use crate::route::{DestinationName, Limits, RouteTable};
 use crate::time::Monotonic;
 
 use super::domain::{FailureDomain, Fault, Group, Turn};
 use super::queue::Schedule;
+use super::throughput::Throughput;
 use super::wait::Waking;
 
 /// Maximum number of event types with their own domain. Further types use [`DomainId::SHARED`] and obey its
@@ -37,7 +39,7 @@ const DUE_TIME_PRECISION: Duration = Duration::from_secs(1);
 
 /// The index of a failure domain within its destination.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct DomainId(usize);
+pub(super) struct DomainId(usize);
 
 impl DomainId {
     /// The domain of all events whose type has none of its own.
@@ -46,36 +48,42 @@ impl DomainId {
 
 /// The role of an HTTP call that is in flight.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Call {
-    pub(crate) domain: DomainId,
+pub(super) struct Call {
+    pub(super) started: Monotonic,
+    pub(super) domain: DomainId,
     /// Whether the event is new, in the backlog or a retry. This selects the domain's circuit.
-    pub(crate) group: Group,
+    pub(super) group: Group,
     /// The priority with which the row left the queue.
-    pub(crate) turn: Turn,
+    pub(super) turn: Turn,
     /// Whether other events showed a working provider between this event's last failure and this call. Only then can
     /// another failure count against the event (`evidence.rs`).
-    pub(crate) provider_works_for_others: bool,
+    pub(super) provider_works_for_others: bool,
 }
 
 impl Call {
-    pub(crate) const fn is_probe(self) -> bool {
+    pub(super) const fn is_probe(self) -> bool {
         matches!(self.turn, Turn::NewProbe | Turn::BacklogProbe)
     }
 }
 
 #[derive(Debug)]
-pub(crate) struct ProviderState {
+pub(crate) struct HttpPolicy {
+    pub(crate) limits: Limits,
+    /// The calls in flight.
+    pub(super) calls: BTreeMap<PublishId, Call>,
+    /// How fast the destination answers.
+    pub(super) throughput: Throughput,
     domains: Vec<FailureDomain>,
     by_type: BTreeMap<String, DomainId>,
     /// The priorities of the queued rows (`queue.rs`).
     pub(crate) schedule: Schedule,
     /// When to make the rows due that wait in their table for the end of an outage (`wait.rs`).
-    pub(crate) waking: Waking,
+    pub(super) waking: Waking,
     /// When the rows that this relay has released after failures become due.
     released: History<EventId, Monotonic>,
 }
 
-impl Index<DomainId> for ProviderState {
+impl Index<DomainId> for HttpPolicy {
     type Output = FailureDomain;
 
     fn index(&self, id: DomainId) -> &FailureDomain {
@@ -83,15 +91,18 @@ impl Index<DomainId> for ProviderState {
     }
 }
 
-impl IndexMut<DomainId> for ProviderState {
+impl IndexMut<DomainId> for HttpPolicy {
     fn index_mut(&mut self, id: DomainId) -> &mut FailureDomain {
         &mut self.domains[id.0]
     }
 }
 
-impl ProviderState {
-    pub(crate) fn new(now: Monotonic) -> Self {
+impl HttpPolicy {
+    pub(crate) fn new(now: Monotonic, limits: Limits) -> Self {
         Self {
+            limits,
+            calls: BTreeMap::new(),
+            throughput: Throughput::default(),
             domains: vec![FailureDomain::new(now)],
             by_type: BTreeMap::new(),
             schedule: Schedule::default(),
@@ -100,8 +111,21 @@ impl ProviderState {
         }
     }
 
+    pub(crate) fn expire(&mut self, now: Monotonic) {
+        self.throughput.expire(now);
+    }
+
+    pub(crate) fn record_claim(&mut self, began: Monotonic, claimed: &Claimed) {
+        self.waking.record_claim(began, claimed.more && !claimed.claims.is_empty());
+    }
+
+    /// After an outage, calls pause until this time at most, so that new rows do not overtake recalled ones.
+    pub(crate) fn next_timer(&self) -> Option<Monotonic> {
+        self.waking.timer()
+    }
+
     /// Returns the event's domain, and creates it for the first push of a type.
-    pub(crate) fn domain_of(
+    pub(super) fn domain_of(
         &mut self,
         now: Monotonic,
         routes: &RouteTable,
@@ -123,16 +147,16 @@ impl ProviderState {
         }
     }
 
-    pub(crate) fn has_several_types(&self) -> bool {
+    pub(super) fn has_several_types(&self) -> bool {
         self.by_type.len() > 1
     }
 
-    pub(crate) fn domain_ids(&self) -> impl Iterator<Item = DomainId> + use<> {
+    pub(super) fn domain_ids(&self) -> impl Iterator<Item = DomainId> + use<> {
         (0..self.domains.len()).map(DomainId)
     }
 
     /// Returns the event types of the domains that `is_chosen` accepts.
-    pub(crate) fn event_types(&self, is_chosen: impl Fn(DomainId) -> bool) -> EventTypes {
+    pub(super) fn event_types(&self, is_chosen: impl Fn(DomainId) -> bool) -> EventTypes {
         // The types of the shared domain are not recorded. If it is chosen, list the types to leave out instead.
         let has_shared = is_chosen(DomainId::SHARED);
         let listed = self.by_type.iter().filter(|(_, id)| is_chosen(**id) != has_shared);
@@ -141,7 +165,7 @@ impl ProviderState {
     }
 
     /// Returns whether all circuits are closed, apart from those of domains that fail alone.
-    pub(crate) fn is_working(&self) -> bool {
+    pub(super) fn is_working(&self) -> bool {
         self.domains.iter().all(|domain| domain.is_healthy() || domain.fails_alone())
     }
 
@@ -151,8 +175,8 @@ impl ProviderState {
         domains.any(|domain| domain.new_circuit.is_open(now) || domain.backlog_circuit.is_open(now))
     }
 
-    /// Records the answer to a call that began at `started`. Returns whether rows wait in the table for this recovery.
-    pub(crate) fn record_response(&mut self, now: Monotonic, call: Call, started: Monotonic) -> bool {
+    /// Records the answer to a call. Returns whether rows wait in the table for this recovery.
+    pub(super) fn record_response(&mut self, now: Monotonic, call: Call) -> bool {
         // While an endpoint goes down, one type can seem to fail alone. So the end of an outage also retests the
         // domains that have failed alone.
         let ends_outage = !self[call.domain].new_circuit.is_healthy();
@@ -161,7 +185,7 @@ impl ProviderState {
         for domain in &mut self.domains {
             let may_work = match domain.fault {
                 // A call that began before the failures does not show that they have ended.
-                Fault::Unexplained(since) => started >= since,
+                Fault::Unexplained(since) => call.started >= since,
                 Fault::Own(_) => ends_outage,
                 Fault::Absent | Fault::Retesting(_) => false,
             };
@@ -180,7 +204,7 @@ impl ProviderState {
     }
 
     /// Remembers when a row that went back to its table is due, for [`Self::has_returned_early`].
-    pub(crate) fn record_release(&mut self, now: Monotonic, id: &EventId, delay: Duration) {
+    pub(super) fn record_release(&mut self, now: Monotonic, id: &EventId, delay: Duration) {
         if delay > DUE_TIME_PRECISION {
             self.released.record(now, id.clone(), now.plus(delay).minus(DUE_TIME_PRECISION));
         }
@@ -188,7 +212,7 @@ impl ProviderState {
 
     /// Returns true, once, if the row was claimed before the due time that this relay gave it. An operator or a
     /// recall (`recall.rs`) has then made it due.
-    pub(crate) fn has_returned_early(&mut self, now: Monotonic, claim: &Claim) -> bool {
+    pub(super) fn has_returned_early(&mut self, now: Monotonic, claim: &Claim) -> bool {
         self.released.remove(&claim.event.id).is_some_and(|due| now < due)
     }
 }

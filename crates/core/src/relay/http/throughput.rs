@@ -11,9 +11,11 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
+use crate::failure::FailureReason;
+use crate::lease::Claim;
 use crate::relay::Relay;
 use crate::relay::failures::recall::{POSTPONEMENT_MAX, RecallState};
-use crate::route::DestinationName;
+use crate::route::{DestinationName, Route};
 use crate::time::{Monotonic, RandomSource};
 
 /// The number of successful calls whose durations are averaged.
@@ -27,7 +29,7 @@ const RECALL_AGAIN_AFTER: Duration = Duration::from_secs(2);
 
 /// The recent calls of one provider, and the schedule of its surplus.
 #[derive(Debug, Default)]
-pub(crate) struct Throughput {
+pub(super) struct Throughput {
     durations: VecDeque<Duration>,
     /// The sum of `durations`.
     total: Duration,
@@ -48,7 +50,7 @@ pub(crate) struct Throughput {
 }
 
 impl Throughput {
-    pub(crate) fn average(&self) -> Option<Duration> {
+    pub(super) fn average(&self) -> Option<Duration> {
         self.total.checked_div(u32::try_from(self.durations.len()).ok()?)
     }
 
@@ -66,7 +68,7 @@ impl Throughput {
     }
 
     /// Discards the measurement if the provider has stopped succeeding.
-    pub(crate) fn expire(&mut self, now: Monotonic) {
+    pub(super) fn expire(&mut self, now: Monotonic) {
         if self.average().is_some_and(|average| now.since(self.last_success) > SILENCE + 2 * average) {
             self.durations.clear();
             self.total = Duration::ZERO;
@@ -74,7 +76,7 @@ impl Throughput {
     }
 
     /// Records a recall of surplus rows. If it has found all of them, their schedule starts over.
-    pub(crate) fn record_recall(&mut self, has_found_all: bool) {
+    pub(super) fn record_recall(&mut self, has_found_all: bool) {
         self.is_all_recalled = has_found_all;
         self.recall_again_at = self.last_success.plus(RECALL_AGAIN_AFTER);
         if has_found_all {
@@ -100,31 +102,46 @@ impl Throughput {
 }
 
 impl<D: RandomSource> Relay<D> {
-    /// Records a successful publish, if its destination is a provider.
-    pub(crate) fn measure_call(&mut self, now: Monotonic, name: &DestinationName, started: Monotonic) {
-        if self.is_provider(name) {
-            let throughput = &mut self.destination(name).throughput;
-            throughput.record(now, now.since(started));
-            if throughput.first_answer_deadline.take().is_some() {
-                // `surplus_delay` has paused the claims until this first measurement, so resume them.
-                self.wake(now);
-            }
+    /// Queues a row, or postpones it if it is surplus.
+    pub(crate) fn queue_call(&mut self, now: Monotonic, claim: Claim, route: Route) {
+        let name = &route.destination;
+        let is_surplus = self.destinations.len() > 1 && {
+            let rows = self.queue_capacity(name).unwrap_or(usize::MAX).min(self.sizes().batch_rows as usize);
+            self.destinations[name].is_crowded(rows, self.settings.batch_bytes)
+        };
+
+        if !is_surplus {
+            self.destination(name).queue(claim, route);
+        } else if let Some(delay) = self.surplus_delay(now, name) {
+            self.push_settlement(now, claim.release(delay, FailureReason::surplus_of(name.as_str())));
+        } else {
+            self.release_surplus(now, name, claim);
+        }
+    }
+
+    /// Records the duration of a successful call.
+    pub(super) fn measure_call(&mut self, now: Monotonic, name: &DestinationName, started: Monotonic) {
+        let throughput = &mut self.http(name).throughput;
+        throughput.record(now, now.since(started));
+        if throughput.first_answer_deadline.take().is_some() {
+            // `surplus_delay` has paused the claims until this first measurement, so resume them.
+            self.wake(now);
         }
     }
 
     /// Returns the time between two calls of a working provider whose window is full.
     fn call_interval(&self, name: &DestinationName) -> Option<Duration> {
         let destination = &self.destinations[name];
-        let average = destination.throughput.average()?;
-        let interval = average.checked_div(u32::try_from(self.routes.limits(name)?.window).ok()?)?;
-        let is_working = destination.circuit.is_healthy() && destination.provider.is_working();
+        let average = destination.policy.http().throughput.average()?;
+        let interval = average.checked_div(u32::try_from(destination.policy.http().limits.window).ok()?)?;
+        let is_working = destination.circuit.is_healthy() && destination.policy.http().is_working();
         (is_working && !interval.is_zero()).then_some(interval)
     }
 
     /// Returns how many rows may wait for a provider, so that each starts well before its lease is too short.
-    pub(crate) fn queue_capacity(&self, name: &DestinationName) -> Option<usize> {
+    pub(super) fn queue_capacity(&self, name: &DestinationName) -> Option<usize> {
         let interval = self.call_interval(name)?;
-        let provider = self.routes.limits(name)?;
+        let provider = self.destinations[name].policy.http().limits;
         // Use three quarters of the time for which a row may wait, in case the provider slows down.
         let wait = self.settings.lease.saturating_sub(self.lease_needed(provider.deadline)) * 3 / 4;
         Some(usize::try_from(wait.as_nanos() / interval.as_nanos()).ok()?.max(provider.window))
@@ -132,9 +149,8 @@ impl<D: RandomSource> Relay<D> {
 
     /// Returns how many rows a claim may add, if the only destination is a measured provider. Its queue is refilled
     /// once it is half empty.
-    pub(crate) fn room_of_only_provider(&self) -> Option<u32> {
-        let (name, destination) =
-            self.destinations.first_key_value().filter(|_| self.destinations.len() == 1)?;
+    pub(crate) fn room_for_calls(&self, name: &DestinationName) -> Option<u32> {
+        let destination = &self.destinations[name];
         let capacity = self.queue_capacity(name)?;
         let waiting = destination.waiting.len();
         u32::try_from(if waiting > capacity / 2 { 0 } else { capacity - waiting }).ok()
@@ -142,31 +158,36 @@ impl<D: RandomSource> Relay<D> {
 
     /// Schedules a surplus row, and returns its delay. Returns `None` unless the destination is a working, measured
     /// provider and the relay can recall rows. The caller then uses a default delay.
-    pub(crate) fn surplus_delay(&mut self, now: Monotonic, name: &DestinationName) -> Option<Duration> {
-        if self.recall == RecallState::Impossible || !self.is_provider(name) {
+    pub(super) fn surplus_delay(&mut self, now: Monotonic, name: &DestinationName) -> Option<Duration> {
+        if self.recall == RecallState::Impossible {
             return None;
         }
         let interval = self.call_interval(name);
         let destination = self.destination(name);
-        if destination.throughput.durations.is_empty() {
+        if destination.policy.http().throughput.durations.is_empty() {
             // Otherwise claims would pass through the whole backlog before its schedule is known.
-            let until =
-                *destination.throughput.first_answer_deadline.get_or_insert(now.plus(FIRST_ANSWER_WAIT));
+            let until = *destination
+                .policy
+                .http_mut()
+                .throughput
+                .first_answer_deadline
+                .get_or_insert(now.plus(FIRST_ANSWER_WAIT));
             self.claim_due = self.claim_due.max(until);
             return None;
         }
         let interval = interval?;
         let queued = interval.saturating_mul(u32::try_from(destination.waiting.len()).ok()?);
-        Some(destination.throughput.schedule(now, interval, queued))
+        Some(destination.policy.http_mut().throughput.schedule(now, interval, queued))
     }
 
     /// Returns how many surplus rows to recall: half of a provider's queue, if that queue is nearly empty.
-    pub(crate) fn needed_surplus(&self, name: &DestinationName) -> Option<u32> {
+    pub(super) fn needed_surplus(&self, name: &DestinationName) -> Option<u32> {
         let destination = &self.destinations[name];
         // Recalled rows would only wait behind due rows: those that the last claim left (`backlog`), or those of
         // the last recall (`Unclaimed`).
         let has_due_rows = self.backlog || self.recall == RecallState::Unclaimed;
-        let has_surplus = self.destinations.len() > 1 && !destination.throughput.is_all_recalled;
+        let has_surplus =
+            self.destinations.len() > 1 && !destination.policy.http().throughput.is_all_recalled;
         if has_due_rows || !has_surplus || !destination.takes_rows() {
             return None;
         }

@@ -19,7 +19,7 @@ use super::domain::{Group, RETURN_MARGIN};
 use super::state::DomainId;
 
 /// Delay of a row that was not chosen as the probe, or that is queued behind hanging calls.
-pub(crate) const SHORT_WAIT: Duration = Duration::from_secs(1);
+pub(super) const SHORT_WAIT: Duration = Duration::from_secs(1);
 /// The shortest pause of a circuit after its jitter, and so the least that a released probe has waited.
 const PROBE_WAIT_MIN: Duration = Duration::from_millis(500);
 /// A waiting row is postponed for this multiple of the outage so far, and for up to twice as long.
@@ -37,7 +37,7 @@ const RECALL_INTERVAL_MAX: Duration = Duration::from_secs(30);
 
 /// Until when a row behind an open circuit is not needed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Until {
+pub(super) enum Until {
     NextProbe,
     Recovery,
 }
@@ -49,7 +49,7 @@ pub(crate) enum Until {
 /// 3. `record_recall` notes that the rows are due.
 /// 4. `record_claim` ends the hold, because the rows are in the queue. Otherwise it ends after [`HOLD_MAX`].
 #[derive(Debug)]
-pub(crate) struct Waking {
+pub(super) struct Waking {
     wanted: Option<Wanted>,
     /// The earliest time for the next recall.
     not_before: Monotonic,
@@ -80,7 +80,7 @@ struct Hold {
 
 impl Waking {
     /// The new process may have the corrected config, so it does not leave the rows of an earlier one waiting.
-    pub(crate) fn at_start() -> Self {
+    pub(super) fn at_start() -> Self {
         Self {
             wanted: Some(Wanted::Leftovers),
             not_before: Monotonic::default(),
@@ -92,7 +92,7 @@ impl Waking {
 
     /// Records the end of an outage. `settlements` counts all that the relay has queued so far. The recall waits
     /// until they are written, because it would miss a row whose postponement is not in the table yet.
-    pub(crate) fn record_recovery(&mut self, now: Monotonic, settlements: u64) {
+    pub(super) fn record_recovery(&mut self, now: Monotonic, settlements: u64) {
         self.wanted = Some(Wanted::Recovery { settlements });
         self.not_before = now;
         self.hold = Some(Hold { until: now.plus(HOLD_MAX), woken_at: None });
@@ -101,7 +101,7 @@ impl Waking {
     /// Records a response outside a recovery, and asks for a recall if rows may still wait. An event whose `age`
     /// shows that it has waited may have been released as a probe by another relay, which then has postponed others
     /// too.
-    pub(crate) fn record_response(&mut self, age: Duration) {
+    pub(super) fn record_response(&mut self, age: Duration) {
         if age >= PROBE_WAIT_MIN || self.has_found_rows {
             self.wanted.get_or_insert(Wanted::Leftovers);
         }
@@ -121,7 +121,7 @@ impl Waking {
     }
 
     /// Records that a recall has made this many `rows` due.
-    pub(crate) fn record_recall(&mut self, now: Monotonic, rows: u32) {
+    pub(super) fn record_recall(&mut self, now: Monotonic, rows: u32) {
         self.has_found_rows = rows > 0;
         // A recovery during this recall needs its own.
         if !self.has_pending_recovery() {
@@ -135,19 +135,19 @@ impl Waking {
 
     /// Ends the hold if the claim that `began` at this time has seen the woken rows, or if it was full and the recall
     /// has started.
-    pub(crate) fn record_claim(&mut self, began: Monotonic, is_full: bool) {
+    pub(super) fn record_claim(&mut self, began: Monotonic, is_full: bool) {
         let has_recall_started = !self.has_pending_recovery();
         self.hold
             .take_if(|hold| hold.woken_at.is_some_and(|at| began >= at) || is_full && has_recall_started);
     }
 
     /// Returns whether a [`Hold`] is in force, after dropping an expired one.
-    pub(crate) fn holds_calls(&mut self, now: Monotonic) -> bool {
+    pub(super) fn holds_calls(&mut self, now: Monotonic) -> bool {
         self.hold.take_if(|hold| now >= hold.until);
         self.hold.is_some()
     }
 
-    pub(crate) fn timer(&self) -> Option<Monotonic> {
+    pub(super) fn timer(&self) -> Option<Monotonic> {
         self.hold.as_ref().map(|hold| hold.until)
     }
 }
@@ -155,7 +155,7 @@ impl Waking {
 impl<D: RandomSource> Relay<D> {
     /// Sends a row whose circuit is open back to its table, and returns its delay. `id` and `group` select that
     /// circuit. A row that has failed keeps its own error.
-    pub(crate) fn release_blocked(
+    pub(super) fn release_blocked(
         &mut self,
         now: Monotonic,
         name: &DestinationName,
@@ -169,7 +169,7 @@ impl<D: RandomSource> Relay<D> {
             Admission::Wait(delay) => delay,
             Admission::Full | Admission::Probe => SHORT_WAIT,
         };
-        let domain = &destination.provider[id];
+        let domain = &destination.policy.http()[id];
         let mut why = match domain.evidence.last_failure(&claim.event.id, claim.attempt) {
             Some(failed) => failed.error.clone(),
             None if destination.circuit.forbids_probes(now) => destination.unavailable_reason.clone(),
@@ -194,22 +194,22 @@ impl<D: RandomSource> Relay<D> {
             why.push_str(&FailureReason::waiting_mark(name.as_str()));
             // Note that the domain has waiting rows. Its recovery then asks for a recall, and until then
             // `start_waking` may recall one of them as a probe.
-            destination.provider[id].recall_probe_at.get_or_insert(now);
+            destination.policy.http_mut()[id].recall_probe_at.get_or_insert(now);
         }
-        destination.provider.record_release(now, &claim.event.id, delay);
+        destination.policy.http_mut().record_release(now, &claim.event.id, delay);
         self.push_settlement(now, claim.release(delay, why));
         delay
     }
 
     /// Returns the recall that is due for this destination, and records that it starts. It wakes either all rows of
     /// the failure domains (`domain.rs`) that have no outage, or one row as the probe of an open circuit.
-    pub(crate) fn start_waking(&mut self, now: Monotonic, name: &DestinationName) -> Option<RecallKind> {
+    pub(super) fn start_waking(&mut self, now: Monotonic, name: &DestinationName) -> Option<RecallKind> {
         let written = self.written_settlements();
         let destination = self.destination(name);
         if destination.paused.is_some() {
             return None;
         }
-        let state = &mut destination.provider;
+        let state = destination.policy.http_mut();
         if state.waking.start_recall(now, written) {
             let types = state.event_types(|id| state[id].outage(now).is_none());
             if types != EventTypes::Only(Vec::new()) {

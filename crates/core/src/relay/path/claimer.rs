@@ -17,7 +17,7 @@ use crate::relay::failures::circuit::Admission;
 use crate::relay::failures::recall::RecallState;
 use crate::relay::settings::{DeadHead, Order, RelaySettings};
 use crate::relay::{Command, Phase, Relay, Report};
-use crate::route::Route;
+use crate::route::DestinationName;
 use crate::safeguard::{Safeguard, is_enabled};
 use crate::settle::{Settlement, Transition};
 use crate::time::{Monotonic, RandomSource};
@@ -70,20 +70,13 @@ impl<D: RandomSource> Relay<D> {
         if !self.has_capacity() {
             return None;
         }
-        let taking_rows = self.destinations.iter().filter(|(_, destination)| destination.takes_rows());
-        // Claims go on while the circuit of an HTTP provider is open. It is probed with an event that has not failed
-        // yet, which may lie behind any number of failing ones.
-        let mut admissions =
-            taking_rows.map(|(name, destination)| match destination.circuit.admission(now) {
-                _ if self.is_provider(name) && !destination.circuit.forbids_probes(now) => Admission::Full,
-                admission => admission,
-            });
+        let taking_rows = self.destinations.values().filter(|destination| destination.takes_rows());
+        let mut admissions = taking_rows.map(|destination| destination.claim_admission(now));
         let probe = admissions.clone().any(|admission| admission == Admission::Probe);
-        let may_skip_rows = self.destinations.len() > 1
-            || self.destinations.values().any(|destination| destination.stall.has_stalled_lanes());
+        let may_skip_rows = self.destinations.len() > 1 || self.has_stalled_lanes();
         let rows = self.sizes().batch_rows.min(self.claim_limit.rows);
         if admissions.any(|admission| admission == Admission::Full) || self.destinations.is_empty() {
-            Some(self.room_of_only_provider().map_or(rows, |room| room.min(rows))).filter(|rows| *rows > 0)
+            Some(self.room_for_claim().map_or(rows, |room| room.min(rows))).filter(|rows| *rows > 0)
         } else {
             probe.then_some(if may_skip_rows { rows } else { 1 })
         }
@@ -111,16 +104,12 @@ impl<D: RandomSource> Relay<D> {
     pub(crate) fn handle_claimed(&mut self, now: Monotonic, claimed: Claimed) {
         self.claiming = false;
         self.backlog = claimed.more;
-        // A *recall* makes the postponed rows of an HTTP destination due early (`recall.rs`). This claim may have
-        // fetched them, so the next recall and the calls that waited for those rows may be able to start.
+        // This claim may have fetched the rows that a *recall* has made due early, so the next recall can start.
         if self.recall == RecallState::Unclaimed {
             self.recall = RecallState::Ready;
         }
         for destination in self.destinations.values_mut() {
-            destination
-                .provider
-                .waking
-                .record_claim(self.claim_limit.began, claimed.more && !claimed.claims.is_empty());
+            destination.policy.record_claim(self.claim_limit.began, &claimed);
         }
         self.claim_limit.record_rows(&claimed, self.settings.batch_bytes);
         self.claim_backoff.record_success();
@@ -204,30 +193,11 @@ impl<D: RandomSource> Relay<D> {
         }
     }
 
-    /// Queues a row, or releases it as *surplus* if its destination's queue is full and other destinations need the
-    /// relay's capacity. A broker's row that a leader has read in order is always queued, because later rows would
-    /// overtake it.
-    fn queue_claim(&mut self, now: Monotonic, claim: Claim, route: Route) {
+    /// Releases a *surplus* row, for which its destination's queue has no room.
+    pub(crate) fn release_surplus(&mut self, now: Monotonic, name: &DestinationName, claim: Claim) {
         const SURPLUS_DELAY: Duration = Duration::from_secs(1);
-        let may_release = self.destinations.len() > 1
-            && (!claim.lease.is_in_sequence || self.is_provider(&route.destination));
-        let name = &route.destination;
-        let is_surplus = may_release && {
-            let rows = self.queue_capacity(name).unwrap_or(usize::MAX).min(self.sizes().batch_rows as usize);
-            self.destinations[name].is_crowded(rows, self.settings.batch_bytes)
-        };
-        if is_surplus {
-            let settlement = match self.surplus_delay(now, name) {
-                Some(delay) => claim.release(delay, FailureReason::surplus_of(name.as_str())),
-                None => claim.release(
-                    self.destination(name).return_delay(now, SURPLUS_DELAY),
-                    FailureReason::DestinationSlow,
-                ),
-            };
-            self.push_settlement(now, settlement);
-        } else {
-            self.destination(name).queue(claim, route);
-        }
+        let delay = self.destination(name).return_delay(now, SURPLUS_DELAY);
+        self.push_settlement(now, claim.release(delay, FailureReason::DestinationSlow));
     }
 
     pub(crate) fn claim_failed(&mut self, now: Monotonic, error: StoreError) {

@@ -1,0 +1,183 @@
+//! Passes each decision that depends on the kind of destination to its policy, `broker` or `http`.
+
+use std::time::Duration;
+
+use crate::lease::{Claim, PublishId, PublishLimits};
+use crate::outcome::Outcome;
+use crate::ports::{Claimed, PublishMode};
+use crate::route::{DestinationName, Limits, Route};
+use crate::time::{Monotonic, RandomSource};
+
+use super::Relay;
+use super::broker::BrokerPolicy;
+use super::destination::{DestinationState, InFlight};
+use super::failures::circuit::Admission;
+use super::failures::recall::Recall;
+use super::http::HttpPolicy;
+
+/// The state that only one kind of destination has.
+#[derive(Debug)]
+pub(crate) enum Policy {
+    Broker(Box<BrokerPolicy>),
+    Http(Box<HttpPolicy>),
+}
+
+impl Policy {
+    /// Only an HTTP destination has `limits` of its own.
+    pub(crate) fn new(now: Monotonic, limits: Option<Limits>) -> Self {
+        match limits {
+            None => Self::Broker(Box::default()),
+            Some(limits) => Self::Http(Box::new(HttpPolicy::new(now, limits))),
+        }
+    }
+
+    pub(crate) const fn is_broker(&self) -> bool {
+        matches!(self, Self::Broker(_))
+    }
+
+    pub(crate) fn publish_limits(&self, defaults: PublishLimits) -> PublishLimits {
+        match self {
+            Self::Broker(_) => defaults,
+            Self::Http(http) => PublishLimits { deadline: http.limits.deadline, ..defaults },
+        }
+    }
+
+    /// Discards what the policy has measured too long ago.
+    pub(crate) fn expire(&mut self, now: Monotonic) {
+        if let Self::Http(http) = self {
+            http.expire(now);
+        }
+    }
+
+    /// Records the result of a claim that `began` at this time.
+    pub(crate) fn record_claim(&mut self, began: Monotonic, claimed: &Claimed) {
+        if let Self::Http(http) = self {
+            http.record_claim(began, claimed);
+        }
+    }
+
+    pub(crate) fn record_queued(&mut self) {
+        if let Self::Http(http) = self {
+            http.schedule.invalidate();
+        }
+    }
+
+    pub(crate) fn record_dequeued(&mut self, position: usize) {
+        if let Self::Http(http) = self {
+            http.schedule.remove(position);
+        }
+    }
+
+    pub(crate) fn record_connection_change(&mut self, now: Monotonic) {
+        if let Self::Broker(broker) = self {
+            broker.record_connection_change(now);
+        }
+    }
+}
+
+impl DestinationState {
+    /// Returns how many rows are worth claiming for this destination.
+    pub(crate) fn claim_admission(&self, now: Monotonic) -> Admission {
+        match self.policy {
+            // Its probe is an event that has not failed yet, which may lie behind any number of failing ones.
+            Policy::Http(_) if !self.circuit.forbids_probes(now) => Admission::Full,
+            Policy::Broker(_) | Policy::Http(_) => self.circuit.admission(now),
+        }
+    }
+
+    pub(crate) fn has_open_circuit(&self, now: Monotonic) -> bool {
+        match &self.policy {
+            Policy::Broker(_) => self.circuit.is_open(now),
+            Policy::Http(http) => self.circuit.is_open(now) || http.has_open_circuit(now),
+        }
+    }
+}
+
+impl<D: RandomSource> Relay<D> {
+    /// Returns how many rows a claim may add, if the policy of the relay's only destination limits that.
+    pub(crate) fn room_for_claim(&self) -> Option<u32> {
+        let (name, destination) =
+            self.destinations.first_key_value().filter(|_| self.destinations.len() == 1)?;
+        match destination.policy {
+            Policy::Broker(_) => None,
+            Policy::Http(_) => self.room_for_calls(name),
+        }
+    }
+
+    /// Queues a claimed row. Releases it instead if the queue is full, and other destinations need the relay's capacity.
+    pub(crate) fn queue_claim(&mut self, now: Monotonic, claim: Claim, route: Route) {
+        match self.destinations[&route.destination].policy {
+            Policy::Broker(_) => self.queue_message(now, claim, route),
+            Policy::Http(_) => self.queue_call(now, claim, route),
+        }
+    }
+
+    /// Publishes as many queued rows as the destination takes now.
+    pub(crate) fn publish_queued(&mut self, now: Monotonic, name: &DestinationName) {
+        if !self.update_policy(now, name) {
+            return;
+        }
+        match self.destinations[name].policy {
+            Policy::Broker(_) => self.start_messages(now, name),
+            Policy::Http(_) => self.start_calls(now, name),
+        }
+    }
+
+    /// Publishes a suspected poison message. Returns `None` if its row is released instead.
+    pub(crate) fn publish_in_quarantine(
+        &mut self,
+        now: Monotonic,
+        claim: Claim,
+        route: Route,
+    ) -> Option<PublishId> {
+        match self.destinations[&route.destination].policy {
+            Policy::Broker(_) => self.start_message(now, claim, route, PublishMode::Quarantine),
+            Policy::Http(_) => self.start_call(now, claim, route, PublishMode::Quarantine),
+        }
+    }
+
+    /// Decides what becomes of the row of a finished publish.
+    pub(crate) fn judge(&mut self, now: Monotonic, id: PublishId, publish: InFlight, outcome: Outcome) {
+        match self.destinations[&publish.route.destination].policy {
+            Policy::Broker(_) => self.judge_message(now, id, publish, outcome),
+            Policy::Http(_) => self.judge_call(now, id, publish, outcome),
+        }
+    }
+
+    /// Returns a recall that some policy needs now, and records that it starts.
+    pub(crate) fn start_policy_recall(&mut self, now: Monotonic) -> Option<Recall> {
+        let http = self.destinations.iter().filter(|(_, destination)| !destination.policy.is_broker());
+        let names: Vec<_> = http.map(|(name, _)| name.clone()).collect();
+        names.into_iter().find_map(|name| self.start_http_recall(now, name))
+    }
+
+    /// Returns when a policy next has work that no input would start.
+    pub(crate) fn policy_timer(&self) -> Option<Monotonic> {
+        let timer = |destination: &DestinationState| match &destination.policy {
+            Policy::Broker(_) => destination.stall_timer().filter(|_| !self.rewind.is_pending),
+            Policy::Http(http) => http.next_timer(),
+        };
+        self.destinations.values().filter_map(timer).min()
+    }
+
+    /// Follows a change of the routes. If the destination is now of the other kind, returns false until the old policy
+    /// has judged its publishes.
+    fn update_policy(&mut self, now: Monotonic, name: &DestinationName) -> bool {
+        let limits = self.routes.limits(name);
+        let destination = self.destination(name);
+        match (&mut destination.policy, limits) {
+            (Policy::Broker(_), None) => {}
+            (Policy::Http(http), Some(limits)) => http.limits = limits,
+            _ if !destination.in_flight.is_empty() => return false,
+            (policy, _) => {
+                *policy = Policy::new(now, limits);
+                for InFlight { pending, .. } in std::mem::take(&mut destination.suspects) {
+                    self.push_settlement(now, pending.release(Duration::ZERO, ""));
+                }
+                // The new policy would never ask for the rows that the old one has left in their table.
+                self.rewind.is_pending |= self.rewind.has_returned_rows();
+            }
+        }
+        true
+    }
+}
