@@ -80,7 +80,7 @@ impl<D: RandomSource> Relay<D> {
         let name = &publish.route.destination.clone();
         let extent = Extent::of(&outcome);
         let broker = self.broker(name);
-        broker.late_routes.record_end(id, &publish.pending.event);
+        broker.stall.record_end(id, &publish);
         broker.update_throttle(now, &publish, &outcome, extent);
 
         match outcome {

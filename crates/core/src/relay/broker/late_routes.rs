@@ -1,8 +1,8 @@
 //! Decides how long a leader's unroutable rows *keep their place*: they stay pending without using up attempts, and
-//! the later rows of their aggregates wait behind them (`rewind.rs`).
+//! their aggregates' later rows with the same route key wait behind them (`stall.rs`).
 //!
 //! A topic or binding is often created a little after its first events. Those events should wait, as in any outage.
-//! But it may never be created, and the waiting rows hold back their aggregates on all other routes. So a route key
+//! But it may never be created, and the leader reads all waiting rows again for each retry. So a route key
 //! counts as *late*, and is *awaited*, only for a while. After that, its failures count as attempts, and later
 //! events overtake the rows.
 //!
@@ -13,16 +13,11 @@
 //! An [`Incident`] ends when its first event is confirmed. If another event of the key is confirmed, the key is not
 //! awaited until its next failure. That failure continues the incident, unless [`PATIENCE`] has passed since the
 //! previous one.
-//!
-//! A new event type is often deployed before its route. Until a type has had an outcome, its publishes are
-//! *untested*, and the aggregate's next event to another route key waits for them.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
-use crate::event::{Event, EventId};
+use crate::event::EventId;
 use crate::failure::History;
-use crate::lease::PublishId;
 use crate::relay::destination::InFlight;
 use crate::retry::{RetryPolicy, UnroutablePolicy};
 use crate::route::Route;
@@ -34,8 +29,6 @@ use super::stall::PATIENCE;
 /// How long a route key is awaited while its destination confirms nothing. If it confirms other events, the
 /// remaining wait is cut to [`PATIENCE`], one minute.
 const WAIT_MAX: Duration = Duration::from_mins(5);
-/// Once this many event types are known, all further ones count as tested.
-const TESTED_TYPES_MAX: usize = 1024;
 
 /// The time from a route key's first unroutable event until that event is confirmed.
 #[derive(Debug)]
@@ -54,18 +47,11 @@ pub(super) struct LateRoutes {
     incidents: History<String, Incident>,
     /// When the latest confirmed publish to the destination started.
     last_success: Monotonic,
-    tested_types: BTreeSet<String>,
-    untested_publishes: BTreeSet<PublishId>,
 }
 
 impl Default for LateRoutes {
     fn default() -> Self {
-        Self {
-            incidents: History::new(LISTED_MAX, WAIT_MAX),
-            last_success: Monotonic::default(),
-            tested_types: BTreeSet::new(),
-            untested_publishes: BTreeSet::new(),
-        }
+        Self { incidents: History::new(LISTED_MAX, WAIT_MAX), last_success: Monotonic::default() }
     }
 }
 
@@ -80,24 +66,6 @@ pub(super) fn longest_wait(policy: &RetryPolicy) -> Duration {
 }
 
 impl LateRoutes {
-    /// Tracks the publish if its event type is untested.
-    pub(super) fn record_start(&mut self, id: PublishId, event: &Event) {
-        if self.tested_types.len() < TESTED_TYPES_MAX && !self.tested_types.contains(&event.event_type) {
-            self.untested_publishes.insert(id);
-        }
-    }
-
-    /// Counts the event type as tested, whatever the outcome.
-    pub(super) fn record_end(&mut self, id: PublishId, event: &Event) {
-        if self.untested_publishes.remove(&id) {
-            self.tested_types.insert(event.event_type.clone());
-        }
-    }
-
-    pub(super) fn untested_publishes(&self) -> impl Iterator<Item = &PublishId> {
-        self.untested_publishes.iter()
-    }
-
     /// Records an unroutable event. Returns whether its key is awaited, which lasts at most `wait_max` from now.
     pub(super) fn record_failure(&mut self, now: Monotonic, publish: &InFlight, wait_max: Duration) -> bool {
         let key = &publish.route.key;
@@ -116,7 +84,7 @@ impl LateRoutes {
                 has_recovered: false,
             },
         };
-        // Wait less if the destination confirms other events, because the rows may hold back healthy routes.
+        // Wait less if the destination confirms other events, because reading the waiting rows again delays those.
         let wait_max = if self.last_success > incident.began { wait_max.min(PATIENCE) } else { wait_max };
         incident.awaited_until = incident.awaited_until.min(now.plus(wait_max));
         self.incidents.record(now, key.clone(), incident);

@@ -5,9 +5,9 @@
 
 use crate::lease::{Claim, PublishId};
 use crate::ports::PublishMode;
-use crate::relay::Relay;
 use crate::relay::destination::{DestinationState, InFlight};
 use crate::relay::failures::circuit::Admission;
+use crate::relay::{Relay, RelaySettings};
 use crate::route::{DestinationName, Route};
 use crate::safeguard::{Safeguard, is_enabled};
 use crate::settle::{ReleaseCause, Settlement, Transition};
@@ -15,6 +15,21 @@ use crate::time::{Monotonic, RandomSource};
 
 use super::BrokerPolicy;
 use super::throttle::{Flow, row_delay};
+
+/// What happens next to a queued row.
+#[derive(Clone, Copy, Debug)]
+enum Step {
+    /// The row and all later ones stay queued until some outcome arrives.
+    Stop,
+    /// Only this row stays queued.
+    Skip,
+    /// The row is published, unless a circuit is open.
+    Start,
+    /// An earlier event of its lane has failed.
+    ReleaseBehind,
+    /// Its route is paused after refusals.
+    ReleaseUntil(Monotonic),
+}
 
 impl<D: RandomSource> Relay<D> {
     /// Queues a row, unless it is surplus. A row that a leader has read in order is always queued, because later rows
@@ -37,47 +52,31 @@ impl<D: RandomSource> Relay<D> {
         self.publish_waiting(now, name);
     }
 
-    /// Publishes a broker's waiting rows in order, until its window is full.
+    /// Publishes the queued rows in order, until the window is full.
     fn publish_waiting(&mut self, now: Monotonic, name: &DestinationName) {
+        let mut position = 0;
         loop {
-            let window = self.settings.window;
-            let window_bytes = self.settings.window_bytes;
+            let step = self.destinations[name].next_step(now, position, &self.settings);
             let destination = self.destination(name);
-            let Some((claim, route)) = destination.waiting.front() else { return };
-            let too_many = destination.in_flight.len() >= window && is_enabled(Safeguard::Window);
-            let too_large = !destination.in_flight.is_empty()
-                && destination.in_flight_weight + claim.weight() > window_bytes;
-            let full = too_many || (too_large && is_enabled(Safeguard::WindowBytes));
-            let admission = destination.circuit.admission(now);
-            if matches!(admission, Admission::Wait(_)) && !is_enabled(Safeguard::AwayGoesBack) {
-                return;
-            }
-            // Hold back other publishes, or their failures could be attributed to the suspect.
-            let awaits_quarantine = destination.is_quarantining() && !matches!(admission, Admission::Wait(_));
-            if awaits_quarantine || (full && admission == Admission::Full) {
-                return;
-            }
-            // A row that the circuit does not admit goes on to `start`, which releases it. An admitted row may still
-            // be behind a failed row of its aggregate (`rewind.rs`), or have a throttled route.
-            let is_admitted = !matches!(admission, Admission::Wait(_));
-            let is_behind = is_admitted && destination.holds_back(claim, route);
-            let flow = (is_admitted && !is_behind).then(|| destination.flow(now, claim, route));
-            // Keep the row queued until an outcome arrives: from its throttled route, or for an earlier event of
-            // its aggregate whose topic or binding may not exist yet (`late_routes.rs`).
-            if flow == Some(Flow::AwaitOutcome)
-                || flow == Some(Flow::Publish) && destination.follows_untested_route(claim, route)
-            {
-                return;
-            }
-            let Some((claim, route)) = destination.dequeue() else { return };
-            if is_behind {
-                self.push_settlement(now, claim.release_behind());
-            } else if let Some(Flow::PausedUntil(until)) = flow {
-                let why = destination.policy.broker().refusal_reason(&route);
-                let delay = self.stagger(now, row_delay(until.since(now)));
-                self.push_settlement(now, claim.release(delay, why).because(ReleaseCause::RouteRefused));
-            } else {
-                self.start_message(now, claim, route, PublishMode::Window);
+            let mut take_row = || destination.dequeue_at(position).expect("the step is for a queued row");
+
+            match step {
+                Step::Stop => return,
+                Step::Skip => position += 1,
+                Step::Start => {
+                    let (claim, route) = take_row();
+                    self.start_message(now, claim, route, PublishMode::Window);
+                }
+                Step::ReleaseBehind => {
+                    let (claim, _) = take_row();
+                    self.push_settlement(now, claim.release_behind());
+                }
+                Step::ReleaseUntil(until) => {
+                    let (claim, route) = take_row();
+                    let why = self.broker(name).refusal_reason(&route);
+                    let delay = self.stagger(now, row_delay(until.since(now)));
+                    self.push_settlement(now, claim.release(delay, why).because(ReleaseCause::RouteRefused));
+                }
             }
         }
     }
@@ -149,6 +148,41 @@ impl<D: RandomSource> Relay<D> {
 }
 
 impl DestinationState {
+    fn next_step(&self, now: Monotonic, position: usize, settings: &RelaySettings) -> Step {
+        let Some((claim, route)) = self.waiting.get(position) else { return Step::Stop };
+        match self.circuit.admission(now) {
+            // `start_message` releases the row.
+            Admission::Wait(_) if is_enabled(Safeguard::AwayGoesBack) => return Step::Start,
+            Admission::Wait(_) => return Step::Stop,
+            Admission::Full if self.is_window_full(claim, settings) => return Step::Stop,
+            Admission::Full | Admission::Probe => {}
+        }
+        // The failure of another publish could be attributed to the suspect.
+        if self.is_quarantining() {
+            return Step::Stop;
+        }
+
+        if self.holds_back(claim, route) {
+            return Step::ReleaseBehind;
+        }
+        if claim.lease.is_in_sequence && self.policy.broker().stall.awaits_probe(claim.event(), route) {
+            return Step::Skip;
+        }
+
+        match self.flow(now, claim, route) {
+            Flow::Publish => Step::Start,
+            Flow::AwaitOutcome => Step::Stop,
+            Flow::PausedUntil(until) => Step::ReleaseUntil(until),
+        }
+    }
+
+    fn is_window_full(&self, next: &Claim, settings: &RelaySettings) -> bool {
+        let too_many = self.in_flight.len() >= settings.window;
+        let too_large =
+            !self.in_flight.is_empty() && self.in_flight_weight + next.weight() > settings.window_bytes;
+        too_many && is_enabled(Safeguard::Window) || too_large && is_enabled(Safeguard::WindowBytes)
+    }
+
     /// Returns whether the row's route takes it now.
     fn flow(&self, now: Monotonic, claim: &Claim, route: &Route) -> Flow {
         let Some(throttle) = &self.policy.broker().throttle else { return Flow::Publish };
@@ -169,17 +203,13 @@ impl DestinationState {
             throttle.record_start(&pending.event, route);
         }
 
-        // While the route may not exist yet, the later events of this aggregate wait for this one.
         // A row that `yields` would lose its place if it failed, so nothing waits for such a row.
-        if let Some(age) = late_routes.awaited_for(now, route)
+        if late_routes.awaited_for(now, route).is_some()
             && pending.lease.is_in_sequence
             && *mode == PublishMode::Window
             && !stall.yields(now, &pending.event)
         {
-            stall.probe_late_route(now, &pending.event, route, age);
-        }
-        if pending.lease.is_in_sequence {
-            late_routes.record_start(id, &pending.event);
+            stall.start_probe(id, &pending.event, route);
         }
     }
 }

@@ -206,17 +206,6 @@ impl DestinationState {
             && SourceSafeguard::StalledLane.is_enabled()
     }
 
-    /// Returns whether an earlier event of this row's aggregate is in flight to another route, which may not exist yet.
-    pub(super) fn follows_untested_route(&self, claim: &Claim, route: &Route) -> bool {
-        let aggregate = &claim.event.aggregate.id;
-        let mut untested =
-            self.policy.broker().late_routes.untested_publishes().filter_map(|id| self.in_flight.get(id));
-        aggregate.is_some()
-            && untested.any(|earlier| {
-                earlier.pending.event.aggregate.id == *aggregate && earlier.route.key != route.key
-            })
-    }
-
     /// Returns whether the stalled rows should be read again: their pause is over and the destination takes rows, or
     /// they no longer keep their place.
     fn is_stall_due(&self, now: Monotonic) -> bool {
@@ -245,13 +234,13 @@ pub fn withdraw_if_behind<D: RandomSource>(relay: &mut Relay<D>, now: Monotonic,
         let is_behind = pending.lease.is_in_sequence
             && *healthy_start
             && *mode == PublishMode::Window
-            && destination.policy.broker().stall.has_returned_row(&pending.event, route);
+            && destination.policy.broker().stall.is_behind_returned_row(id, &pending.event, route);
         is_behind.then(|| destination.finish_publish(id))?
     });
     let Some(publish) = withdrawn else { return false };
 
     let broker = relay.broker(&publish.route.destination);
-    broker.late_routes.record_end(id, &publish.pending.event);
+    broker.stall.record_end(id, &publish);
     if let Some(throttle) = &mut broker.throttle {
         throttle.record_withdrawal(&publish);
     }

@@ -8,7 +8,7 @@
 //! |---|---|---|
 //! | a publish has failed | `stall_lane` | its lane |
 //! | a route is paused after refusals (`throttle.rs`) | `await_route` | the row's lane |
-//! | a topic or binding does not exist yet (`late_routes.rs`) | `await_late_route` | the row's lane |
+//! | a topic or binding does not exist yet (`late_routes.rs`) | `await_late_route` | the lane's rows whose own route key is late |
 //! | the destination is unavailable or paused | `stall_all` | all lanes |
 //!
 //! The stalled lanes share one timer. When it is due, the rewind calls `lift`. A lane stays stalled until none of its
@@ -22,6 +22,7 @@ use std::collections::{BTreeSet, HashMap, HashSet};
 use std::time::Duration;
 
 use crate::event::{Event, EventId};
+use crate::lease::PublishId;
 use crate::relay::destination::InFlight;
 use crate::route::Route;
 use crate::settle::Trial;
@@ -80,16 +81,50 @@ impl Series {
     }
 }
 
+/// The rows that wait for a late topic or binding: those with one of `keys` in one of `lanes`.
+///
+/// These are two sets and not a set of pairs, so that routes which appear together resume in the order of the table.
+#[derive(Debug, Default)]
+struct LateRows {
+    /// The lanes with an unroutable row.
+    lanes: HashSet<String>,
+    /// The late route keys that were tried since the last rewind.
+    keys: HashSet<String>,
+    /// The publish in each lane that tests a late route.
+    probes: HashMap<String, PublishId>,
+}
+
+impl LateRows {
+    fn contains(&self, event: &Event, route: &Route) -> bool {
+        self.keys.contains(&route.key) && self.lanes.contains(lane(event, route))
+    }
+
+    fn insert(&mut self, event: &Event, route: &Route) {
+        self.lanes.insert(lane(event, route).to_owned());
+        self.keys.insert(route.key.clone());
+    }
+
+    /// Ends all waits, except for the lanes and keys of these publishes.
+    fn retain(&mut self, mut in_flight: Vec<&InFlight>) {
+        in_flight.retain(|publish| self.contains(&publish.pending.event, &publish.route));
+        self.lanes.clear();
+        self.keys.clear();
+        for publish in in_flight {
+            self.insert(&publish.pending.event, &publish.route);
+        }
+    }
+}
+
 /// The waiting lanes of one destination. A row that *loses its place* is retried later, and stalls no lane.
 #[derive(Debug, Default)]
 pub(super) struct Stall {
     /// Set while all lanes are stalled. It collects the event types that are known to have this destination, so that
     /// the leader's reads can leave them out.
     total_stall_types: Option<BTreeSet<String>>,
-    /// The stalled lanes. `None` holds back all rows of the lane. `Some` lets that one event through, to test
-    /// whether a late route has appeared.
-    lanes: HashMap<String, Option<EventId>>,
-    /// When `lanes` are tried again.
+    /// The lanes whose rows all wait.
+    lanes: HashSet<String>,
+    late: LateRows,
+    /// When the stalled lanes are tried again.
     retry_lanes_at: Monotonic,
     /// When the first of `lanes` began to wait for a paused route.
     awaits_route_since: Option<Monotonic>,
@@ -109,7 +144,7 @@ impl Stall {
     }
 
     pub(super) fn has_stalled_lanes(&self) -> bool {
-        !self.lanes.is_empty()
+        !self.lanes.is_empty() || !self.late.lanes.is_empty()
     }
 
     pub(super) const fn is_total(&self) -> bool {
@@ -121,16 +156,16 @@ impl Stall {
         self.total_stall_types.iter().flatten()
     }
 
-    /// Returns whether an earlier event of this one's lane waits in the table.
+    /// Returns whether this event must wait for an earlier one that has gone back to the table.
     pub(super) fn holds_back(&self, event: &Event, route: &Route) -> bool {
-        let is_behind = |probe: &Option<EventId>| probe.as_ref() != Some(&event.id);
-        self.total_stall_types.is_some() || self.lanes.get(lane(event, route)).is_some_and(is_behind)
+        self.is_total() || self.lanes.contains(lane(event, route)) || self.late.contains(event, route)
     }
 
-    /// Returns whether a row of this event's lane has gone back to the table. False if the lane only awaits a
-    /// probe.
-    pub(super) fn has_returned_row(&self, event: &Event, route: &Route) -> bool {
-        self.lanes.get(lane(event, route)).is_some_and(Option::is_none)
+    /// Returns whether the publish `id` would overtake a row that has gone back to the table.
+    pub(super) fn is_behind_returned_row(&self, id: PublishId, event: &Event, route: &Route) -> bool {
+        let lane = lane(event, route);
+        self.lanes.contains(lane)
+            || self.late.contains(event, route) && self.late.probes.get(lane) != Some(&id)
     }
 
     /// Returns whether this event's row loses its place if it fails.
@@ -206,7 +241,7 @@ impl Stall {
         }
         self.awaits_route_since.get_or_insert(now);
         self.awaited_route_key.take_if(|key| *key != route.key);
-        if self.lanes.is_empty() {
+        if !self.has_stalled_lanes() {
             self.awaited_route_key = Some(route.key.clone());
             self.retry_lanes_at = until;
         } else if trial == Trial::Tried && self.awaited_route_key.is_some() && now < self.retry_lanes_at {
@@ -215,7 +250,7 @@ impl Stall {
         } else {
             self.retry_lanes_at = self.retry_lanes_at.min(until);
         }
-        self.lanes.insert(lane(event, route).to_owned(), None);
+        self.lanes.insert(lane(event, route).to_owned());
     }
 
     /// Returns the pause for the age of the current series, or the shortest pause if there is none.
@@ -223,19 +258,35 @@ impl Stall {
         pause(self.series.as_ref().map_or(Duration::ZERO, |series| now.since(series.began)))
     }
 
-    /// Stalls the lane of a row whose route has been late for `age` (`late_routes.rs`).
+    /// Records an unroutable row whose route has been late for `age`.
     pub(super) fn await_late_route(&mut self, now: Monotonic, event: &Event, route: &Route, age: Duration) {
-        if self.lanes.is_empty() {
+        if !self.has_stalled_lanes() {
             self.retry_lanes_at = now.plus(pause(age));
         }
-        self.lanes.insert(lane(event, route).to_owned(), None);
+        self.late.insert(event, route);
     }
 
-    /// Makes this event the only one of its lane that is published to a late route. If the route appeared between two
-    /// publishes, the second event would overtake the first.
-    pub(super) fn probe_late_route(&mut self, now: Monotonic, event: &Event, route: &Route, age: Duration) {
-        self.await_late_route(now, event, route, age);
-        self.lanes.insert(lane(event, route).to_owned(), Some(event.id.clone()));
+    /// Records a publish to a late route. The rest of its lane stays queued until the outcome: if the route appeared
+    /// between two publishes, the second event would overtake the first.
+    pub(super) fn start_probe(&mut self, id: PublishId, event: &Event, route: &Route) {
+        let lane = lane(event, route);
+        // This event passes an unroutable one, in case only its own route has appeared. One such test is enough.
+        if self.late.lanes.contains(lane) {
+            self.late.insert(event, route);
+        }
+        self.late.probes.insert(lane.to_owned(), id);
+    }
+
+    pub(super) fn awaits_probe(&self, event: &Event, route: &Route) -> bool {
+        self.late.probes.contains_key(lane(event, route))
+    }
+
+    /// Records the end of any publish.
+    pub(super) fn record_end(&mut self, id: PublishId, publish: &InFlight) {
+        let lane = lane(&publish.pending.event, &publish.route);
+        if self.late.probes.get(lane) == Some(&id) {
+            self.late.probes.remove(lane);
+        }
     }
 
     /// Shortens the pause of the stalled lanes, because its cause has ended.
@@ -298,14 +349,14 @@ impl Stall {
         // A failure in another lane does not show that `first` still fails.
         let is_events_fault = series.lane == lane(event, route)
             && series.others_succeeded.is_some_and(|(first, last)| last.since(first) >= PATIENCE);
-        if self.lanes.is_empty() {
+        if !self.has_stalled_lanes() {
             self.retry_lanes_at = now.plus(pause(age));
         }
         // If the first event always probed, a fault of its own would keep the circuit open for all.
         if let Some(probe_at) = probe_at.filter(|_| age >= PATIENCE / 2) {
             self.retry_lanes_at = probe_at.plus(PROBE_HEAD_START);
         }
-        self.lanes.insert(lane(event, route).to_owned(), None);
+        self.lanes.insert(lane(event, route).to_owned());
         if is_events_fault && SourceSafeguard::StallYields.is_enabled() {
             self.yield_series(now);
         }
@@ -343,11 +394,14 @@ impl Stall {
         self.total_stall_types = None;
         if now >= self.retry_lanes_at || self.yields_all(now) {
             // Keep the lanes with a publish in flight, unless a failed row would lose its place anyway.
-            let in_flight =
-                in_flight.filter(|publish| publish.pending.lease.is_in_sequence && !self.yields_all(now));
+            let in_flight: Vec<_> = in_flight
+                .filter(|publish| publish.pending.lease.is_in_sequence && !self.yields_all(now))
+                .collect();
             let busy: HashSet<&str> =
-                in_flight.map(|publish| lane(&publish.pending.event, &publish.route)).collect();
-            self.lanes.retain(|lane, _| busy.contains(lane.as_str()));
+                in_flight.iter().map(|publish| lane(&publish.pending.event, &publish.route)).collect();
+            self.lanes.retain(|lane| busy.contains(lane.as_str()));
+            self.late.retain(in_flight);
+
             self.retry_lanes_at = now.plus(self.pause_of_series(now));
             self.awaits_route_since = None;
             self.awaited_route_key = None;

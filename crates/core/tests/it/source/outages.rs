@@ -37,6 +37,19 @@ impl Source {
         })
     }
 
+    /// Works for some seconds, in which the events without a route fail. Returns the others in their order.
+    fn deliver(&mut self, seconds: u32, has_route: fn(&str) -> bool) -> String {
+        let mut arrived = Vec::new();
+        for _ in 0..seconds {
+            self.work();
+            while let Some(id) = self.relay.in_flight_ids().first().map(ToString::to_string) {
+                self.relay.complete(&id, if has_route(&id) { confirmed() } else { unroutable() });
+                arrived.extend(has_route(&id).then_some(id));
+            }
+        }
+        arrived.join(" ")
+    }
+
     fn add_more_rows_than_a_read_can_skip(&mut self) {
         self.pending.extend((0..LISTED_MAX + 5000).map(|place| &*format!("2{place:05}a").leak()));
     }
@@ -68,16 +81,59 @@ fn a_publish_that_has_not_started_is_withdrawn_behind_a_failure() {
 }
 
 #[test]
-fn the_first_event_of_a_type_is_not_overtaken_if_its_route_is_missing() {
-    let mut source = Source::with_window(10, "1Ma 2b 3a");
-    assert_eq!(source.relay.in_flight_ids(), ["1Ma", "2b"]);
+fn the_first_event_of_a_type_holds_back_nothing() {
+    let source = Source::with_window(10, "1Ma 2a 3b");
 
-    source.relay.complete("1Ma", unroutable());
+    assert_eq!(source.relay.in_flight_ids(), ["1Ma", "2a", "3b"]);
+}
 
-    assert_eq!(source.confirm_all(), "2b 1Ma 3a");
-    source.pending.extend(["4Ma", "5a"]);
-    source.work();
-    assert_eq!(source.relay.in_flight_ids(), ["4Ma", "5a"], "a known type is not awaited");
+#[test]
+fn an_unroutable_event_holds_back_only_its_own_route_key() {
+    let lacks_mail: fn(&str) -> bool = |id| !id.contains('M');
+    let mut source = Source::with_window(1, "1Ma 2a 3Ma 4a");
+    assert_eq!(source.deliver(1, lacks_mail), "2a 4a");
+    assert_eq!(source.deliver(30, lacks_mail), "");
+
+    source.pending.extend(["5Ma", "6a"]);
+
+    assert_eq!(source.deliver(1, lacks_mail), "6a");
+    assert_eq!(source.deliver(7, |_| true), "1Ma 3Ma 5Ma");
+    assert_eq!(source.transferred, [""; 0]);
+}
+
+#[test]
+fn any_other_failure_holds_back_all_route_keys_of_its_aggregate() {
+    for failure in [no_leader(), timed_out()] {
+        let mut source = Source::with_window(1, "1Ma 2a 3b");
+
+        source.relay.complete("1Ma", failure);
+
+        assert_eq!(source.confirm_all(), "3b 1Ma 2a");
+    }
+}
+
+#[test]
+fn two_types_that_are_bound_together_resume_in_the_order_of_the_table() {
+    // The bindings appear at each second of the pause between two retries.
+    for missing_for in 30..37 {
+        let mut source = Source::with_window(10, "1a 2a 3Ma 4a 5Ma 6b");
+        assert_eq!(source.deliver(missing_for, |_| false), "");
+        source.pending.extend(["7Mb", "8Ma", "9b"]);
+
+        let arrived = source.deliver(8, |_| true);
+
+        let of = |aggregate| arrived.split(' ').filter(|id| id.ends_with(aggregate)).collect::<Vec<_>>();
+        assert_eq!(of('a'), ["1a", "2a", "3Ma", "4a", "5Ma", "8Ma"], "after {missing_for} s");
+        assert_eq!(of('b'), ["6b", "7Mb", "9b"], "after {missing_for} s");
+    }
+}
+
+#[test]
+fn a_type_that_is_bound_late_does_not_wait_for_one_that_is_never_bound() {
+    let mut source = Source::with_window(10, "1a 2a 3Ma 4b 5Ma 6Mb");
+    assert_eq!(source.deliver(30, |_| false), "");
+
+    assert_eq!(source.deliver(8, |id| id.contains('M')), "3Ma 5Ma 6Mb");
 }
 
 #[test]
@@ -104,7 +160,7 @@ fn only_the_first_row_of_each_aggregate_probes_a_late_route() {
     assert_eq!(probes, ["1a", "3b"]);
     source.relay.complete("1a", unroutable());
     source.relay.complete("3b", confirmed());
-    assert_eq!(source.confirm_all(), "1a 2a 4b");
+    assert_eq!(source.confirm_all(), "4b 1a 2a");
     assert_eq!(source.transferred, [""; 0]);
 }
 
