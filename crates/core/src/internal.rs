@@ -90,8 +90,8 @@ pub fn is_denial(reason: &str) -> bool {
     crate::failure::FailureReason::parse(reason).is_denial()
 }
 
-/// Splits a `last_error` into the error and its suffix " (waits for a successful call to …)", which may be absent.
-/// The relay finds the rows that wait for an HTTP destination by that suffix (`relay/failures/recall.rs`).
+/// Splits a `last_error` into the error and its suffix " (waits for …)", which may be absent.
+/// The relay finds the rows that wait for a recovery by that suffix (`relay/failures/recall.rs`).
 pub fn split_waiting_mark(reason: &str) -> (&str, &str) {
     crate::failure::FailureReason::split_waiting_mark(reason)
 }

@@ -58,6 +58,7 @@ use cooperation::route_circuits::RouteCircuits;
 use destination::DestinationState;
 use failures::backoff::Backoff;
 use failures::recall::{RecallState, Waits};
+use failures::route_wait::{AwaitedRoute, RouteRecalls};
 use failures::stagger::Stagger;
 use failures::unreadable::Unreadable;
 use log_limiter::LogLimiter;
@@ -178,6 +179,7 @@ pub struct Relay<D> {
     sweep_due: Monotonic,
     sweep_backoff: Backoff,
     route_circuits: RouteCircuits,
+    route_recalls: RouteRecalls,
     /// Decides when to stand by for a relay that has more routes.
     handover: Handover,
     /// Decides when to yield to a relay that is connected to more brokers.
@@ -237,6 +239,7 @@ impl<D: RandomSource> Relay<D> {
             sweep_due: now,
             sweep_backoff: Backoff::default(),
             route_circuits: RouteCircuits::new(now),
+            route_recalls: RouteRecalls::default(),
             handover: Handover::default(),
             reach: Reach::default(),
             unreadable: Unreadable::default(),
@@ -274,7 +277,7 @@ impl<D: RandomSource> Relay<D> {
                 self.handover.read(now, &self.routes, &entries);
                 self.compare_reach(now, &entries);
                 for route in self.route_circuits.merge(now, failures) {
-                    self.report(Report::Resumed(route));
+                    self.resume_route(route);
                 }
             }
             Input::TroubleUnshared(error) => self.route_circuits.exchange_failed(now, &error),
@@ -371,6 +374,7 @@ impl<D: RandomSource> Relay<D> {
         self.settings = RelaySettings { order, ..settings.clone() };
         self.routes = routes;
         self.route_circuits.reset_all();
+        self.wake_route(AwaitedRoute::Any);
     }
 
     /// Starts all work that is due. It runs after every input.

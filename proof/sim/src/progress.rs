@@ -4,12 +4,15 @@
 //! This module has the faults, the bounds and the scenario for consign's own table. `source/progress.rs` has the
 //! scenario for a source table. No other fault strikes meanwhile, because none has a bounded cost.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
+use consign_core::internal::allow_waking;
 use consign_core::outcome::{Outcome, partition_reason};
 use consign_core::ports::Readiness;
 use consign_core::relay::{Command, DeadHead, Input, Order, Relay, RelaySettings};
 use consign_core::route::{DestinationName, RouteTable, Rule, Template};
+use consign_core::settle::Transition;
 use consign_core::time::Monotonic;
 
 use crate::draw::Seeded;
@@ -23,6 +26,8 @@ use crate::{broker, require};
 
 /// Maximum time from a healthy event's commit to its arrival at the broker.
 pub(crate) const DELAY_MAX: Duration = Duration::from_secs(10);
+/// Maximum time from the creation of a missing queue until its backlog has arrived.
+const RECOVERY_MAX: Duration = Duration::from_secs(40);
 /// The number of healthy events. Each is committed [`DELAY_MAX`] after the previous one.
 pub(crate) const HEALTHY_EVENTS: usize = 3;
 /// The share of the seeds that check progress, in percent. Such a run is long.
@@ -144,15 +149,30 @@ fn run_scenario(seed: u64, log: &mut RunLog) {
     let relay = |_| Relay::new(settings.clone(), routes.clone(), Seeded::new(draw.number()), log.now);
     let relays = (0..count).map(relay).collect();
     let store = SimStore::new(&settings, None);
-    let mut run = Run { relays, store, inputs: Queue::new(), route, backlog, draw, log };
+    let mut run =
+        Run { relays, store, inputs: Queue::new(), route, backlog, last_errors: BTreeMap::new(), draw, log };
     (0..backlog).for_each(|row| run.commit(row));
     for relay in 0..count {
+        allow_waking(&mut run.relays[relay]);
         run.feed(relay, Input::Readiness(name.clone(), Readiness::Accepting));
     }
     for row in backlog..backlog + HEALTHY_EVENTS {
         run.commit(row);
         run.run_for(DELAY_MAX);
         run.route.check(run.log, row, run.store.row(row).copies_since_reset > 0, count, settings.window);
+    }
+
+    if run.route.fault == LastingFault::MissingQueue {
+        run.backlog = 0;
+        run.run_for(RECOVERY_MAX);
+        let waiting = (0..backlog).find(|row| run.store.row(*row).copies_since_reset == 0);
+        require!(
+            run.log,
+            "L15",
+            waiting,
+            waiting.is_none(),
+            "an event still waits although its queue exists"
+        );
     }
 }
 
@@ -163,6 +183,7 @@ struct Run<'r> {
     route: FailingRoute,
     /// The number of failing rows, which come first.
     backlog: usize,
+    last_errors: BTreeMap<usize, String>,
     draw: Seeded,
     log: &'r mut RunLog,
 }
@@ -195,12 +216,20 @@ impl Run<'_> {
     fn feed(&mut self, relay: usize, input: Input) {
         let now = self.log.now;
         self.relays[relay].handle(now, input);
+        self.store.recall(now, &mut self.relays[relay], |row| self.last_errors.get(&row));
         while let Some(command) = self.relays[relay].next_command() {
             let answer = match command {
                 Command::Claim(request) => Input::Claimed(self.store.claim(self.log, &request)),
                 Command::Sweep(request) => Input::Swept(self.store.sweep(self.log, request)),
                 Command::ShareTrouble(notes) => Input::Trouble(self.store.share_trouble(now, now, &notes)),
                 Command::Settle(batch) => {
+                    for settlement in &batch.settlements {
+                        if let Transition::Retry { why, .. } | Transition::Release { why, .. } =
+                            settlement.to()
+                        {
+                            self.last_errors.insert(number(settlement.id()), why.clone());
+                        }
+                    }
                     let answers = self.store.settle(self.log, &batch);
                     Input::Settled(batch, answers)
                 }

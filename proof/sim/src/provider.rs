@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use consign_core::effect::{Answer, Ending, LearntBy, Verdict};
-use consign_core::internal::{allow_waking, finish_recall, poll_recall};
+use consign_core::internal::allow_waking;
 use consign_core::lease::Publish;
 use consign_core::outcome::{Outcome, UnknownReason, answer_reason};
 use consign_core::ports::Readiness;
@@ -291,7 +291,7 @@ impl Run<'_> {
     fn feed(&mut self, relay: usize, input: Input) {
         let now = self.log.now;
         self.relays[relay].handle(now, input);
-        self.recall(relay);
+        self.store.recall(now, &mut self.relays[relay], |row| self.results[row].errors.last());
         while let Some(command) = self.relays[relay].next_command() {
             let mut answered_at = now.plus(millis(1 + self.draw.below(20)));
             let answer = match command {
@@ -312,29 +312,6 @@ impl Run<'_> {
             };
             self.inputs.push(answered_at, 0, (relay, answer));
         }
-    }
-
-    fn recall(&mut self, relay: usize) {
-        let Some(recall) = poll_recall(&mut self.relays[relay], self.log.now) else { return };
-        let clock = self.store.clock(self.log.now);
-        let mut rows = 0;
-        // Like `waiting_page.sql`, a recall for a probe takes the row that is due next.
-        let mut by_due_time: Vec<_> = self.results.iter().enumerate().collect();
-        by_due_time.sort_by_key(|(number, _)| self.store.row(*number).available_at);
-        for (number, event) in by_due_time {
-            let row = self.store.row_mut(number);
-            let is_marked =
-                || event.errors.last().is_some_and(|error| recall.matches(&row.event().event_type, error));
-            if row.status == Status::New
-                && row.available_at > clock
-                && rows < recall.rows_max()
-                && is_marked()
-            {
-                row.available_at = clock;
-                rows += 1;
-            }
-        }
-        finish_recall(&mut self.relays[relay], self.log.now, &recall, rows);
     }
 
     fn call(&mut self, relay: usize, publish: &Publish) -> Outcome {

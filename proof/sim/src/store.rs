@@ -5,6 +5,7 @@ mod claim;
 mod exclusive;
 mod operate;
 mod ordered;
+mod recall;
 mod row;
 pub(crate) mod sequence;
 mod settle;

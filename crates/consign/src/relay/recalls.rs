@@ -1,6 +1,6 @@
 //! Runs the relay engine's recalls against the outbox table.
 //!
-//! When an HTTP destination cannot take events, the engine postpones them in the table. A *recall* makes such
+//! When a route or an HTTP destination cannot take events, the engine postpones them in the table. A *recall* makes such
 //! events due early, once the destination can take them. The relay's loop calls [`Recalls::start`] after each step,
 //! and passes the result of [`Recalls::finished`] back to the engine.
 

@@ -2,6 +2,7 @@
 //!
 //! Entries do not expire by themselves. Old ones are evicted only when the map is full.
 
+use std::borrow::Borrow;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -27,7 +28,10 @@ impl<K: Ord, V> History<K, V> {
         Self { entries: BTreeMap::new(), capacity, stale_after, next_eviction: Monotonic::default() }
     }
 
-    pub(crate) fn get(&self, key: &K) -> Option<&V> {
+    pub(crate) fn get<Q: Ord + ?Sized>(&self, key: &Q) -> Option<&V>
+    where
+        K: Borrow<Q>,
+    {
         self.entries.get(key).map(|(value, _)| value)
     }
 

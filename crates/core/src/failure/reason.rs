@@ -1,11 +1,13 @@
 //! Why an event was not sent. Reasons travel as text, in a released `Outcome` and in the column `last_error`. Only this
 //! module writes or reads the parts of that text on which a decision depends.
 //!
-//! During an outage of an HTTP destination, a reason may end with a *waiting mark*, such as
+//! During an outage of an HTTP destination or a route, a reason may end with a *waiting mark*, such as
 //! `(waits for a successful call to refunds)`. After a success, the relay finds the rows by that text and makes them
 //! due early, which is a *recall* (`relay/failures/recall.rs`).
 
 use std::fmt;
+
+use sha2::{Digest, Sha256};
 
 // Tables and SQL statements contain these texts, so do not change them.
 const PAUSED: &str = "paused by an operator: ";
@@ -18,6 +20,7 @@ const UNKNOWN: &str = "unknown: ";
 const ROUTE_OPEN: &str = "the route's circuit breaker is open because events of many aggregates failed: ";
 const DESTINATION_UNAVAILABLE: &str = "the destination is unavailable: ";
 const WAITING: &str = " (waits for a successful call to ";
+const WAITING_FOR_ROUTE: &str = " (waits for the recovery of route ";
 const EXHAUSTED: &str = "given up after ";
 
 /// The reasons without a detail: the start that identifies each in a short column, and the rest of its text.
@@ -80,6 +83,8 @@ pub enum FailureReason<'a> {
 impl<'a> FailureReason<'a> {
     /// The start of every [`FailureReason::Paused`], for SQL statements.
     pub const PAUSED_PREFIX: &'static str = PAUSED;
+    /// The start of every [`Self::route_mark`].
+    pub(crate) const ROUTE_MARK_PREFIX: &'static str = WAITING_FOR_ROUTE;
 
     /// Reads a reason, which a short column may have truncated. A waiting mark is left out.
     pub fn parse(text: &'a str) -> Self {
@@ -116,9 +121,15 @@ impl<'a> FailureReason<'a> {
         format!("{WAITING}{destination})")
     }
 
+    /// Returns the end of the reason of a row that waits until a route recovers. It has a hash of the route's name, which
+    /// fits any column and character set.
+    pub(crate) fn route_mark(route: &str) -> String {
+        format!("{WAITING_FOR_ROUTE}{})", hex::encode(&Sha256::digest(route)[..6]))
+    }
+
     /// Returns the reason and its waiting mark, which is empty if there is none.
     pub(crate) fn split_waiting_mark(text: &str) -> (&str, &str) {
-        let start = text.rfind(WAITING).filter(|_| text.ends_with(')'));
+        let start = text.rfind(WAITING).max(text.rfind(WAITING_FOR_ROUTE)).filter(|_| text.ends_with(')'));
         text.split_at(start.unwrap_or(text.len()))
     }
 
@@ -228,6 +239,14 @@ mod tests {
             assert_eq!(FailureReason::parse(&reason.to_string()), reason);
         }
         assert_eq!(BehindEarlierEvent.to_string(), crate::relay::BEHIND);
+    }
+
+    #[test]
+    fn the_mark_of_a_route_is_the_same_in_every_release() {
+        let mark = FailureReason::route_mark("abc");
+
+        assert_eq!(mark, " (waits for the recovery of route ba7816bf8f01)");
+        assert_eq!(FailureReason::split_waiting_mark(&format!("failed{mark}")), ("failed", mark.as_str()));
     }
 
     #[test]

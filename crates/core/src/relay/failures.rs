@@ -4,5 +4,6 @@ pub(super) mod backoff;
 pub(super) mod circuit;
 pub(crate) mod recall;
 pub(super) mod route_circuit;
+pub(super) mod route_wait;
 pub(super) mod stagger;
 pub(super) mod unreadable;

@@ -17,7 +17,7 @@ use crate::route::DestinationName;
 use crate::time::{Monotonic, RandomSource};
 
 use super::Relay;
-use super::failures::recall::{Recall, RecallKind, Waits};
+use super::failures::recall::{Awaited, Recall, RecallKind, Waits};
 use super::policy::Policy;
 
 pub(crate) use state::HttpPolicy;
@@ -45,7 +45,7 @@ impl<D: RandomSource> Relay<D> {
         let waking =
             (self.waits == Waits::UntilWoken).then(|| self.start_waking(now, &destination)).flatten();
         let kind = waking.or_else(|| self.needed_surplus(&destination).map(RecallKind::Surplus))?;
-        Some(Recall { destination, kind })
+        Some(Recall { awaited: Awaited::Destination(destination), kind })
     }
 
     /// Records that a recall has made this many `rows` due.

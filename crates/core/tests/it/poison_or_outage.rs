@@ -122,11 +122,6 @@ const SCENARIOS: &[Scenario] = &[
     Scenario {
         name: "flapping",
         outages: &[(5, 15), (18, 28), (31, 41), (44, 54), (57, 67), (70, 80)],
-        exceptions: &[
-            // A known limit: one failure after a success is proof, so only the retry policy protects these events.
-            (RouteCircuit, Healthy, Prompt),
-            UNREADABLE_IN_OUTAGE,
-        ],
         ..OUTAGE
     },
     Scenario { name: "a poison message in slow traffic", healthy_every: 120, length: 700, ..ONE_POISON },

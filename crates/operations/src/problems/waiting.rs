@@ -62,7 +62,7 @@ fn failure_fix(config: &Config, group: &Group) -> String {
         "add the topic to `topic` of the destination and run `consign topology apply`, or correct the `key` of the route"
     } else {
         "add the route key to the `bindings` of a queue in the config and run `consign topology apply`, or correct \
-         the `key` of the route"
+         the `key` of the route; if no queue needs these events, give their route `subscribers = \"optional\"`"
     };
     format!("{fix}; the relay retries by itself")
 }

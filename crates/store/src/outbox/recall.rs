@@ -1,10 +1,10 @@
-//! Makes events due now that a relay has postponed for an HTTP destination. This is called a *recall*.
+//! Makes events due now that a relay has postponed for a route or an HTTP destination. This is called a *recall*.
 //!
 //! | [`RecallKind`] | The events were postponed because | The recall makes due |
 //! |---|---|---|
 //! | `Surplus` | the destination was too slow for them | up to a given number |
-//! | `Probe` | the destination was down | one event, to test the destination |
-//! | `Recovery` | the destination was down | all of them, oldest first |
+//! | `Probe` | the route or destination was down | one event, as a probe |
+//! | `Recovery` | the route or destination was down | all of them, oldest first |
 //!
 //! A recall finds its events by their `last_error`. After an outage, that text ends with a suffix, the *mark*. To
 //! *wake* an event is to make it due now.

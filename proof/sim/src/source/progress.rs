@@ -1,6 +1,6 @@
 //! Progress while one route keeps failing. `crate::progress` has the faults and the bounds.
 
-use crate::progress::{DELAY_MAX, FailingRoute, HEALTHY_EVENTS, SHARE};
+use crate::progress::{DELAY_MAX, FailingRoute, HEALTHY_EVENTS, LastingFault, SHARE};
 use crate::trace::Actor;
 
 use super::Scenario;
@@ -22,17 +22,21 @@ impl Scenario<'_> {
         environment.log.note(Actor::Broker(0), "a route begins to fail", None, 0);
         let route = FailingRoute::draw(&mut environment.draw, now);
         let first_aggregate = environment.unused_aggregate();
+        // A missing queue holds back no other route key, not even in the same aggregate.
+        let shares_aggregate = route.fault == LastingFault::MissingQueue && !self.setup.is_ordered();
         for place in 0..route.backlog(&mut environment.draw) {
             let event = environment.commit_on_route(
                 first_aggregate + place / 2,
                 if route.has_own_route() { "failing" } else { "healthy" },
             );
             environment.history.events[event].meets_lasting_fault = true;
+            environment.history.events[event].may_be_overtaken |= shares_aggregate && place < 2;
         }
         drop(environment);
         self.failing_route = Some(route);
         for _ in 0..HEALTHY_EVENTS {
-            let aggregate = self.environment.borrow().unused_aggregate();
+            let aggregate =
+                if shares_aggregate { first_aggregate } else { self.environment.borrow().unused_aggregate() };
             let event = self.environment.borrow_mut().commit_on_route(aggregate, "healthy");
             self.run_for(DELAY_MAX);
             let Environment { log, history, .. } = &mut *self.environment.borrow_mut();

@@ -171,6 +171,9 @@ impl<D: RandomSource> Relay<D> {
         let to = if self.awaits_late_route(now, &publish) {
             Transition::Release { delay: Duration::ZERO, why }
         } else {
+            self.route_circuits
+                .circuit(&self.routes, name, event)
+                .record_unroutable_key(now, &publish.route.key);
             self.attribute_failure(now, &publish, why, when)
         };
         self.push_settlement(now, publish.pending.settle(to).because(ReleaseCause::Unroutable));

@@ -60,7 +60,7 @@ impl<D: RandomSource> Relay<D> {
         if !publish.pending.lease.is_in_sequence || !self.keeps_place(now, name, event) {
             return false;
         }
-        let has_open_circuit = !self.route_circuits.open_cause(&self.routes, name, event).is_empty();
+        let has_open_circuit = self.route_circuits.circuit(&self.routes, name, event).open.is_some();
         // Stop waiting if the returned rows keep the leader from reading others, or if the route's circuit is open.
         let wait_max = if self.rewind.was_reading_blocked || has_open_circuit {
             Duration::ZERO

@@ -13,8 +13,8 @@ use crate::event::Event;
 use crate::failure::Verdict;
 use crate::ports::StoreError;
 use crate::relay::destination::InFlight;
-use crate::relay::failures::route_circuit::{RouteAdmission, RouteCircuit};
-use crate::route::{DestinationName, RouteTable};
+use crate::relay::failures::route_circuit::{Recovery, RouteAdmission, RouteCircuit};
+use crate::route::{DestinationName, Route, RouteTable};
 use crate::systemic::{SystemicFailure, SystemicFailureNote, scope};
 use crate::time::Monotonic;
 
@@ -82,7 +82,7 @@ impl RouteCircuits {
     }
 
     /// Returns the circuit of the event's route. A new one starts with the state from the last exchange.
-    fn circuit(
+    pub(crate) fn circuit(
         &mut self,
         routes: &RouteTable,
         destination: &DestinationName,
@@ -108,21 +108,19 @@ impl RouteCircuits {
         circuits.get_mut(&*name).expect("the circuit was just inserted")
     }
 
-    /// Records a successful publish. Returns the route's name if that closed its circuit.
+    /// Records a successful publish.
     pub(crate) fn record_success(
         &mut self,
         now: Monotonic,
         routes: &RouteTable,
         publish: &InFlight,
-    ) -> Option<String> {
+    ) -> Recovery {
         let circuit = self.circuit(routes, &publish.route.destination, &publish.pending.event);
-        if !circuit.record_success(now, &publish.pending.event) {
-            return None;
+        let recovery = circuit.record_success(now, publish);
+        if let Some(scope) = recovery.circuit.clone() {
+            self.queue_note(now, SystemicFailureNote::Succeeded { scope, ago: Duration::ZERO });
         }
-        let scope = circuit.scope.clone();
-        let ago = Duration::ZERO;
-        self.queue_note(now, SystemicFailureNote::Succeeded { scope: scope.clone(), ago });
-        Some(scope)
+        recovery
     }
 
     /// Records a failed publish. Returns the cause, and the route's name and error if an open circuit is due to be
@@ -162,7 +160,7 @@ impl RouteCircuits {
         &mut self,
         now: Monotonic,
         routes: &RouteTable,
-        destination: &DestinationName,
+        route: &Route,
         event: &Event,
         probe_timeout: Duration,
     ) -> bool {
@@ -170,29 +168,19 @@ impl RouteCircuits {
             return true;
         }
         let decides_alone = self.decides_alone;
-        let circuit = self.circuit(routes, destination, event);
-        let admission = circuit.admission(now, &event.id, probe_timeout);
+        let circuit = self.circuit(routes, &route.destination, event);
+        let admission = circuit.admission(now, &event.id, &route.key, probe_timeout);
         if let (RouteAdmission::ProbeDue, Some(open)) = (admission, &mut circuit.open) {
             // A relay that decides alone grants itself the probe. Otherwise the event waits for the exchange.
             open.may_probe_since = decides_alone.then_some(now);
             open.has_requested_probe = !decides_alone;
             if decides_alone {
-                return circuit.admission(now, &event.id, probe_timeout) == RouteAdmission::Admit;
+                return circuit.admission(now, &event.id, &route.key, probe_timeout) == RouteAdmission::Admit;
             }
             let scope = circuit.scope.clone();
             self.queue_note(now, SystemicFailureNote::Probe { scope, lease: probe_timeout });
         }
         admission == RouteAdmission::Admit
-    }
-
-    /// Returns the error that opened the circuit of the event's route; empty if the circuit is closed.
-    pub(crate) fn open_cause(
-        &mut self,
-        routes: &RouteTable,
-        destination: &DestinationName,
-        event: &Event,
-    ) -> &str {
-        self.circuit(routes, destination, event).open.as_ref().map_or("", |open| &open.why)
     }
 
     fn queue_note(&mut self, now: Monotonic, note: SystemicFailureNote) {
@@ -263,6 +251,13 @@ impl RouteCircuits {
         }
         let may_lack_table = matches!(error, StoreError::Schema(_));
         self.due = now.plus(if may_lack_table { EXCHANGE_WITHOUT_TABLE } else { EXCHANGE_EVERY });
+    }
+
+    pub(crate) fn is_open(&self, scope: &str) -> bool {
+        self.known
+            .values()
+            .flat_map(BTreeMap::values)
+            .any(|circuit| circuit.open.is_some() && circuit.scope == scope)
     }
 
     pub(crate) fn any_open(&self) -> bool {

@@ -1,11 +1,12 @@
-//! A *recall* makes rows due early that the relay has postponed for an HTTP destination, because that was slow
-//! (`throughput.rs`) or down (`http/wait.rs`). The relay's caller runs it, and finds the rows by their `last_error`.
+//! Long postponements, and the *recall* that ends them early. The relay postpones rows behind an open route circuit
+//! (`route_wait.rs`), and for an HTTP destination that is slow or down. The relay's caller runs a recall, and finds the
+//! rows by their `last_error`.
 //!
 //! After each step of the engine, the caller (`consign/src/relay/recalls.rs`) asks [`poll_recall`], updates the
 //! rows, and reports their number to [`finish_recall`]. These are functions, so that they stay out of the public
 //! API of [`Relay`].
 //!
-//! *Waking* is a recall of the rows of a destination that was down: a `Probe` or a `Recovery`. It is not
+//! *Waking* is a recall of the rows that wait for the end of an outage: a `Probe` or a `Recovery`. It is not
 //! [`Input::Wakeup`], which only prompts a claim.
 //!
 //! A long postponement is safe only if a recall can end it, so the caller opts in as far as its table allows:
@@ -20,25 +21,50 @@ use crate::relay::{Input, Phase, Relay};
 use crate::route::DestinationName;
 use crate::time::{Monotonic, RandomSource};
 
+use super::route_wait::AwaitedRoute;
+
 /// The longest postponement, and so the range of due times that a recall searches.
 pub const POSTPONEMENT_MAX: Duration = Duration::from_mins(5);
+/// A waiting row is postponed for this multiple of the outage so far, and for up to twice as long.
+const OUTAGE_MULTIPLE: u32 = 4;
+const POSTPONEMENT_MIN: Duration = Duration::from_secs(20);
+/// The number of different delays. Rows that share one are updated by one statement.
+const DELAY_STEPS: f64 = 8.0;
+/// This share of the rows comes back sooner, so that probes can find healthy events among failing ones.
+const SAMPLED_SHARE: f64 = 0.125;
+const SAMPLED_DELAY_MIN: Duration = Duration::from_secs(1);
+
+/// Returns the delay of a row that waits for the end of an outage which has this `length` so far.
+pub(crate) fn postponement(length: Duration, draw: &mut impl RandomSource) -> Duration {
+    let shortest = length.saturating_mul(OUTAGE_MULTIPLE).clamp(POSTPONEMENT_MIN, POSTPONEMENT_MAX / 2);
+    // A random extra delay keeps the rows from all becoming due at once.
+    let spread = shortest.mul_f64((draw.fraction() * DELAY_STEPS).floor() / DELAY_STEPS);
+    spread + if draw.fraction() < SAMPLED_SHARE { SAMPLED_DELAY_MIN } else { shortest }
+}
 
 /// A request to make postponed rows due.
 #[derive(Debug)]
 pub struct Recall {
-    pub(crate) destination: DestinationName,
+    pub(crate) awaited: Awaited,
     /// Which rows.
     pub kind: RecallKind,
 }
 
-/// The rows of a [`Recall`].
+/// What the rows of a [`Recall`] wait for.
 #[derive(Debug)]
+pub(crate) enum Awaited {
+    Destination(DestinationName),
+    Route(AwaitedRoute),
+}
+
+/// The rows of a [`Recall`].
+#[derive(Debug, PartialEq, Eq)]
 pub enum RecallKind {
     /// A slow destination has time for more rows: up to this number of those whose `last_error` equals
     /// [`Recall::reason`], in the order of their due times.
     Surplus(u32),
     /// An open circuit needs an event to test the destination: the row of these types that is due next, among those
-    /// whose `last_error` ends with [`Recall::reason`]. A fixed choice could take the same failing row every time.
+    /// whose `last_error` contains [`Recall::reason`]. A fixed choice could take the same failing row every time.
     Probe(EventTypes),
     /// The outage is over: all such rows, oldest first. In ordered mode, also the rows that wait behind them.
     Recovery(EventTypes),
@@ -53,28 +79,33 @@ pub enum EventTypes {
     Except(Vec<String>),
 }
 
+impl EventTypes {
+    pub(crate) const ALL: Self = Self::Except(Vec::new());
+}
+
 impl Recall {
     /// Returns the text by which the rows are found.
     pub fn reason(&self) -> String {
-        match self.kind {
-            RecallKind::Surplus(_) => FailureReason::surplus_of(self.destination.as_str()),
-            RecallKind::Probe(_) | RecallKind::Recovery(_) => {
-                FailureReason::waiting_mark(self.destination.as_str())
+        match (&self.awaited, &self.kind) {
+            (Awaited::Route(route), _) => route.mark(),
+            (Awaited::Destination(name), RecallKind::Surplus(_)) => FailureReason::surplus_of(name.as_str()),
+            (Awaited::Destination(name), RecallKind::Probe(_) | RecallKind::Recovery(_)) => {
+                FailureReason::waiting_mark(name.as_str())
             }
         }
     }
 
     /// Stands in for the store's queries if the table is in memory: returns whether the recall applies to a
-    /// postponed row. The reason of a surplus row is its whole `last_error`, so `ends_with` serves all kinds.
+    /// postponed row.
     pub fn matches(&self, event_type: &str, last_error: &str) -> bool {
         let has_type = match &self.kind {
-            RecallKind::Surplus(_) => true,
+            RecallKind::Surplus(_) => return last_error == self.reason(),
             RecallKind::Probe(types) | RecallKind::Recovery(types) => match types {
                 EventTypes::Only(listed) => listed.iter().any(|it| it == event_type),
                 EventTypes::Except(listed) => listed.iter().all(|it| it != event_type),
             },
         };
-        has_type && last_error.ends_with(&self.reason())
+        has_type && last_error.contains(&self.reason())
     }
 
     /// Returns the maximum number of rows.
@@ -109,8 +140,11 @@ pub(crate) enum Waits {
 }
 
 /// Declares that the table keeps the mark of a waiting row, and that the caller calls [`poll_recall`] after each step.
-pub const fn allow_waking<D>(relay: &mut Relay<D>) {
-    relay.waits = Waits::UntilWoken;
+pub fn allow_waking<D: RandomSource>(relay: &mut Relay<D>) {
+    if relay.waits == Waits::Short {
+        relay.waits = Waits::UntilWoken;
+        relay.wake_route(AwaitedRoute::Any);
+    }
 }
 
 /// Returns the recall that the caller should run now, and then pass to [`finish_recall`]. A relay postpones rows by a
@@ -122,7 +156,7 @@ pub fn poll_recall<D: RandomSource>(relay: &mut Relay<D>, now: Monotonic) -> Opt
     if relay.recall == RecallState::Running || relay.phase != Phase::Running {
         return None;
     }
-    let recall = relay.start_policy_recall(now)?;
+    let recall = relay.start_policy_recall(now).or_else(|| relay.start_route_recall())?;
     relay.recall = RecallState::Running;
     Some(recall)
 }
@@ -130,6 +164,9 @@ pub fn poll_recall<D: RandomSource>(relay: &mut Relay<D>, now: Monotonic) -> Opt
 /// Records that a recall has made `rows` rows due, and claims them.
 pub fn finish_recall<D: RandomSource>(relay: &mut Relay<D>, now: Monotonic, recall: &Recall, rows: u32) {
     relay.recall = RecallState::Unclaimed;
-    relay.finish_http_recall(now, &recall.destination, &recall.kind, rows);
+    match &recall.awaited {
+        Awaited::Destination(name) => relay.finish_http_recall(now, name, &recall.kind, rows),
+        Awaited::Route(route) => relay.finish_route_recall(route, rows),
+    }
     relay.handle(now, Input::Wakeup);
 }

@@ -17,6 +17,8 @@ use crate::safeguard::{Safeguard, is_enabled};
 use crate::systemic::SystemicFailure;
 use crate::time::Monotonic;
 
+use super::route_wait::{AwaitedRoute, RouteWait};
+
 /// The route's circuit opens after this many distinct aggregates fail in a row.
 pub(crate) const FAILURES_TO_OPEN: usize = 5;
 /// Maximum number of failed events tracked per route.
@@ -24,8 +26,10 @@ const FAILED_MAX: usize = 10_000;
 /// A full history evicts the events that have not failed for this long.
 const STALE_AFTER: Duration = Duration::from_mins(10);
 const PROBE_INTERVAL_MAX: Duration = Duration::from_secs(5);
-/// Average delay of a row that is released because the circuit is open.
+/// Average delay of a row that may be the next probe.
 pub(crate) const ROW_WAIT: Duration = Duration::from_secs(2);
+/// The number of such rows.
+const CANDIDATES: usize = 2;
 const LOG_EVERY: Duration = Duration::from_mins(1);
 
 #[derive(Debug)]
@@ -40,6 +44,8 @@ pub(crate) struct RouteCircuit {
     failed: History<EventId, Failed>,
     /// Hashes of the aggregates that failed since the last known success, and when each attempt started.
     failed_aggregates: BTreeMap<u64, Monotonic>,
+    /// The exact route keys whose last event was unroutable. A template gives one route many keys.
+    unroutable_keys: History<String, UnroutableKey>,
     pub(crate) open: Option<OpenCircuit>,
     /// When the open circuit was last logged.
     last_logged: Option<Monotonic>,
@@ -50,6 +56,37 @@ pub(crate) struct RouteCircuit {
 struct Failed {
     first: Monotonic,
     last: Monotonic,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct UnroutableKey {
+    since: Monotonic,
+    /// Whether the key has failed again after another key's success. Further such successes say nothing about it.
+    fails_alone: bool,
+}
+
+/// What a success has shown to work again.
+#[derive(Debug)]
+pub(crate) struct Recovery {
+    /// The name of the circuit, if it has closed.
+    pub(crate) circuit: Option<String>,
+    /// The event's route key, if it has failed alone.
+    pub(crate) key: Option<AwaitedRoute>,
+}
+
+/// How likely an event is to succeed as a probe. The least value is the best.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct ProbeRank {
+    has_unroutable_key: bool,
+    last_failure: Option<Monotonic>,
+}
+
+/// A row that was released only briefly, because it may be the next probe.
+#[derive(Clone, Debug)]
+struct Candidate {
+    event: EventId,
+    rank: ProbeRank,
+    released_at: Monotonic,
 }
 
 /// An open circuit, which admits only an occasional probe.
@@ -70,6 +107,10 @@ pub(crate) struct OpenCircuit {
     pub(crate) why: String,
     /// When this relay learned that the circuit is open.
     learned_at: Monotonic,
+    /// The best rows that are not due yet, the best first.
+    candidates: Vec<Candidate>,
+    /// By when a candidate comes back whose route key is not known to be unroutable.
+    other_key_due_by: Monotonic,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -90,17 +131,56 @@ impl RouteCircuit {
             succeeded_elsewhere: None,
             failed: History::new(FAILED_MAX, STALE_AFTER),
             failed_aggregates: BTreeMap::new(),
+            unroutable_keys: History::new(FAILED_MAX, STALE_AFTER),
             open: None,
             last_logged: None,
         }
     }
 
-    /// Records a successful publish. Returns true if it closed the circuit.
-    pub(crate) fn record_success(&mut self, now: Monotonic, event: &Event) -> bool {
+    /// Records a successful publish, which closes the circuit.
+    pub(crate) fn record_success(&mut self, now: Monotonic, publish: &InFlight) -> Recovery {
         self.succeeded_at = Some(now);
         self.failed_aggregates.clear();
-        self.failed.remove(&event.id);
-        self.open.take().is_some()
+        self.failed.remove(&publish.pending.event.id);
+
+        let key = &publish.route.key;
+        let has_failed_alone = self.unroutable_keys.remove(key).is_some_and(|key| key.fails_alone);
+        Recovery {
+            circuit: self.open.take().map(|_| self.scope.clone()),
+            key: has_failed_alone.then(|| AwaitedRoute::Key { scope: self.scope.clone(), key: key.clone() }),
+        }
+    }
+
+    pub(crate) fn record_unroutable_key(&mut self, now: Monotonic, key: &str) {
+        let since = self.unroutable_keys.get(key).map_or(now, |key| key.since);
+        // Another relay's success does not count, because it may have had this key.
+        let fails_alone = self.succeeded_at > Some(since);
+        self.unroutable_keys.record(now, key.into(), UnroutableKey { since, fails_alone });
+    }
+
+    fn rank(&self, event: &EventId, key: &str) -> ProbeRank {
+        ProbeRank {
+            has_unroutable_key: self.unroutable_keys.get(key).is_some(),
+            last_failure: self.failed.get(event).map(|failed| failed.last),
+        }
+    }
+
+    /// Decides how a row waits that was not admitted. Returns `None` if the circuit is closed.
+    pub(crate) fn plan_wait(&mut self, now: Monotonic, event: &EventId, key: &str) -> Option<RouteWait> {
+        let scope = self.scope.clone();
+        let (awaited, since) = match self.unroutable_keys.get(key).filter(|key| key.fails_alone) {
+            Some(failed) => (AwaitedRoute::Key { scope, key: key.into() }, failed.since),
+            None => (AwaitedRoute::Circuit { scope }, self.open.as_ref()?.timer.open_since),
+        };
+
+        let rank = self.rank(event, key);
+        let is_candidate = self.open.as_mut()?.add_candidate(now, event, rank);
+        Some(RouteWait { awaited, outage: now.since(since), is_candidate })
+    }
+
+    /// Returns the latest error; empty if the circuit is closed.
+    pub(crate) fn open_cause(&self) -> &str {
+        self.open.as_ref().map_or("", |open| &open.why)
     }
 
     /// Records a failed publish and decides whether the event or its route caused it.
@@ -110,11 +190,13 @@ impl RouteCircuit {
         if self.failed.get(&event.id).is_some_and(|failed| publish.started < failed.last) {
             return Verdict::Undecided;
         }
+
         // On a first attempt, any earlier failure predates a requeue by an operator and does not count.
         let first_failure = self.failed.remove(&event.id).filter(|_| publish.pending.attempt > 1);
         let first_failure = first_failure.map(|failed| failed.first);
         let failed = Failed { first: first_failure.unwrap_or(publish.started), last: publish.started };
         self.failed.record(now, event.id.clone(), failed);
+
         let last_success = self.succeeded_at.max(self.succeeded_elsewhere);
         let event_at_fault = first_failure.is_some_and(|first_failure| last_success >= Some(first_failure));
         if let Some(open) = &mut self.open {
@@ -129,6 +211,7 @@ impl RouteCircuit {
         if first_failure.is_none() && publish.pending.attempt > 1 && last_success >= Some(created) {
             return Verdict::Undecided;
         }
+
         self.failed_aggregates.insert(aggregate(event), publish.started);
         if self.failed_aggregates.len() < FAILURES_TO_OPEN {
             return Verdict::Undecided;
@@ -162,8 +245,10 @@ impl RouteCircuit {
         &mut self,
         now: Monotonic,
         event: &EventId,
+        key: &str,
         probe_timeout: Duration,
     ) -> RouteAdmission {
+        let rank = self.rank(event, key);
         let Some(open) = &mut self.open else { return RouteAdmission::Admit };
         let Some(may_probe_since) = open.may_probe_since else {
             return if open.timer.is_due(now) && !open.has_requested_probe {
@@ -172,13 +257,14 @@ impl RouteCircuit {
                 RouteAdmission::Wait
             };
         };
+
         // This relay may probe. An event that has failed first waits for a better one to be claimed, and
         // waits twice as long if it has already probed in this round. If it still gets the probe, a new round
         // begins.
-        let failed = self.failed.get(event);
-        let probed_this_round = failed.is_some_and(|failed| failed.last >= open.round_began);
+        let probed_this_round = rank.last_failure >= Some(open.round_began);
         let wait = if probed_this_round { 2 * ROW_WAIT } else { ROW_WAIT };
-        if failed.is_some() && now < may_probe_since.plus(wait) {
+        let awaits_other_key = rank.has_unroutable_key && now < open.other_key_due_by;
+        if awaits_other_key || rank.last_failure.is_some() && now < may_probe_since.plus(wait) {
             return RouteAdmission::Wait;
         }
         if probed_this_round {
@@ -200,6 +286,7 @@ impl RouteCircuit {
         let succeeded = failure.and_then(|failure| failure.succeeded).map(|ago| asked_at.minus(ago));
         self.succeeded_elsewhere = self.succeeded_elsewhere.max(succeeded);
         self.failed_aggregates.retain(|_, tried| Some(*tried) > self.succeeded_elsewhere);
+
         // `paused` is the time until the next probe. Without it, the shared circuit is closed.
         let paused = failure.and_then(|failure| Some((failure, failure.paused?)));
         let Some((failure, left)) = paused else {
@@ -212,6 +299,7 @@ impl RouteCircuit {
         if self.open.is_none() && self.succeeded_at >= Some(since) {
             return false;
         }
+
         let open = self.open.get_or_insert_with(|| OpenCircuit::new(since, now, &failure.reason));
         // Zero means that the probe is due, and may have been for a long time.
         open.timer.due_at = if left.is_zero() { open.timer.due_at.min(now) } else { now.plus(left) };
@@ -233,6 +321,8 @@ impl OpenCircuit {
             round_began: now,
             why: why.into(),
             learned_at: now,
+            candidates: Vec::new(),
+            other_key_due_by: now,
         }
     }
 
@@ -242,6 +332,20 @@ impl OpenCircuit {
         self.why = why.into();
         self.has_requested_probe = false;
         self.may_probe_since = None;
+    }
+
+    /// Returns whether this row is among the best for the next probe, and remembers it if so.
+    fn add_candidate(&mut self, now: Monotonic, event: &EventId, rank: ProbeRank) -> bool {
+        // Count only the rows that cannot be due yet. Another relay may have claimed and postponed any other.
+        self.candidates.retain(|other| other.event != *event && now.since(other.released_at) < ROW_WAIT / 2);
+
+        let position = self.candidates.partition_point(|other| other.rank <= rank);
+        self.candidates.insert(position, Candidate { event: event.clone(), rank, released_at: now });
+        self.candidates.truncate(CANDIDATES);
+        if !rank.has_unroutable_key {
+            self.other_key_due_by = now.plus(2 * ROW_WAIT);
+        }
+        position < CANDIDATES
     }
 
     pub(crate) fn time_to_probe(&self, now: Monotonic) -> Duration {

@@ -11,7 +11,7 @@ use crate::failure::FailureReason;
 use crate::lease::Claim;
 use crate::relay::Relay;
 use crate::relay::failures::circuit::Admission;
-use crate::relay::failures::recall::{EventTypes, POSTPONEMENT_MAX, RecallKind, Waits};
+use crate::relay::failures::recall::{EventTypes, RecallKind, Waits, postponement};
 use crate::route::DestinationName;
 use crate::time::{Monotonic, RandomSource};
 
@@ -22,13 +22,6 @@ use super::state::DomainId;
 pub(super) const SHORT_WAIT: Duration = Duration::from_secs(1);
 /// The shortest pause of a circuit after its jitter, and so the least that a released probe has waited.
 const PROBE_WAIT_MIN: Duration = Duration::from_millis(500);
-/// A waiting row is postponed for this multiple of the outage so far, and for up to twice as long.
-const OUTAGE_MULTIPLE: u32 = 4;
-const POSTPONEMENT_MIN: Duration = Duration::from_secs(20);
-/// The number of different delays. Rows that share one are updated by one statement.
-const DELAY_STEPS: f64 = 8.0;
-/// This share of the rows comes back sooner, so that probes can find healthy events among failing ones.
-const SAMPLED_SHARE: f64 = 0.125;
 /// The longest time for which calls wait for the older rows that are being woken.
 const HOLD_MAX: Duration = Duration::from_secs(2);
 /// The pause after a recall that found rows, and after one that found none.
@@ -182,13 +175,7 @@ impl<D: RandomSource> Relay<D> {
         let delay = match (outage, until) {
             (None, _) => destination.return_delay(now, wait),
             (Some(_), Until::NextProbe) => circuit.probe_at().map_or(wait, |at| at.since(now).max(wait)),
-            (Some(length), Until::Recovery) => {
-                let shortest =
-                    length.saturating_mul(OUTAGE_MULTIPLE).clamp(POSTPONEMENT_MIN, POSTPONEMENT_MAX / 2);
-                // A random extra delay keeps the rows from all becoming due at once.
-                let spread = shortest.mul_f64((self.draw.fraction() * DELAY_STEPS).floor() / DELAY_STEPS);
-                spread + if self.draw.fraction() < SAMPLED_SHARE { SHORT_WAIT } else { shortest }
-            }
+            (Some(length), Until::Recovery) => postponement(length, &mut self.draw),
         };
         if outage.is_some() {
             why.push_str(&FailureReason::waiting_mark(name.as_str()));

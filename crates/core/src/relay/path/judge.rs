@@ -12,6 +12,7 @@ use crate::failure::Verdict;
 use crate::lease::{Pending, PublishId};
 use crate::outcome::{Outcome, Proof};
 use crate::relay::destination::InFlight;
+use crate::relay::failures::route_circuit::Recovery;
 use crate::relay::{Relay, Report};
 use crate::retry::{RetryPolicy, exhausted_reason};
 use crate::route::DestinationName;
@@ -43,9 +44,14 @@ impl<D: RandomSource> Relay<D> {
 
     /// Marks the row SENT, and closes the circuit of its route.
     pub(crate) fn settle_confirmed(&mut self, now: Monotonic, publish: InFlight, proof: Proof) {
-        if let Some(route) = self.route_circuits.record_success(now, &self.routes, &publish) {
-            self.report(Report::Resumed(route));
+        let Recovery { circuit, key } = self.route_circuits.record_success(now, &self.routes, &publish);
+        if let Some(scope) = circuit {
+            self.resume_route(scope);
         }
+        if let Some(key) = key {
+            self.wake_route(key);
+        }
+
         self.push_settlement(now, publish.pending.confirmed(proof));
     }
 
@@ -90,7 +96,11 @@ impl<D: RandomSource> Relay<D> {
                 Transition::Retry { delay: FIRST_RETRY, why }
             }
             Verdict::Poison | Verdict::Undecided => Transition::Retry { delay, why },
-            Verdict::Systemic => Transition::Retry { delay: self.open_route_delay(now, name), why },
+            Verdict::Systemic => {
+                let scope = self.route_circuits.circuit(&self.routes, name, &pending.event).scope.clone();
+                self.wake_candidate(scope);
+                Transition::Retry { delay: self.open_route_delay(now, name), why }
+            }
         }
     }
 

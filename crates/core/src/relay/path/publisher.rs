@@ -6,15 +6,10 @@
 //!
 //! A suspected poison message is published in *quarantine*: alone, so that a failure can be attributed to it.
 
-use std::time::Duration;
-
-use crate::failure::FailureReason;
 use crate::lease::{Claim, Pending, Publish, PublishId, PublishLimits};
 use crate::ports::{PublishMode, Readiness};
-use crate::relay::failures::route_circuit::ROW_WAIT;
 use crate::relay::{Command, Relay, Report};
 use crate::route::{DestinationName, Route};
-use crate::settle::ReleaseCause;
 use crate::time::{Monotonic, RandomSource};
 
 impl<D: RandomSource> Relay<D> {
@@ -55,28 +50,6 @@ impl<D: RandomSource> Relay<D> {
 
     pub(crate) fn publish_limits(&self, name: &DestinationName) -> PublishLimits {
         self.destinations[name].policy.publish_limits(self.settings.publish)
-    }
-
-    /// Returns the claim if its route's circuit is closed, or if the event is its probe. Otherwise releases the row.
-    pub(crate) fn admit_to_route(&mut self, now: Monotonic, claim: Claim, route: &Route) -> Option<Claim> {
-        let name = &route.destination;
-        let limits = self.publish_limits(name);
-        let probe_timeout = limits.deadline + limits.margin;
-        if self.route_circuits.admits(now, &self.routes, name, claim.event(), probe_timeout) {
-            return Some(claim);
-        }
-
-        let delay = self.open_route_delay(now, name);
-        let cause = self.route_circuits.open_cause(&self.routes, name, claim.event());
-        let why = FailureReason::RouteOpen(&FailureReason::without_unknown(cause)).to_string();
-        self.push_settlement(now, claim.release(delay, why).because(ReleaseCause::RouteOpen));
-        None
-    }
-
-    /// Returns a random delay for a row whose route's circuit is open, so that rows take turns to probe.
-    pub(crate) fn open_route_delay(&mut self, now: Monotonic, name: &DestinationName) -> Duration {
-        let delay = ROW_WAIT.mul_f64(0.5 + self.draw.fraction());
-        self.destination(name).return_delay(now, delay)
     }
 
     /// Records the publish as in flight, and emits the command for it.

@@ -52,7 +52,7 @@ END
 @is_postponed
 -- ? last_error: AND NOT (@contains(COALESCE(@textual("last_error"), ''), :pause))
 
--- Whether the row has the :mark of an HTTP destination's outage. With `followers`, also whether it waits behind an earlier event.
+-- Whether the row has the :mark of an outage. With `followers`, also whether it waits behind an earlier event.
 
 -- @define awaits_recovery
 (FALSE

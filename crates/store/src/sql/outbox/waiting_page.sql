@@ -1,4 +1,4 @@
--- Purpose: reads a page of the events that wait for the recovery of an HTTP destination, for waiting_wake.sql.
+-- Purpose: reads a page of the events that wait for the recovery of a route or an HTTP destination, for waiting_wake.sql.
 -- Locks: none.
 -- Index: `idx_pending`, from the end of the previous page, over the rows that are due :within the longest postponement.
 -- Why: the list holds either the wanted event types or all others.

@@ -1,0 +1,37 @@
+//! Makes postponed rows due early, for a relay that asks for that.
+
+use consign_core::internal::{finish_recall, poll_recall};
+use consign_core::relay::Relay;
+use consign_core::time::Monotonic;
+
+use super::{SimStore, Status};
+use crate::draw::Seeded;
+
+impl SimStore {
+    /// Runs the recall that `relay` needs, if any. The store keeps no error texts, so the caller supplies them by row.
+    pub(crate) fn recall<'e>(
+        &mut self,
+        now: Monotonic,
+        relay: &mut Relay<Seeded>,
+        last_error: impl Fn(usize) -> Option<&'e String>,
+    ) {
+        let Some(recall) = poll_recall(relay, now) else { return };
+        let clock = self.clock(now);
+        let is_recalled = |number: &usize| {
+            let row = self.row(*number);
+            row.status == Status::New
+                && row.available_at > clock
+                && last_error(*number).is_some_and(|error| recall.matches(&row.event().event_type, error))
+        };
+
+        // Like `waiting_page.sql`, a recall for a probe takes the row that is due next.
+        let mut recalled: Vec<usize> = (0..self.rows().len()).filter(is_recalled).collect();
+        recalled.sort_by_key(|number| self.row(*number).available_at);
+        recalled.truncate(recall.rows_max() as usize);
+
+        for number in &recalled {
+            self.row_mut(*number).available_at = clock;
+        }
+        finish_recall(relay, now, &recall, recalled.len().try_into().expect("a run has few rows"));
+    }
+}
