@@ -158,15 +158,12 @@ impl RouteTable {
         event.pushed_by().is_some() || self.handlers.contains(destination)
     }
 
-    /// Returns whether only a success of the same event type can show that this failing event is a poison message.
-    ///
-    /// That is the case for a push, because a handler may be broken for one type only. But if the user has limited
-    /// the push's attempts, any success counts, so that the limit also ends a type that never succeeds.
-    pub(crate) fn is_judged_by_type(&self, event: &Event, destination: &DestinationName) -> bool {
+    /// Returns whether the event is a push whose attempts the user has limited.
+    pub(crate) fn has_attempt_limit(&self, event: &Event, destination: &DestinationName) -> bool {
         let is_limited = |(consumer, to): &(String, DestinationName)| {
             to == destination && event.pushed_by().is_none_or(|pusher| pusher == consumer)
         };
-        self.is_push(event, destination) && !self.limited_pushes.iter().any(is_limited)
+        self.is_push(event, destination) && self.limited_pushes.iter().any(is_limited)
     }
 
     /// Declares that the events of the rule with this `event_type` need no subscriber. If the broker answers that no

@@ -111,9 +111,14 @@ impl<'a> FailureReason<'a> {
             .unwrap_or(Self::Other(text))
     }
 
-    /// Returns the text of [`FailureReason::DestinationSlow`] with the destination's name, by which a recall finds rows.
-    pub(crate) fn surplus_of(destination: &str) -> String {
-        format!("{}: {destination}", Self::DestinationSlow)
+    /// Returns the text of [`FailureReason::DestinationSlow`] with the names by which a recall finds rows.
+    pub(crate) fn surplus_of(destination: &str, event_type: Option<&str>) -> String {
+        match event_type {
+            Some(event_type) => {
+                format!("{}: {destination}, for event type {event_type}", Self::DestinationSlow)
+            }
+            None => format!("{}: {destination}", Self::DestinationSlow),
+        }
     }
 
     /// Returns the end of the reason of a row that waits until an HTTP destination recovers.

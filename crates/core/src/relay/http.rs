@@ -1,14 +1,25 @@
 //! The policy for an HTTP destination, which is a provider or the endpoint of pushes. A status code does not show whether
 //! the event or the receiver is at fault, so this policy compares events, and chooses the order of its calls.
 //!
-//! `queue` chooses the next row, and `judge` decides what an answer means, with the `evidence` of other calls. `state`
-//! divides the events into failure `domain`s. Rows stay in their table during an outage (`wait`), and while the
-//! receiver is too slow for them (`throughput`).
+//! `state` divides the events into failure `domain`s. `queue` sorts the claimed rows, `schedule` chooses the next one, and
+//! `judge` decides what its answer means, with the `evidence` of other calls. Rows stay in their table during an outage
+//! (`wait`), and while the receiver is too slow for them (`throughput`).
+//!
+//! For pushes, each event type is a domain, and these are the rules:
+//!
+//! | Question | Rule | In |
+//! |---|---|---|
+//! | Which type is next? | The one with the fewest running calls. The last slot is for a type that has none. | `schedule` |
+//! | Which of its events? | One due retry, then the oldest. No event passes a queued, untried one of its aggregate. | `schedule` |
+//! | What does a failure delay? | Its event. A run of failures, a 429, or a 503 with `Retry-After` delay its type. That 503 delays the endpoint if all types fail. | `judge` |
+//! | Is it an attempt? | Not if the handler asks to wait, or if nothing else succeeds. | `judge` |
+//! | What if a type is slow? | The events that it cannot start within their lease are postponed. | `throughput` |
 
 mod domain;
 mod evidence;
 mod judge;
 mod queue;
+mod schedule;
 mod state;
 mod throughput;
 mod wait;
@@ -44,24 +55,34 @@ impl<D: RandomSource> Relay<D> {
     ) -> Option<Recall> {
         let waking =
             (self.waits == Waits::UntilWoken).then(|| self.start_waking(now, &destination)).flatten();
-        let kind = waking.or_else(|| self.needed_surplus(&destination).map(RecallKind::Surplus))?;
-        Some(Recall { awaited: Awaited::Destination(destination), kind })
+        match waking {
+            Some(kind) => Some(Recall { awaited: Awaited::Destination(destination), kind }),
+            None => self.surplus_recall(destination),
+        }
     }
 
-    /// Records that a recall has made this many `rows` due.
-    pub(crate) fn finish_http_recall(
+    /// Records that a recall has woken this many `rows`. The policy may have changed meanwhile.
+    pub(crate) fn finish_waking(
         &mut self,
         now: Monotonic,
         name: &DestinationName,
         kind: &RecallKind,
         rows: u32,
     ) {
-        // The routes may have changed during the recall.
-        let Policy::Http(http) = &mut self.destination(name).policy else { return };
-        match *kind {
-            RecallKind::Surplus(wanted) => http.throughput.record_recall(rows < wanted),
-            RecallKind::Probe(_) => {}
-            RecallKind::Recovery(_) => http.waking.record_recall(now, rows),
+        if let (Policy::Http(http), RecallKind::Recovery(_)) = (&mut self.destination(name).policy, kind) {
+            http.waking.record_recall(now, rows);
+        }
+    }
+
+    pub(crate) fn finish_surplus_recall(
+        &mut self,
+        name: &DestinationName,
+        event_type: Option<&str>,
+        has_found_all: bool,
+    ) {
+        if let Policy::Http(http) = &mut self.destination(name).policy {
+            let id = http.known_domain(event_type);
+            http[id].throughput.record_recall(has_found_all);
         }
     }
 

@@ -157,7 +157,11 @@ impl<D: RandomSource> Relay<D> {
             Policy::Broker(_) => destination.stall_timer().filter(|_| !self.rewind.is_pending),
             Policy::Http(http) => http.next_timer(),
         };
-        self.destinations.values().filter_map(timer).min()
+        // A policy that is being replaced does no work.
+        let current = self.destinations.iter().filter(|(name, destination)| {
+            destination.policy.is_broker() == self.routes.limits(name).is_none()
+        });
+        current.filter_map(|(_, destination)| timer(destination)).min()
     }
 
     /// Follows a change of the routes. If the destination is now of the other kind, returns false until the old policy

@@ -11,6 +11,7 @@ mod pausing;
 mod poison;
 mod providers;
 mod publishing;
+mod push_scheduling;
 mod reach;
 mod reconfiguring;
 mod refusals;

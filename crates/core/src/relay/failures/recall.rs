@@ -54,6 +54,8 @@ pub struct Recall {
 #[derive(Debug)]
 pub(crate) enum Awaited {
     Destination(DestinationName),
+    /// Time for more calls, for one event type or for all that have no failure domain of their own.
+    Capacity(DestinationName, Option<String>),
     Route(AwaitedRoute),
 }
 
@@ -86,12 +88,12 @@ impl EventTypes {
 impl Recall {
     /// Returns the text by which the rows are found.
     pub fn reason(&self) -> String {
-        match (&self.awaited, &self.kind) {
-            (Awaited::Route(route), _) => route.mark(),
-            (Awaited::Destination(name), RecallKind::Surplus(_)) => FailureReason::surplus_of(name.as_str()),
-            (Awaited::Destination(name), RecallKind::Probe(_) | RecallKind::Recovery(_)) => {
-                FailureReason::waiting_mark(name.as_str())
+        match &self.awaited {
+            Awaited::Destination(name) => FailureReason::waiting_mark(name.as_str()),
+            Awaited::Capacity(name, event_type) => {
+                FailureReason::surplus_of(name.as_str(), event_type.as_deref())
             }
+            Awaited::Route(route) => route.mark(),
         }
     }
 
@@ -126,7 +128,7 @@ pub(crate) enum RecallState {
     Ready,
     Running,
     /// The recalled rows are due, and no claim has succeeded since. The destination's queue still looks empty, so
-    /// this state keeps `needed_surplus` from recalling even more rows.
+    /// this state keeps the relay from recalling even more rows.
     Unclaimed,
 }
 
@@ -165,7 +167,10 @@ pub fn poll_recall<D: RandomSource>(relay: &mut Relay<D>, now: Monotonic) -> Opt
 pub fn finish_recall<D: RandomSource>(relay: &mut Relay<D>, now: Monotonic, recall: &Recall, rows: u32) {
     relay.recall = RecallState::Unclaimed;
     match &recall.awaited {
-        Awaited::Destination(name) => relay.finish_http_recall(now, name, &recall.kind, rows),
+        Awaited::Destination(name) => relay.finish_waking(now, name, &recall.kind, rows),
+        Awaited::Capacity(name, event_type) => {
+            relay.finish_surplus_recall(name, event_type.as_deref(), rows < recall.rows_max());
+        }
         Awaited::Route(route) => relay.finish_route_recall(route, rows),
     }
     relay.handle(now, Input::Wakeup);

@@ -23,13 +23,14 @@ use crate::safeguard::{Safeguard, is_enabled};
 use crate::time::Monotonic;
 
 use super::evidence::Evidence;
+use super::throughput::Throughput;
 
 /// A due probe waits for the best row until that row is due plus this margin.
 pub(super) const RETURN_MARGIN: Duration = Duration::from_secs(2);
-/// Failures in the backlog that do not count towards its circuit after each sign that the receiver works.
+/// Failed first attempts that may be kept from the circuits after each sign that the receiver works.
 const TOLERATED_FAILURES: u32 = 100;
-/// For this long after a success, the backlog's open circuit is expected to close again soon.
-const RECENT_SUCCESS: Duration = Duration::from_secs(5);
+/// For this long after a success, a receiver is assumed to work.
+pub(super) const RECENT_SUCCESS: Duration = Duration::from_secs(5);
 
 /// An event's class, based on its history.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -43,20 +44,20 @@ pub(super) enum Group {
     Retry,
 }
 
-/// A row's priority class. The queue is sorted in this order, and `next_call` in `queue.rs` decides which
+/// A row's priority class. The queue is sorted in this order, and `schedule.rs` decides which
 /// class gets a free slot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Turn {
     /// The row tests the open circuit for new events.
     NewProbe,
-    /// The row tests the backlog's open circuit, or is the probe of a handler that hangs.
+    /// The row tests the backlog's open circuit.
     BacklogProbe,
     /// The row has waited for an outage to end.
     OldestFirst,
     New,
     /// The row is in a backlog whose oldest rows fail.
     YoungestFirst,
-    /// The row has failed, or its handler hangs.
+    /// The row has failed.
     Retry,
     /// The row waits in the queue until its circuit closes.
     Blocked,
@@ -82,24 +83,8 @@ impl Rank {
     }
 }
 
-/// Whether a domain's failures are its own, or those of the whole destination.
-///
-/// The states follow each other in this order, and a response in the domain itself resets any of them to `Absent`.
-/// `Own` returns to `Retesting` when another domain's outage ends (`state.rs`).
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Fault {
-    /// Nothing has failed since the last response.
-    Absent,
-    /// Calls have failed since this moment, and no other domain has shown that the destination works.
-    Unexplained(Monotonic),
-    /// Another domain's response has closed the circuits at this moment.
-    Retesting(Monotonic),
-    /// Calls have failed again since this moment, while the destination works for other domains.
-    Own(Monotonic),
-}
-
-/// Decides from which end the backlog is sent. If its oldest rows keep failing, they may begin a batch of bad events,
-/// so the youngest go first for a while.
+/// Decides from which end the backlog is sent. If its oldest rows keep failing, they may begin a batch of
+/// bad events, so the youngest go first for a while.
 #[derive(Debug, Default)]
 struct Direction {
     /// Consecutive failures of the oldest rows.
@@ -137,6 +122,8 @@ impl Direction {
 
 #[derive(Debug)]
 pub(super) struct FailureDomain {
+    /// Set if this is the domain of one type of pushes.
+    pub(super) event_type: Option<String>,
     /// The past successes and failures of events, which show whether a failing event is itself the cause.
     pub(super) evidence: Evidence,
     /// The circuit breaker of new events.
@@ -145,9 +132,14 @@ pub(super) struct FailureDomain {
     pub(super) backlog_circuit: Circuit,
     /// Events created before this moment are the backlog.
     pub(super) backlog_until: Option<Monotonic>,
-    pub(super) fault: Fault,
-    /// Whether a call has hung since the last response, so that new events must leave a slot to other domains.
-    pub(super) hangs: bool,
+    /// The first failure since the domain's last answer.
+    pub(super) failing_since: Option<Monotonic>,
+    /// Whether the latest failure was a handler's 429, which is no outage.
+    pub(super) is_rate_limited: bool,
+    /// Whether the user has limited the attempts of the push that failed last.
+    pub(super) has_attempt_limit: bool,
+    /// How fast the receiver answers.
+    pub(super) throughput: Throughput,
     /// The `last_error` of rows that are released untried, with the latest cause.
     pub(super) unavailable_reason: String,
     /// Set while rows wait in the table for the recovery. From this time, one may be *recalled* (made due early,
@@ -155,6 +147,8 @@ pub(super) struct FailureDomain {
     pub(super) recall_probe_at: Option<Monotonic>,
     /// The end of the latest `Retry-After`. The circuits may stay open for longer.
     pub(super) paused_until: Monotonic,
+    /// The number of rows that were released during that pause.
+    pub(super) paused_rows: u32,
     direction: Direction,
     /// When the last outage ended.
     recovered_at: Option<Monotonic>,
@@ -162,6 +156,7 @@ pub(super) struct FailureDomain {
     backlog_probes: u32,
     /// The remainder of [`TOLERATED_FAILURES`].
     tolerated_failures_left: u32,
+    has_answered: bool,
     /// The released row that would be the best next probe, and until when to wait for it. A claim returns
     /// only one batch, and the best row may be many batches behind.
     awaited_probe: Option<(EventId, Rank, Monotonic)>,
@@ -172,26 +167,31 @@ pub(super) struct FailureDomain {
 }
 
 impl FailureDomain {
-    pub(super) fn new(now: Monotonic) -> Self {
+    pub(super) fn new(now: Monotonic, event_type: Option<String>) -> Self {
         let closed = || {
             let mut circuit = Circuit::new(now);
             circuit.mark_available(now);
             circuit
         };
         Self {
+            event_type,
             evidence: Evidence::default(),
             new_circuit: closed(),
             backlog_circuit: closed(),
             backlog_until: None,
-            fault: Fault::Absent,
-            hangs: false,
+            failing_since: None,
+            is_rate_limited: false,
+            has_attempt_limit: false,
+            throughput: Throughput::default(),
             unavailable_reason: String::new(),
             recall_probe_at: None,
             paused_until: now,
+            paused_rows: 0,
             direction: Direction::default(),
             recovered_at: None,
             backlog_probes: 0,
-            tolerated_failures_left: 0,
+            tolerated_failures_left: TOLERATED_FAILURES,
+            has_answered: false,
             awaited_probe: None,
             youngest: None,
             requested: None,
@@ -218,9 +218,11 @@ impl FailureDomain {
         self.new_circuit.is_healthy() && self.backlog_circuit.is_healthy()
     }
 
-    /// Returns whether this domain keeps failing while the destination works for others.
-    pub(super) const fn fails_alone(&self) -> bool {
-        matches!(self.fault, Fault::Own(_))
+    pub(super) fn pause(&mut self, now: Monotonic, length: Duration) {
+        if now >= self.paused_until {
+            self.paused_rows = 0;
+        }
+        self.paused_until = self.paused_until.max(now.plus(length));
     }
 
     pub(super) fn has_just_worked(&self, now: Monotonic) -> bool {
@@ -229,7 +231,7 @@ impl FailureDomain {
 
     /// Returns how long the outage has lasted. There is none while only the backlog fails, and new events succeed.
     pub(super) fn outage(&self, now: Monotonic) -> Option<Duration> {
-        let (Fault::Unexplained(since) | Fault::Own(since)) = self.fault else { return None };
+        let since = self.failing_since?;
         let is_down = !self.new_circuit.is_healthy()
             || !self.backlog_circuit.is_healthy() && !self.has_just_worked(now);
         is_down.then(|| now.since(since))
@@ -257,8 +259,8 @@ impl FailureDomain {
         let was_healthy = self.is_healthy();
         let was_oldest_first = self.direction.is_oldest_first();
         self.close_circuits(now);
-        self.fault = Fault::Absent;
-        self.hangs = false;
+        self.failing_since = None;
+        self.has_answered = true;
         self.tolerated_failures_left = TOLERATED_FAILURES;
         match turn {
             Turn::OldestFirst => self.direction = Direction::default(),
@@ -272,11 +274,7 @@ impl FailureDomain {
 
     /// Records the failure of a call that began at `started`.
     pub(super) fn record_failure(&mut self, now: Monotonic, started: Monotonic, turn: Turn) {
-        self.fault = match self.fault {
-            Fault::Retesting(since) if started >= since => Fault::Own(now),
-            Fault::Absent => Fault::Unexplained(now),
-            Fault::Unexplained(_) | Fault::Retesting(_) | Fault::Own(_) => self.fault,
-        };
+        self.failing_since.get_or_insert(now);
         if turn == Turn::OldestFirst {
             self.direction.record_failure(now.since(started));
         }
@@ -286,10 +284,15 @@ impl FailureDomain {
     /// healthy events are found quickly. Never if a failed event has recently succeeded: then failures are
     /// temporary, as under a rate limit, and more calls would do harm. And never for an in-doubt call that would
     /// dead-letter its event.
-    pub(super) fn tolerate_failure(&mut self, now: Monotonic, in_doubt: bool) -> bool {
+    pub(super) fn may_search_backlog(&self, now: Monotonic, in_doubt: bool) -> bool {
         let harmless = (!in_doubt || self.evidence.retries_in_doubt_calls())
             && self.evidence.recovered_after(now).is_none();
-        let tolerates = harmless && self.tolerated_failures_left > 0 && self.backlog_circuit.is_healthy();
+        harmless && self.backlog_circuit.is_healthy() && self.has_answered
+    }
+
+    /// Uses up one of the [`TOLERATED_FAILURES`]. Returns false if none is left.
+    pub(super) fn tolerate_failure(&mut self) -> bool {
+        let tolerates = self.tolerated_failures_left > 0;
         self.tolerated_failures_left -= u32::from(tolerates);
         tolerates
     }
@@ -341,7 +344,6 @@ impl FailureDomain {
             failed.is_some_and(|failed| failed.strikes == 0 && Some(failed.at) <= self.recovered_at)
         };
         match (group, self.direction.is_oldest_first()) {
-            (Group::New, _) if self.hangs => Turn::Retry,
             (Group::New, _) => Turn::New,
             (Group::Backlog, true) => Turn::OldestFirst,
             (Group::Backlog, false) => Turn::YoungestFirst,

@@ -12,14 +12,14 @@
 //! |---|---|---|
 //! | `backlog_circuit` | the domain's backlog and retries | every failure that counts against the domain |
 //! | `new_circuit` | the domain's new events | the failure of a new event, or a `Retry-After` |
-//! | the destination's | all calls | a `Retry-After`, unless the domain *fails alone* while others work |
+//! | the destination's | all calls | a `Retry-After`, but for pushes only if all types fail, and never a 429 |
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use crate::answer::Ending;
 use crate::failure::{FailureReason, Verdict};
-use crate::lease::PublishId;
+use crate::lease::{Pending, PublishId};
 use crate::outcome::{Outcome, UnknownReason};
 use crate::relay::cooperation::route_circuits::route_scope;
 use crate::relay::destination::InFlight;
@@ -31,15 +31,14 @@ use crate::safeguard::{Safeguard, is_enabled};
 use crate::settle::Transition;
 use crate::time::{Monotonic, RandomSource};
 
-use super::domain::Group;
+use super::domain::{FailureDomain, Group, RECENT_SUCCESS};
 use super::evidence::FailedCall;
-use super::state::Call;
+use super::state::{Call, SILENCE_MAX};
 
 /// Delay after a strike for an event that has exhausted its retry policy but needs more strikes.
 const NEXT_STRIKE_DELAY: Duration = Duration::from_secs(1);
-/// The backlog's circuit often opens while new events succeed, so log it only this long after a success.
-const LOGGED_WITHOUT_SUCCESS: Duration = Duration::from_mins(1);
-
+/// A shorter delay that a handler requests is replaced by a backoff.
+const REQUESTED_DELAY_MIN: Duration = Duration::from_secs(1);
 /// Maximum interval between checks of an in-doubt call, unless the provider needs longer.
 const IN_DOUBT_POLL: Duration = Duration::from_mins(1);
 
@@ -57,14 +56,28 @@ enum Kind {
     Unsent,
     /// The provider answered with an error, and did nothing.
     Refused,
+    /// The handler of a push answered 429.
+    RateLimited,
+    /// The handler of a push answered 500.
+    HandlerError,
     /// The call may have had its effect.
     Unknown,
     Unroutable,
-    /// The provider is still processing an earlier call. This does not indicate an outage.
+    /// The provider is still processing an earlier call, or a handler asks for a later retry. That is no outage.
     Busy,
     /// The provider rejected the request with a status that may affect all events. The answer is recorded if
     /// the event becomes a dead letter.
     Rejected(Arc<Ending>),
+}
+
+/// How a failure counts against its event.
+#[derive(Clone, Copy, Debug)]
+struct Blame {
+    counts_attempt: bool,
+    /// The event has failed again after another one succeeded.
+    is_strike: bool,
+    /// The event may become a dead letter.
+    is_proven: bool,
 }
 
 /// Returns true if a rejection dead-letters its event without further evidence: 402 at once, and 400, 409, 413 and
@@ -82,7 +95,29 @@ fn is_final_on_retry(ending: &Ending) -> bool {
 }
 
 impl Failure {
-    fn in_doubt(unknown: &UnknownReason) -> Self {
+    fn refusal(why: String, retry_after: Option<Duration>, is_push: bool) -> Self {
+        match FailureReason::parse(&why) {
+            // Without `Retry-After`, the circuit's own backoff decides the length of the pause.
+            reason if is_push && reason.http_status() == Some(429) => {
+                Self { why, kind: Kind::RateLimited, retry_after: retry_after.or(Some(Duration::ZERO)) }
+            }
+            FailureReason::Answered(_) => Self { why, kind: Kind::Refused, retry_after },
+            _ => Self { why, kind: Kind::Unsent, retry_after },
+        }
+    }
+
+    /// Some failed first attempts do not count against their domain, so that bad events do not hide the healthy ones.
+    fn is_tolerated(&self, now: Monotonic, call: Call, domain: &mut FailureDomain) -> bool {
+        let is_tolerable = match (&self.kind, call.group) {
+            (Kind::Unsent, _) | (_, Group::Retry) => false,
+            (Kind::HandlerError, Group::New | Group::Backlog) => !call.is_probe(),
+            (kind, Group::Backlog) => domain.may_search_backlog(now, matches!(kind, Kind::Unknown)),
+            (_, Group::New) => false,
+        };
+        is_tolerable && self.retry_after.is_none() && domain.tolerate_failure()
+    }
+
+    fn in_doubt(unknown: &UnknownReason, is_push: bool) -> Self {
         let (cause, retry_after) = match unknown {
             UnknownReason::Inconclusive(answer) => (answer.clone(), None),
             UnknownReason::Answered { retry_after, .. } => (unknown.to_string(), *retry_after),
@@ -93,7 +128,9 @@ impl Failure {
                 (unknown.to_string(), None)
             }
         };
-        Self { why: FailureReason::Unknown(&cause).into(), kind: Kind::Unknown, retry_after }
+        let is_handler_error = is_push && FailureReason::parse(&cause).http_status() == Some(500);
+        let kind = if is_handler_error { Kind::HandlerError } else { Kind::Unknown };
+        Self { why: FailureReason::Unknown(&cause).into(), kind, retry_after }
     }
 }
 
@@ -120,7 +157,7 @@ impl<D: RandomSource> Relay<D> {
         let failure = match outcome {
             // These outcomes need no comparison with other calls.
             Outcome::Confirmed(proof) => {
-                self.measure_call(now, name, call.started);
+                self.measure_call(now, name, call, publish.pending.age);
                 self.record_answer(now, &publish, call);
                 self.http(name)[call.domain].evidence.record_success(now, event, call.started);
                 return self.settle_confirmed(now, publish, proof);
@@ -139,14 +176,13 @@ impl<D: RandomSource> Relay<D> {
             }
             Outcome::Unknown(unknown @ UnknownReason::Abandoned) => {
                 self.totals.unknown += 1;
-                let why = Failure::in_doubt(&unknown).why;
+                let why = FailureReason::Unknown(&unknown.to_string()).to_string();
                 return self.push_settlement(now, publish.pending.release(Duration::ZERO, why));
             }
 
             // Either the event or the provider may have caused these.
             Outcome::Refused { reason, retry_after } => {
-                let kind = if is_answer(&reason) { Kind::Refused } else { Kind::Unsent };
-                Failure { why: reason, kind, retry_after }
+                Failure::refusal(reason, retry_after, self.routes.is_push(&publish.pending.event, name))
             }
             Outcome::Unroutable { text, .. } => Failure {
                 why: FailureReason::Unroutable(&text).into(),
@@ -159,7 +195,9 @@ impl<D: RandomSource> Relay<D> {
             Outcome::Doubtful { reason, again } => {
                 Failure { why: reason, kind: Kind::Busy, retry_after: again }
             }
-            Outcome::Unknown(unknown) => Failure::in_doubt(&unknown),
+            Outcome::Unknown(unknown) => {
+                Failure::in_doubt(&unknown, self.routes.is_push(&publish.pending.event, name))
+            }
         };
         self.call_failed(now, publish, call, failure);
     }
@@ -233,77 +271,119 @@ impl<D: RandomSource> Relay<D> {
     fn call_failed(&mut self, now: Monotonic, publish: InFlight, call: Call, failure: Failure) {
         let failure = Failure { why: self.reason_for(&publish, failure.why), ..failure };
         let name = &publish.route.destination;
-        let pending = &publish.pending;
-        let event = &pending.event;
-        let attempt = pending.attempt;
-        let policy = self.retry_policy(event, name);
-        let sent = !matches!(failure.kind, Kind::Unsent);
-        let busy = matches!(failure.kind, Kind::Busy);
-        let provider = self.http(name);
-        provider.schedule.invalidate();
-        let domain = &mut provider[call.domain];
-        // Weigh the evidence against the event.
-        let strike = sent
+        let blame = self.blame_event(now, &publish, call, &failure);
+
+        self.http(name).schedule.invalidate();
+        if !matches!(failure.kind, Kind::Busy) {
+            let domain = &mut self.http(name)[call.domain];
+            domain.record_failure(now, call.started, call.turn);
+            // A failure that does not point to the event counts against its domain.
+            if !(blame.is_strike || blame.is_proven || failure.is_tolerated(now, call, domain)) {
+                self.count_against_domain(now, &publish, call, &failure);
+            }
+        }
+        self.note_failure(now, &publish, &failure, blame.is_strike);
+
+        let to = self.choose_transition(&publish, &failure, blame);
+        let event = &publish.pending.event.id;
+        if let Transition::Retry { delay, .. } | Transition::Release { delay, .. } = to {
+            self.http(name).record_release(now, event, delay);
+        } else {
+            self.http(name)[call.domain].evidence.forget_event(event);
+        }
+
+        let settlement = publish.pending.settle(to);
+        let settlement =
+            if let Kind::Rejected(ending) = failure.kind { settlement.declined(ending) } else { settlement };
+        self.push_settlement(now, settlement);
+    }
+
+    /// Adds a failure to the evidence, and decides how it counts against its event.
+    fn blame_event(&mut self, now: Monotonic, publish: &InFlight, call: Call, failure: &Failure) -> Blame {
+        let name = &publish.route.destination;
+        let Pending { event, attempt, .. } = &publish.pending;
+        let is_requested_wait = failure.retry_after.is_some() && self.routes.is_push(event, name);
+        let may_count = !matches!(failure.kind, Kind::Unsent) && !is_requested_wait;
+        let has_limit = may_count && self.routes.has_attempt_limit(event, name);
+
+        let http = self.http(name);
+        let domain = &mut http[call.domain];
+        domain.has_attempt_limit = has_limit;
+        let last_failure = domain.evidence.last_failure(&event.id, *attempt).map(|failed| failed.at);
+        let is_strike = may_count
             && call.provider_works_for_others
             && domain.new_circuit.is_healthy()
             && is_enabled(Safeguard::StrikeCounts);
-        let asks_to_wait = failure.retry_after.is_some() && !busy;
-        let started = publish.started;
-        let in_doubt = matches!(failure.kind, Kind::Unknown);
         let failed = FailedCall {
             event: &event.id,
-            attempt,
+            attempt: *attempt,
             error: &failure.why,
-            started,
-            strike,
-            in_doubt,
-            asks_to_wait,
+            started: call.started,
+            strike: is_strike,
+            in_doubt: matches!(failure.kind, Kind::Unknown | Kind::HandlerError),
+            asks_to_wait: failure.retry_after.is_some() && !matches!(failure.kind, Kind::Busy),
         };
-        let proven = domain.evidence.record_failure(now, failed) == Verdict::Poison && sent;
-        if !busy {
-            domain.record_failure(now, started, call.turn);
+        let is_proven = domain.evidence.record_failure(now, failed) == Verdict::Poison && may_count;
+        if !has_limit {
+            return Blame { counts_attempt: is_strike, is_strike, is_proven };
         }
-        // A failure that does not point to the event counts against its domain. Some failures in the
-        // backlog are tolerated, so that a batch of bad events does not hide the healthy ones.
-        let tolerable = call.group == Group::Backlog && sent && !asks_to_wait;
-        if !(strike || proven || busy || (tolerable && domain.tolerate_failure(now, in_doubt))) {
-            self.count_against_domain(now, &publish, call, &failure);
-        }
-        self.note_failure(now, &publish, &failure, strike);
 
-        let Failure { why, kind, retry_after } = failure;
-        // Choose the transition. These failures are dead-lettered once proven, whatever attempts are left.
-        let skips_retries = match kind {
+        // With the user's own limit, a success of any type is enough. A first failure counts too, but makes no dead
+        // letter, because an outage may have just begun.
+        let counts_attempt =
+            http.has_success_since(last_failure.unwrap_or(call.started.minus(RECENT_SUCCESS)));
+        let is_strike = counts_attempt && last_failure.is_some();
+        Blame { counts_attempt, is_strike, is_proven: is_strike }
+    }
+
+    /// A retry counts the attempt, and a release does not.
+    fn choose_transition(&mut self, publish: &InFlight, failure: &Failure, blame: Blame) -> Transition {
+        let name = &publish.route.destination;
+        let Pending { ref event, attempt, age, .. } = publish.pending;
+        let policy = self.retry_policy(event, name);
+        let why = failure.why.clone();
+        let is_busy = matches!(failure.kind, Kind::Busy);
+
+        let mut asked = failure.retry_after.map(capped_retry_after);
+        if self.routes.is_push(event, name)
+            && let Some(delay) = asked.take()
+            && delay >= REQUESTED_DELAY_MIN
+        {
+            return Transition::Release { delay, why };
+        }
+
+        // An attempt that does not count never lengthens the backoff. No circuit slows these rows down, so their age does.
+        let backs_off_by_age = !blame.counts_attempt && (blame.is_proven || is_busy);
+        let backoff = policy.refused_delay(
+            attempt,
+            if backs_off_by_age { age } else { Duration::ZERO },
+            &mut self.draw,
+        );
+        let wait = |delay: Duration| delay.max(asked.unwrap_or_default());
+
+        // These failures are dead-lettered once proven, whatever attempts are left.
+        let skips_retries = match failure.kind {
             Kind::Rejected(_) => true,
             Kind::Unroutable => policy.unroutable == UnroutablePolicy::Dead,
-            Kind::Unsent | Kind::Refused | Kind::Unknown | Kind::Busy => false,
+            Kind::Unsent
+            | Kind::Refused
+            | Kind::RateLimited
+            | Kind::HandlerError
+            | Kind::Unknown
+            | Kind::Busy => false,
         };
-        // An attempt that does not count never lengthens the backoff. No circuit slows these rows down, so their age does.
-        let age = if !strike && (proven || busy) { pending.age } else { Duration::ZERO };
-        let backoff = policy.refused_delay(attempt, age, &mut self.draw);
-        let asked = retry_after.map(capped_retry_after);
-        let wait = |delay: Duration| delay.max(asked.unwrap_or_default());
-        let is_out_of_attempts = skips_retries || policy.exhausted(attempt, pending.age);
-        // A retry counts the attempt, and a release does not.
-        let to = match (strike, is_out_of_attempts) {
-            (true, true) if proven => {
-                self.http(name)[call.domain].evidence.forget_event(&event.id);
-                let reason = if skips_retries { why } else { exhausted_reason(attempt, &why) };
-                Transition::Dead { reason }
+        let is_out_of_attempts = skips_retries || policy.exhausted(attempt, age);
+
+        match (blame.counts_attempt, is_out_of_attempts) {
+            (true, true) if blame.is_proven => {
+                Transition::Dead { reason: if skips_retries { why } else { exhausted_reason(attempt, &why) } }
             }
             // Out of attempts, but not proven yet: try again soon to collect more strikes.
             (true, true) => Transition::Release { delay: wait(backoff.min(NEXT_STRIKE_DELAY)), why },
             (true, false) => Transition::Retry { delay: wait(backoff), why },
-            (false, _) if busy => Transition::Release { delay: wait(backoff.min(IN_DOUBT_POLL)), why },
+            (false, _) if is_busy => Transition::Release { delay: wait(backoff.min(IN_DOUBT_POLL)), why },
             (false, _) => Transition::Release { delay: asked.unwrap_or(backoff), why },
-        };
-        if let Transition::Retry { delay, .. } | Transition::Release { delay, .. } = to {
-            self.http(name).record_release(now, &event.id, delay);
         }
-        let settlement = publish.pending.settle(to);
-        let settlement =
-            if let Kind::Rejected(ending) = kind { settlement.declined(ending) } else { settlement };
-        self.push_settlement(now, settlement);
     }
 
     /// Counts a failure towards the backlog's circuit, and towards the circuit for new events if it was the
@@ -312,16 +392,21 @@ impl<D: RandomSource> Relay<D> {
         let name = &publish.route.destination;
         let destination = self.destinations.get_mut(name).expect("routes only name configured destinations");
         destination.note_cause(&failure.why);
-        let domain = &mut destination.policy.http_mut()[call.domain];
+        let http = destination.policy.http_mut();
+        http.last_answer.take_if(|_| matches!(failure.kind, Kind::Unsent));
+        let are_other_types_down = http.are_other_types_down(call.domain);
+        let domain = &mut http[call.domain];
+        domain.is_rate_limited = matches!(failure.kind, Kind::RateLimited);
         domain.unavailable_reason.clone_from(&destination.unavailable_reason);
         let was_closed = domain.new_circuit.is_healthy();
-        // A `Retry-After` pauses all calls, unless this receiver is known to send it for single events or domains.
+
+        // A `Retry-After` pauses the domain, unless this provider is known to send it for single events.
         let pause = failure.retry_after.filter(|_| !(was_closed && domain.evidence.delays_single_events()));
-        domain.paused_until =
-            domain.paused_until.max(now.plus(pause.map(capped_retry_after).unwrap_or_default()));
-        if pause.is_some() && !domain.fails_alone() {
+        domain.pause(now, pause.map(capped_retry_after).unwrap_or_default());
+        if pause.is_some() && are_other_types_down && !domain.is_rate_limited {
             destination.circuit.record_failure(now, pause, &mut self.draw);
         }
+
         // A rejected first attempt leaves nothing in doubt, so keep searching for a healthy event.
         let refused = matches!(failure.kind, Kind::Refused | Kind::Unroutable | Kind::Rejected(_));
         let backlog_opened = if refused && call.is_probe() && call.group == Group::Backlog {
@@ -330,6 +415,7 @@ impl<D: RandomSource> Relay<D> {
         } else {
             domain.backlog_circuit.record_failure(now, pause, &mut self.draw)
         };
+
         // A call that started before the circuit opened does not count as its probe.
         let tests_new_events = call.group == Group::New && (was_closed || call.is_probe());
         let opened = (tests_new_events || pause.is_some())
@@ -340,10 +426,12 @@ impl<D: RandomSource> Relay<D> {
             // The first event that arrives from now on is the probe, unless the receiver asked for a pause.
             domain.new_circuit.mark_available(now);
         }
-        let has_recent_success = domain.evidence.has_success_since(now.minus(LOGGED_WITHOUT_SUCCESS));
+
+        // The backlog's circuit often opens while new events succeed, which is not worth a log line.
+        let has_recent_success = domain.evidence.has_success_since(now.minus(SILENCE_MAX));
         if opened || (backlog_opened && !has_recent_success) {
             let event_type = &publish.pending.event.event_type;
-            if !domain.fails_alone() {
+            if !http.fails_alone(now, call.domain) {
                 self.report(Report::CircuitOpened(name.clone(), failure.why.clone()));
             } else if self.log_limiter.should_log(now, Some(name), event_type) {
                 self.report(Report::Paused(
@@ -357,8 +445,8 @@ impl<D: RandomSource> Relay<D> {
     /// Updates the totals, and logs an event that is unroutable or fails while others succeed.
     fn note_failure(&mut self, now: Monotonic, publish: &InFlight, failure: &Failure, strike: bool) {
         match failure.kind {
-            Kind::Unsent | Kind::Refused => self.totals.refused += 1,
-            Kind::Unknown => self.totals.unknown += 1,
+            Kind::Unsent | Kind::Refused | Kind::RateLimited => self.totals.refused += 1,
+            Kind::Unknown | Kind::HandlerError => self.totals.unknown += 1,
             Kind::Unroutable => self.totals.unroutable += 1,
             Kind::Busy | Kind::Rejected(_) => {}
         }

@@ -1,4 +1,4 @@
-//! Chooses which claimed row an HTTP destination gets next, so that a backlog is sent in order, and failing events do
+//! Sorts the claimed rows of an HTTP destination and calls them, so that a backlog is sent in order, and failing events do
 //! not block others (`docs/internals/decisions/0014`).
 //!
 //! The terms come from `domain.rs`:
@@ -11,11 +11,10 @@
 //!
 //! Whenever the queue or a circuit changes, `review_queue` gives each row its turn, and sorts the queue by it. It
 //! releases the rows behind an open circuit to their table (`wait.rs`), so that claims go on and find the
-//! new events. `next_call` then shares the *window*, the slots for concurrent calls, among the turns.
+//! new events. `schedule.rs` then shares the *window*, the slots for concurrent calls, among the turns.
 
 use std::cmp::Ordering;
-use std::collections::{BTreeMap, HashSet, VecDeque};
-use std::ops::Range;
+use std::collections::{BTreeMap, HashSet};
 use std::time::Duration;
 
 use crate::lease::{Claim, PublishId};
@@ -27,56 +26,9 @@ use crate::route::{DestinationName, Route};
 use crate::time::{Monotonic, RandomSource};
 
 use super::domain::{FailureDomain, Group, Rank, Turn, creation_key, creation_key_with_id};
+use super::schedule::{Row, Schedule};
 use super::state::{Call, DomainId};
 use super::wait::{SHORT_WAIT, Until};
-
-/// A call that has no answer for this long, plus twice the average call, may be hanging.
-const HANGING_AFTER: Duration = Duration::from_secs(1);
-/// An unchanged queue is reviewed at most this often, because probes become due and leases run out.
-const REVIEW_INTERVAL: Duration = Duration::from_millis(100);
-
-/// The result of the last review.
-#[derive(Debug, Default)]
-pub(crate) struct Schedule {
-    /// The turn of each row of `DestinationState::waiting`, at the same position. The turns are sorted.
-    turns: VecDeque<Turn>,
-    valid_until: Monotonic,
-}
-
-impl Schedule {
-    pub(crate) fn invalidate(&mut self) {
-        self.valid_until = Monotonic::default();
-    }
-
-    /// Follows the removal of a row from the queue.
-    pub(crate) fn remove(&mut self, position: usize) {
-        self.turns.remove(position);
-    }
-
-    fn positions(&self, turn: Turn) -> Range<usize> {
-        self.turns.partition_point(|other| *other < turn)..self.turns.partition_point(|other| *other <= turn)
-    }
-}
-
-/// A row under review.
-struct Row {
-    claim: Claim,
-    route: Route,
-    group: Group,
-    turn: Turn,
-}
-
-impl Row {
-    fn aggregate(&self) -> Option<(Option<&str>, &str)> {
-        let aggregate = &self.claim.event.aggregate;
-        Some((aggregate.kind.as_deref(), aggregate.id.as_deref()?))
-    }
-
-    /// Returns whether this new event yields to others because a call has no answer yet. Its handler may only be slow.
-    fn waits_for_slow_handler(&self) -> bool {
-        self.group == Group::New && self.turn == Turn::Retry
-    }
-}
 
 impl DestinationState {
     /// Returns the circuit that decides whether a call may start. That is a circuit of the domain, unless the whole
@@ -88,64 +40,11 @@ impl DestinationState {
             self.policy.http()[domain].deciding_circuit(now, group)
         }
     }
-
-    /// Returns the *risky* calls in flight, which are more likely to fail or hang: those of the backlog, of retries,
-    /// and of domains whose handler hangs.
-    fn risky_calls(&self) -> impl Iterator<Item = &Call> {
-        let http = self.policy.http();
-        http.calls.values().filter(|call| call.group != Group::New || http[call.domain].hangs)
-    }
-
-    fn is_hanging(&self, now: Monotonic, started: Monotonic) -> bool {
-        now.since(started) >= HANGING_AFTER + 2 * self.policy.http().throughput.average().unwrap_or_default()
-    }
-
-    /// Marks the domains that have a hanging call, if there are other event types that need the slots.
-    fn mark_hanging_handlers(&mut self, now: Monotonic) {
-        let http = self.policy.http();
-        let hanging =
-            http.calls.values().filter(|call| http.has_several_types() && self.is_hanging(now, call.started));
-        let domains: Vec<_> = hanging.map(|call| call.domain).collect();
-        for domain in domains {
-            self.policy.http_mut()[domain].hangs = true;
-        }
-    }
-
-    /// Returns the position in the queue of the row to call next, if fewer than `window` calls are in flight.
-    fn next_call(&self, window: usize) -> Option<usize> {
-        if self.in_flight.len() >= window || self.is_quarantining() {
-            return None;
-        }
-        let first = |turn| self.policy.http().schedule.positions(turn).next();
-        let new = first(Turn::New);
-        // Risky calls may hang until their deadline, so they leave one slot to new events, unless there is only one.
-        let risky_calls = self.risky_calls().count();
-        let risky_calls_max = window.saturating_sub(1).max(1);
-        if risky_calls >= risky_calls_max {
-            return first(Turn::NewProbe).or(new);
-        }
-        // Retries and the rows of a failing backlog yield to new events, but get one slot so that they do not starve.
-        let may_precede_new = new.is_none() || risky_calls == 0 && window > 1;
-        let retry = first(Turn::Retry).filter(|_| may_precede_new);
-        let has_no_retry_in_flight = || self.risky_calls().all(|call| call.turn != Turn::Retry);
-
-        // Probes go first, because they can end an outage. With only one slot, a new event precedes the backlog's
-        // probe.
-        let probe = first(Turn::NewProbe)
-            .or_else(|| first(Turn::BacklogProbe).filter(|_| window > 1 || new.is_none()));
-        // One retry at a time may pass the backlog. Further retries come after it.
-        let single_retry = || retry.filter(|_| has_no_retry_in_flight());
-        // A working backlog precedes new events, which keeps the order. A failing one is sent youngest first.
-        let backlog =
-            || first(Turn::OldestFirst).or_else(|| first(Turn::YoungestFirst).filter(|_| may_precede_new));
-        probe.or_else(single_retry).or_else(backlog).or(retry).or(new)
-    }
 }
 
 impl<D: RandomSource> Relay<D> {
     /// Starts the calls that the window and the circuits allow.
     pub(crate) fn start_calls(&mut self, now: Monotonic, name: &DestinationName) {
-        let window = self.http(name).limits.window;
         let window_bytes = self.settings.window_bytes;
         // Just after an outage, the rows that waited in the table must be claimed first, or they would be overtaken.
         let awaits_recall = self.http(name).waking.holds_calls(now);
@@ -154,7 +53,11 @@ impl<D: RandomSource> Relay<D> {
                 self.review_queue(now, name);
             }
             let destination = self.destination(name);
-            let Some(position) = destination.next_call(window).filter(|_| !awaits_recall) else { return };
+            if awaits_recall || destination.is_quarantining() {
+                return;
+            }
+
+            let Some(position) = destination.policy.http().next_call() else { return };
             let weight = destination.in_flight_weight + destination.waiting[position].0.weight();
             if !destination.in_flight.is_empty() && weight > window_bytes {
                 return;
@@ -235,10 +138,10 @@ impl<D: RandomSource> Relay<D> {
 
     /// Rebuilds the queue in the order of the turns, and releases the rows that cannot be called soon.
     fn review_queue(&mut self, now: Monotonic, name: &DestinationName) {
-        self.destination(name).mark_hanging_handlers(now);
         let DestinationState { waiting, policy, .. } = self.destination(name);
         // Rows with equal creation times would otherwise stay reversed when the backlog is sent oldest first again.
         waiting.make_contiguous()[policy.http().schedule.positions(Turn::YoungestFirst)].reverse();
+
         let mut kept = Vec::with_capacity(waiting.len());
         // The rows behind each open circuit. The turn, `NewProbe` or `BacklogProbe`, tells a domain's circuits apart.
         let mut blocked: BTreeMap<(DomainId, Turn), Vec<Row>> = BTreeMap::new();
@@ -254,19 +157,22 @@ impl<D: RandomSource> Relay<D> {
             } else {
                 blocked.entry((domain, turn)).or_default()
             };
-            rows.push(Row { claim, route, group, turn });
+            rows.push(Row { claim, route, domain, group, turn });
         }
         for ((domain, _), rows) in blocked {
             kept.extend(self.choose_probe(now, name, domain, rows));
         }
+
         sort_by_turn(&mut kept, self.settings.lease);
+        self.postpone_slow_types(now, name, &mut kept);
         self.release_behind_hanging_calls(now, name, &mut kept);
-        let turns = kept.iter().map(|row| row.turn).collect();
+
+        let schedule = Schedule::new(now, &kept, self.settings.lease);
         let destination = self.destination(name);
         for Row { claim, route, .. } in kept {
             destination.queue(claim, route);
         }
-        destination.policy.http_mut().schedule = Schedule { turns, valid_until: now.plus(REVIEW_INTERVAL) };
+        destination.policy.http_mut().schedule = schedule;
     }
 
     /// Takes the rows behind one open circuit, returns the best one if it can be called soon, and releases the
@@ -293,8 +199,7 @@ impl<D: RandomSource> Relay<D> {
         let youngest = record_youngest_of_backlog(domain, &rows, lease);
         // The turn with which the best row stays in the queue, if it does.
         let kept_turn = if best_may_probe && is_probe_due {
-            // The probe of a handler that hangs must not take the slot of the other types' new events.
-            Some(if domain.hangs { Turn::BacklogProbe } else { rows[best].turn })
+            Some(rows[best].turn)
         } else if best_group == Group::Backlog && domain.has_just_worked(now) {
             // Each success of a new event closes the circuit for a few calls. Released rows return in the same order,
             // so this one could otherwise be claimed just too late every time.
@@ -331,17 +236,15 @@ impl<D: RandomSource> Relay<D> {
         // Keep half of the row count at which the relay would stop claiming or start releasing new rows.
         let rows_max =
             if self.destinations.len() > 1 { batch_rows } else { self.sizes().held_rows - batch_rows } / 2;
-        let destination = &self.destinations[name];
-        if rows.len() <= rows_max
-            || destination.risky_calls().all(|call| !destination.is_hanging(now, call.started))
-        {
+        let http = self.destinations[name].policy.http();
+        let hangs =
+            |call: &Call| call.is_risky() && http[call.domain].throughput.is_overdue(now, call.started);
+        if rows.len() <= rows_max || !http.calls.values().any(hangs) {
             return;
         }
-        // A released row loses its place, so new events stay until a failure has opened their circuit.
-        let is_releasable = |row: &Row| {
-            matches!(row.turn, Turn::OldestFirst | Turn::YoungestFirst | Turn::Retry)
-                && !row.waits_for_slow_handler()
-        };
+
+        let is_releasable =
+            |row: &Row| matches!(row.turn, Turn::OldestFirst | Turn::YoungestFirst | Turn::Retry);
         // The first of these rows stays, and gets the next free slot.
         let releasable =
             (0..rows.len()).filter(|position| is_releasable(&rows[*position])).skip(1).collect::<Vec<_>>();
@@ -370,26 +273,15 @@ fn record_youngest_of_backlog(domain: &mut FailureDomain, rows: &[Row], lease: D
     domain.record_youngest(rank).then_some(position)
 }
 
-/// Gives a new event the turn of the waiting events of its aggregate, so that it does not pass them.
+/// Puts a new event into the backlog if its aggregate has rows there, so that it does not take the slot of new events.
 fn keep_aggregates_together(rows: &mut [Row]) {
     let in_backlog: HashSet<_> =
         rows.iter().filter(|row| row.turn == Turn::OldestFirst).filter_map(Row::aggregate).collect();
-    let mut behind_slow_handler = HashSet::new();
-    let mut followers = Vec::new();
-    for (position, row) in
-        rows.iter().enumerate().filter(|(_, row)| row.group == Group::New && row.turn >= Turn::New)
-    {
-        let Some(aggregate) = row.aggregate() else { continue };
-        if in_backlog.contains(&aggregate) {
-            followers.push((position, Turn::OldestFirst));
-        } else if row.waits_for_slow_handler() {
-            behind_slow_handler.insert(aggregate);
-        } else if behind_slow_handler.contains(&aggregate) {
-            followers.push((position, Turn::Retry));
-        }
-    }
-    for (position, turn) in followers {
-        rows[position].turn = turn;
+    let follows =
+        |row: &Row| row.turn == Turn::New && row.aggregate().is_some_and(|it| in_backlog.contains(&it));
+    let followers: Vec<_> = (0..rows.len()).filter(|position| follows(&rows[*position])).collect();
+    for position in followers {
+        rows[position].turn = Turn::OldestFirst;
     }
 }
 
@@ -397,6 +289,7 @@ fn sort_by_turn(rows: &mut [Row], lease: Duration) {
     if rows.iter().all(|row| row.turn == Turn::New) {
         return;
     }
+
     keep_aggregates_together(rows);
     // The sort is stable, so rows otherwise stay in the order of their claims.
     rows.sort_by(|one, other| {

@@ -2,13 +2,8 @@
 //!
 //! All events of a provider share one domain. The URL of a push serves many handlers, so each event type has its own.
 //! If the whole endpoint is down, all of them fail. The first response then closes the circuits of all, so that their
-//! backlogs are sent together, in order. A domain that fails again after that waits for a success of its own.
-//!
-//! Such a domain *fails alone*. Its [`Fault`] records these steps:
-//!
-//! ```text
-//! Absent ─a call fails─► Unexplained ─another domain answers─► Retesting ─fails again─► Own
-//! ```
+//! backlogs are sent together, in order. A domain that fails again after that *fails alone*, and waits for a success
+//! of its own.
 //!
 //! Each domain has two circuits: one for new events, and one for the backlog and the retries.
 
@@ -24,9 +19,8 @@ use crate::relay::failures::recall::{EventTypes, POSTPONEMENT_MAX};
 use crate::route::{DestinationName, Limits, RouteTable};
 use crate::time::Monotonic;
 
-use super::domain::{FailureDomain, Fault, Group, Turn};
-use super::queue::Schedule;
-use super::throughput::Throughput;
+use super::domain::{FailureDomain, Group, Turn};
+use super::schedule::Schedule;
 use super::wait::Waking;
 
 /// Maximum number of event types with their own domain. Further types use [`DomainId::SHARED`] and obey its
@@ -37,13 +31,16 @@ const RELEASED_MAX: usize = 10_000;
 /// A column may round a due time down by this much.
 const DUE_TIME_PRECISION: Duration = Duration::from_secs(1);
 
+/// After this long without an answer, the whole destination may be down.
+pub(super) const SILENCE_MAX: Duration = Duration::from_mins(1);
+
 /// The index of a failure domain within its destination.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct DomainId(usize);
+pub(super) struct DomainId(pub(super) usize);
 
 impl DomainId {
     /// The domain of all events whose type has none of its own.
-    const SHARED: Self = Self(0);
+    pub(super) const SHARED: Self = Self(0);
 }
 
 /// The role of an HTTP call that is in flight.
@@ -61,6 +58,11 @@ pub(super) struct Call {
 }
 
 impl Call {
+    /// Calls of the backlog and retries are more likely to fail or hang.
+    pub(super) fn is_risky(self) -> bool {
+        self.group != Group::New
+    }
+
     pub(super) const fn is_probe(self) -> bool {
         matches!(self.turn, Turn::NewProbe | Turn::BacklogProbe)
     }
@@ -71,11 +73,12 @@ pub(crate) struct HttpPolicy {
     pub(crate) limits: Limits,
     /// The calls in flight.
     pub(super) calls: BTreeMap<PublishId, Call>,
-    /// How fast the destination answers.
-    pub(super) throughput: Throughput,
+    /// When the latest answered call started. A request that cannot be sent resets it.
+    pub(super) last_answer: Option<Monotonic>,
     domains: Vec<FailureDomain>,
     by_type: BTreeMap<String, DomainId>,
-    /// The priorities of the queued rows (`queue.rs`).
+    uses_shared_domain: bool,
+    /// The priorities of the queued rows (`schedule.rs`).
     pub(crate) schedule: Schedule,
     /// When to make the rows due that wait in their table for the end of an outage (`wait.rs`).
     pub(super) waking: Waking,
@@ -102,9 +105,10 @@ impl HttpPolicy {
         Self {
             limits,
             calls: BTreeMap::new(),
-            throughput: Throughput::default(),
-            domains: vec![FailureDomain::new(now)],
+            last_answer: None,
+            domains: vec![FailureDomain::new(now, None)],
             by_type: BTreeMap::new(),
+            uses_shared_domain: false,
             schedule: Schedule::default(),
             waking: Waking::at_start(),
             released: History::new(RELEASED_MAX, POSTPONEMENT_MAX),
@@ -112,16 +116,19 @@ impl HttpPolicy {
     }
 
     pub(crate) fn expire(&mut self, now: Monotonic) {
-        self.throughput.expire(now);
+        for domain in &mut self.domains {
+            domain.throughput.expire(now);
+        }
     }
 
     pub(crate) fn record_claim(&mut self, began: Monotonic, claimed: &Claimed) {
         self.waking.record_claim(began, claimed.more && !claimed.claims.is_empty());
     }
 
-    /// After an outage, calls pause until this time at most, so that new rows do not overtake recalled ones.
+    /// Returns the end of the pause after an outage, or the next review, which may find that a type is slow.
     pub(crate) fn next_timer(&self) -> Option<Monotonic> {
-        self.waking.timer()
+        let review = self.schedule.next_review().filter(|_| self.has_several_types());
+        self.waking.timer().into_iter().chain(review).min()
     }
 
     /// Returns the event's domain, and creates it for the first push of a type.
@@ -132,7 +139,8 @@ impl HttpPolicy {
         name: &DestinationName,
         event: &Event,
     ) -> DomainId {
-        if !routes.is_judged_by_type(event, name) {
+        if !routes.is_push(event, name) {
+            self.uses_shared_domain = true;
             return DomainId::SHARED;
         }
         match self.by_type.get(&event.event_type) {
@@ -140,15 +148,24 @@ impl HttpPolicy {
             None if self.by_type.len() == TYPES_MAX => DomainId::SHARED,
             None => {
                 let id = DomainId(self.domains.len());
-                self.domains.push(FailureDomain::new(now));
+                self.domains.push(FailureDomain::new(now, Some(event.event_type.clone())));
                 self.by_type.insert(event.event_type.clone(), id);
                 id
             }
         }
     }
 
+    pub(super) fn known_domain(&self, event_type: Option<&str>) -> DomainId {
+        event_type.and_then(|event_type| self.by_type.get(event_type)).copied().unwrap_or(DomainId::SHARED)
+    }
+
+    /// Returns whether several domains have been seen, and so share the slots.
     pub(super) fn has_several_types(&self) -> bool {
-        self.by_type.len() > 1
+        self.by_type.len() + usize::from(self.uses_shared_domain) > 1
+    }
+
+    pub(super) fn only_domain(&self) -> Option<DomainId> {
+        (!self.has_several_types()).then_some(DomainId(self.domains.len() - 1))
     }
 
     pub(super) fn domain_ids(&self) -> impl Iterator<Item = DomainId> + use<> {
@@ -164,14 +181,24 @@ impl HttpPolicy {
         if has_shared { EventTypes::Except(listed) } else { EventTypes::Only(listed) }
     }
 
-    /// Returns whether all circuits are closed, apart from those of domains that fail alone.
-    pub(super) fn is_working(&self) -> bool {
-        self.domains.iter().all(|domain| domain.is_healthy() || domain.fails_alone())
+    pub(super) fn has_success_since(&self, moment: Monotonic) -> bool {
+        self.domains.iter().any(|domain| domain.evidence.has_success_since(moment))
+    }
+
+    /// Returns whether the circuits of all types but this one are open.
+    pub(super) fn are_other_types_down(&self, id: DomainId) -> bool {
+        self.by_type.values().all(|other| *other == id || !self[*other].new_circuit.is_healthy())
+    }
+
+    /// Returns whether the domain's failures are known to be no outage of the whole destination.
+    pub(super) fn fails_alone(&self, now: Monotonic, id: DomainId) -> bool {
+        let has_later_answer = |since: Monotonic| self.last_answer > Some(since.max(now.minus(SILENCE_MAX)));
+        self[id].is_rate_limited || self[id].failing_since.is_some_and(has_later_answer)
     }
 
     /// Returns whether a circuit is open because the whole destination may be down.
     pub(crate) fn has_open_circuit(&self, now: Monotonic) -> bool {
-        let mut domains = self.domains.iter().filter(|domain| !domain.fails_alone());
+        let mut domains = self.domain_ids().filter(|id| !self.fails_alone(now, *id)).map(|id| &self[id]);
         domains.any(|domain| domain.new_circuit.is_open(now) || domain.backlog_circuit.is_open(now))
     }
 
@@ -179,24 +206,28 @@ impl HttpPolicy {
     pub(super) fn record_response(&mut self, now: Monotonic, call: Call) -> bool {
         // While an endpoint goes down, one type can seem to fail alone. So the end of an outage also retests the
         // domains that have failed alone.
-        let ends_outage = !self[call.domain].new_circuit.is_healthy();
+        let ends_outage = !self[call.domain].new_circuit.is_healthy() && !self[call.domain].is_rate_limited;
+        let earlier_answer = self.last_answer;
+        self.last_answer = earlier_answer.max(Some(call.started));
+
         let mut has_changed = self[call.domain].record_response(now, call.turn);
         let mut has_waiting_rows = false;
         for domain in &mut self.domains {
-            let may_work = match domain.fault {
-                // A call that began before the failures does not show that they have ended.
-                Fault::Unexplained(since) => call.started >= since,
-                Fault::Own(_) => ends_outage,
-                Fault::Absent | Fault::Retesting(_) => false,
-            };
-            if may_work {
+            // A call that began before the failures does not show that they have ended.
+            let is_first_answer = |since| earlier_answer < Some(since) && call.started >= since;
+            // Events with a limit must use up their attempts while the endpoint works.
+            let must_be_tried = domain.has_attempt_limit && !domain.is_healthy();
+            if domain
+                .failing_since
+                .is_some_and(|since| is_first_answer(since) || ends_outage || must_be_tried)
+            {
                 domain.close_circuits(now);
-                domain.fault = Fault::Retesting(now);
                 has_changed = true;
             }
             // `recall_probe_at` is set while rows of the domain wait in the table.
             has_waiting_rows |= domain.is_healthy() && domain.recall_probe_at.take().is_some();
         }
+
         if has_changed {
             self.schedule.invalidate();
         }

@@ -1,33 +1,44 @@
-//! Measures how fast an HTTP provider answers, so that its backlog is not claimed and released again and again.
+//! Measures how fast each failure domain of an HTTP destination is answered, so that its backlog is not claimed and
+//! released again and again. A domain is a provider, or one event type of pushes.
 //!
-//! The relay queues only as many rows as it can start within their lease. With one destination, it claims no more than
-//! that. With several, it must claim on to find the rows of the others, and it postpones the *surplus* until the provider
-//! will have time for it. If the provider runs out of rows earlier, the relay recalls the next rows of that schedule
-//! (`recall.rs`). A provider that fails or hangs has no measurement, and `queue.rs` alone handles its rows.
+//! The relay queues only as many rows as it can start within their lease. With one destination and one domain, it claims
+//! no more than that. Otherwise it must claim on to find the other rows, and it postpones the *surplus* until the receiver
+//! will have time for it. If the domain runs out of rows earlier, the relay recalls the next rows of that schedule.
 //!
 //! For example, a provider with a *window* of 10 concurrent calls of 200 ms each takes one row per 20 ms. Its
 //! 1000th surplus row is then due about 20 s after the first. A *recall* makes such rows due at once.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use crate::failure::FailureReason;
 use crate::lease::Claim;
 use crate::relay::Relay;
-use crate::relay::failures::recall::{POSTPONEMENT_MAX, RecallState};
+use crate::relay::failures::recall::{Awaited, POSTPONEMENT_MAX, Recall, RecallKind, RecallState};
 use crate::route::{DestinationName, Route};
 use crate::time::{Monotonic, RandomSource};
 
+use super::schedule::{Row, count_by_domain, predecessors};
+use super::state::{Call, DomainId};
+
 /// The number of successful calls whose durations are averaged.
 const SAMPLES: usize = 64;
-/// A measurement expires if no call succeeds for this long plus twice the average call.
-const SILENCE: Duration = Duration::from_secs(1);
-/// How long claims pause if a provider has surplus rows before its first call has been measured.
-const FIRST_ANSWER_WAIT: Duration = Duration::from_secs(1);
+/// An answer is overdue after this long plus twice the average call. The call may then be hanging, a measurement expires,
+/// and claims stop waiting for the first measurement.
+const OVERDUE_AFTER: Duration = Duration::from_secs(1);
 /// A recall misses the rows whose postponement is not committed yet, so one that found too few is repeated after this time.
 const RECALL_AGAIN_AFTER: Duration = Duration::from_secs(2);
 
-/// The recent calls of one provider, and the schedule of its surplus.
+/// How fast a domain takes rows.
+#[derive(Clone, Copy, Debug)]
+struct Pace {
+    /// The time between two calls.
+    interval: Duration,
+    /// How many rows may be queued, so that each starts well before its lease is too short.
+    capacity: usize,
+}
+
+/// The recent calls of one domain, and the schedule of its surplus.
 #[derive(Debug, Default)]
 pub(super) struct Throughput {
     durations: VecDeque<Duration>,
@@ -54,22 +65,28 @@ impl Throughput {
         self.total.checked_div(u32::try_from(self.durations.len()).ok()?)
     }
 
-    fn record(&mut self, now: Monotonic, duration: Duration) {
+    /// Returns whether an answer should have arrived `since` then.
+    pub(super) fn is_overdue(&self, now: Monotonic, since: Monotonic) -> bool {
+        now.since(since) >= OVERDUE_AFTER + 2 * self.average().unwrap_or_default()
+    }
+
+    fn record(&mut self, now: Monotonic, duration: Duration, age: Duration) {
         if self.durations.len() == SAMPLES {
             self.total -= self.durations.pop_front().unwrap_or_default();
         }
         self.durations.push_back(duration);
         self.total += duration;
         self.last_success = now;
-        // A row that the last recall missed may still be postponed.
-        if (self.recall_again_at..self.postponed_until).contains(&now) {
+
+        // The last recall may have missed a row. And an old event may be the first of another relay's surplus.
+        if now >= self.recall_again_at && (now < self.postponed_until || age >= RECALL_AGAIN_AFTER) {
             self.is_all_recalled = false;
         }
     }
 
     /// Discards the measurement if the provider has stopped succeeding.
     pub(super) fn expire(&mut self, now: Monotonic) {
-        if self.average().is_some_and(|average| now.since(self.last_success) > SILENCE + 2 * average) {
+        if !self.durations.is_empty() && self.is_overdue(now, self.last_success) {
             self.durations.clear();
             self.total = Duration::ZERO;
         }
@@ -85,9 +102,9 @@ impl Throughput {
         }
     }
 
-    /// Returns the delay of the next surplus row. The provider takes one row per `interval`, and needs the time
-    /// `queued` for the rows that the relay has queued.
-    fn schedule(&mut self, now: Monotonic, interval: Duration, queued: Duration) -> Duration {
+    /// Returns the delay of the next surplus row. The provider takes one row per `interval`.
+    fn schedule(&mut self, now: Monotonic, interval: Duration, queued_rows: usize) -> Duration {
+        let queued = interval.saturating_mul(queued_rows.try_into().unwrap_or(u32::MAX));
         self.is_all_recalled = false;
         // The first surplus row is due when half of the queue is sent, so that the queue does not run empty.
         let slot = self.next_slot.max(now.plus(queued / 2)).min(now.plus(POSTPONEMENT_MAX));
@@ -102,97 +119,209 @@ impl Throughput {
 }
 
 impl<D: RandomSource> Relay<D> {
-    /// Queues a row, or postpones it if it is surplus.
+    /// Queues a row, or postpones it if other destinations need the relay's capacity.
     pub(crate) fn queue_call(&mut self, now: Monotonic, claim: Claim, route: Route) {
         let name = &route.destination;
-        let is_surplus = self.destinations.len() > 1 && {
-            let rows = self.queue_capacity(name).unwrap_or(usize::MAX).min(self.sizes().batch_rows as usize);
-            self.destinations[name].is_crowded(rows, self.settings.batch_bytes)
-        };
+        let destination = self.destinations.get_mut(name).expect("routes only name configured destinations");
+        let id = destination.policy.http_mut().domain_of(now, &self.routes, name, claim.event());
 
-        if !is_surplus {
+        if self.destinations.len() == 1 || !self.is_queue_full(name, id) {
+            *self.http(name).schedule.rows.entry(id).or_default() += 1;
             self.destination(name).queue(claim, route);
-        } else if let Some(delay) = self.surplus_delay(now, name) {
-            self.push_settlement(now, claim.release(delay, FailureReason::surplus_of(name.as_str())));
+        } else if let Some(delay) = self.surplus_delay(now, name, id) {
+            self.postpone_surplus(now, name, id, claim, delay);
         } else {
             self.release_surplus(now, name, claim);
         }
     }
 
-    /// Records the duration of a successful call.
-    pub(super) fn measure_call(&mut self, now: Monotonic, name: &DestinationName, started: Monotonic) {
-        let throughput = &mut self.http(name).throughput;
-        throughput.record(now, now.since(started));
+    fn is_queue_full(&self, name: &DestinationName, id: DomainId) -> bool {
+        let destination = &self.destinations[name];
+        let http = destination.policy.http();
+        let batch_rows = self.sizes().batch_rows as usize;
+        if http.has_several_types() {
+            // One type's backlog must leave room for a few rows of the others.
+            return http.schedule.rows_of(id) >= http.limits.window
+                && destination.is_crowded(batch_rows, self.settings.batch_bytes);
+        }
+
+        let rows = self.measured_pace(name, id).map_or(batch_rows, |pace| pace.capacity.min(batch_rows));
+        destination.is_crowded(rows, self.settings.batch_bytes)
+    }
+
+    /// Schedules a surplus row, and returns its delay. Returns `None` unless the domain works and is measured, and the
+    /// relay can recall rows.
+    fn surplus_delay(&mut self, now: Monotonic, name: &DestinationName, id: DomainId) -> Option<Duration> {
+        if self.recall == RecallState::Impossible {
+            return None;
+        }
+        let pace = self.measured_pace(name, id);
+        let queued_rows = self.destinations[name].waiting.len();
+
+        let throughput = &mut self.http(name)[id].throughput;
+        if throughput.durations.is_empty() {
+            // Otherwise claims would pass through the whole backlog before its schedule is known.
+            let until = *throughput.first_answer_deadline.get_or_insert(now.plus(OVERDUE_AFTER));
+            self.claim_due = self.claim_due.max(until);
+            return None;
+        }
+        Some(throughput.schedule(now, pace?.interval, queued_rows))
+    }
+
+    /// Postpones the rows that their type cannot start in time, with the queued later events of their aggregates.
+    pub(super) fn postpone_slow_types(
+        &mut self,
+        now: Monotonic,
+        name: &DestinationName,
+        rows: &mut Vec<Row>,
+    ) {
+        if self.recall == RecallState::Impossible || !self.http(name).has_several_types() {
+            return;
+        }
+        let counts = count_by_domain(rows);
+        self.http(name).schedule.rows.clone_from(&counts);
+        let if_slow = |(id, rows): (DomainId, usize)| {
+            let pace = self.measured_pace(name, id).or_else(|| self.hanging_pace(now, name, id))?;
+            (rows > pace.capacity).then_some((id, (pace, pace.capacity)))
+        };
+        // The pace of each slow type, and how many more of its rows can stay.
+        let mut slow_types: BTreeMap<_, _> = counts.into_iter().filter_map(if_slow).collect();
+        if slow_types.is_empty() {
+            return;
+        }
+
+        let predecessors = predecessors(rows, self.settings.lease);
+        let mut postponements = vec![None; rows.len()];
+        for (position, row) in std::mem::take(rows).into_iter().enumerate() {
+            let inherited = predecessors[position].and_then(|earlier| postponements[earlier]);
+            postponements[position] = match slow_types.get_mut(&row.domain).filter(|_| row.is_in_line()) {
+                Some((_, room @ 1..)) if inherited.is_none() => {
+                    *room -= 1;
+                    None
+                }
+                Some((pace, _)) => {
+                    let delay =
+                        self.http(name)[row.domain].throughput.schedule(now, pace.interval, pace.capacity);
+                    inherited.max(Some((delay, row.domain)))
+                }
+                None => inherited,
+            };
+
+            match postponements[position] {
+                Some((delay, id)) => self.postpone_surplus(now, name, id, row.claim, delay),
+                None => rows.push(row),
+            }
+        }
+    }
+
+    /// Schedules a row of a type that is paused for this `length`, and returns its delay. Returns `None` for the first
+    /// batch, which waits only for the end of the pause. The whole backlog would otherwise be rewritten at each pause.
+    pub(super) fn paused_surplus_delay(
+        &mut self,
+        now: Monotonic,
+        name: &DestinationName,
+        id: DomainId,
+        length: Duration,
+    ) -> Option<Duration> {
+        let batch_rows = self.sizes().batch_rows;
+        let can_recall = self.recall != RecallState::Impossible;
+        let domain = &mut self.http(name)[id];
+        if !can_recall || !domain.is_rate_limited || now >= domain.paused_until {
+            return None;
+        }
+
+        domain.paused_rows = domain.paused_rows.saturating_add(1);
+        // Assume that the handler takes one batch after each pause.
+        (domain.paused_rows > batch_rows).then(|| {
+            domain.throughput.schedule(now, length / batch_rows, 4 * batch_rows as usize).max(length)
+        })
+    }
+
+    /// Releases a row with the reason by which a recall for the domain `id` finds it.
+    pub(super) fn postpone_surplus(
+        &mut self,
+        now: Monotonic,
+        name: &DestinationName,
+        id: DomainId,
+        claim: Claim,
+        delay: Duration,
+    ) {
+        let why = FailureReason::surplus_of(name.as_str(), self.http(name)[id].event_type.as_deref());
+        self.push_settlement(now, claim.release(delay, why));
+    }
+
+    /// Records the duration of a successful call for an event of this `age`.
+    pub(super) fn measure_call(&mut self, now: Monotonic, name: &DestinationName, call: Call, age: Duration) {
+        let throughput = &mut self.http(name)[call.domain].throughput;
+        throughput.record(now, now.since(call.started), age);
         if throughput.first_answer_deadline.take().is_some() {
             // `surplus_delay` has paused the claims until this first measurement, so resume them.
             self.wake(now);
         }
     }
 
-    /// Returns the time between two calls of a working provider whose window is full.
-    fn call_interval(&self, name: &DestinationName) -> Option<Duration> {
+    fn measured_pace(&self, name: &DestinationName, id: DomainId) -> Option<Pace> {
+        self.pace(name, id, self.destinations[name].policy.http()[id].throughput.average()?)
+    }
+
+    /// Estimates the pace of a type that can start no further call, and whose calls all have no answer yet.
+    fn hanging_pace(&self, now: Monotonic, name: &DestinationName, id: DomainId) -> Option<Pace> {
+        let http = self.destinations[name].policy.http();
+        let started = http.calls.values().filter(|call| call.domain == id).map(|call| call.started).max()?;
+        let is_stuck =
+            http.calls.len() >= http.shared_slots() && http[id].throughput.is_overdue(now, started);
+        self.pace(name, id, now.since(started)).filter(|_| is_stuck)
+    }
+
+    /// Returns the pace of a domain whose calls take this `duration`, unless a circuit is open.
+    fn pace(&self, name: &DestinationName, id: DomainId, duration: Duration) -> Option<Pace> {
         let destination = &self.destinations[name];
-        let average = destination.policy.http().throughput.average()?;
-        let interval = average.checked_div(u32::try_from(destination.policy.http().limits.window).ok()?)?;
-        let is_working = destination.circuit.is_healthy() && destination.policy.http().is_working();
-        (is_working && !interval.is_zero()).then_some(interval)
+        let http = destination.policy.http();
+        if !destination.circuit.is_healthy() || !http[id].is_healthy() {
+            return None;
+        }
+
+        // The types that have a queue share the slots equally.
+        let types = http.schedule.rows.values().filter(|rows| **rows > 1).count().max(1);
+        let interval =
+            duration.saturating_mul(types.try_into().ok()?) / http.shared_slots().try_into().ok()?;
+
+        // Use three quarters of the time for which a row may wait, in case the receiver slows down.
+        let wait = self.settings.lease.saturating_sub(self.lease_needed(http.limits.deadline)) * 3 / 4;
+        let capacity = usize::try_from(wait.as_nanos().checked_div(interval.as_nanos())?).ok()?;
+        Some(Pace { interval, capacity: capacity.max(http.limits.window) })
     }
 
-    /// Returns how many rows may wait for a provider, so that each starts well before its lease is too short.
-    pub(super) fn queue_capacity(&self, name: &DestinationName) -> Option<usize> {
-        let interval = self.call_interval(name)?;
-        let provider = self.destinations[name].policy.http().limits;
-        // Use three quarters of the time for which a row may wait, in case the provider slows down.
-        let wait = self.settings.lease.saturating_sub(self.lease_needed(provider.deadline)) * 3 / 4;
-        Some(usize::try_from(wait.as_nanos() / interval.as_nanos()).ok()?.max(provider.window))
-    }
-
-    /// Returns how many rows a claim may add, if the only destination is a measured provider. Its queue is refilled
-    /// once it is half empty.
+    /// Returns how many rows a claim may add, if the destination has only one domain, and that is measured. Its queue is
+    /// refilled once it is half empty.
     pub(crate) fn room_for_calls(&self, name: &DestinationName) -> Option<u32> {
         let destination = &self.destinations[name];
-        let capacity = self.queue_capacity(name)?;
+        let capacity = self.measured_pace(name, destination.policy.http().only_domain()?)?.capacity;
         let waiting = destination.waiting.len();
         u32::try_from(if waiting > capacity / 2 { 0 } else { capacity - waiting }).ok()
     }
 
-    /// Schedules a surplus row, and returns its delay. Returns `None` unless the destination is a working, measured
-    /// provider and the relay can recall rows. The caller then uses a default delay.
-    pub(super) fn surplus_delay(&mut self, now: Monotonic, name: &DestinationName) -> Option<Duration> {
-        if self.recall == RecallState::Impossible {
-            return None;
-        }
-        let interval = self.call_interval(name);
-        let destination = self.destination(name);
-        if destination.policy.http().throughput.durations.is_empty() {
-            // Otherwise claims would pass through the whole backlog before its schedule is known.
-            let until = *destination
-                .policy
-                .http_mut()
-                .throughput
-                .first_answer_deadline
-                .get_or_insert(now.plus(FIRST_ANSWER_WAIT));
-            self.claim_due = self.claim_due.max(until);
-            return None;
-        }
-        let interval = interval?;
-        let queued = interval.saturating_mul(u32::try_from(destination.waiting.len()).ok()?);
-        Some(destination.policy.http_mut().throughput.schedule(now, interval, queued))
-    }
-
-    /// Returns how many surplus rows to recall: half of a provider's queue, if that queue is nearly empty.
-    pub(super) fn needed_surplus(&self, name: &DestinationName) -> Option<u32> {
-        let destination = &self.destinations[name];
+    /// Returns a recall that fills half of a domain's queue, if that queue is nearly empty.
+    pub(super) fn surplus_recall(&self, name: DestinationName) -> Option<Recall> {
+        let destination = &self.destinations[&name];
         // Recalled rows would only wait behind due rows: those that the last claim left (`backlog`), or those of
         // the last recall (`Unclaimed`).
-        let has_due_rows = self.backlog || self.recall == RecallState::Unclaimed;
-        let has_surplus =
-            self.destinations.len() > 1 && !destination.policy.http().throughput.is_all_recalled;
-        if has_due_rows || !has_surplus || !destination.takes_rows() {
+        if self.backlog || self.recall == RecallState::Unclaimed || !destination.takes_rows() {
             return None;
         }
-        let batch_rows = self.sizes().batch_rows.min(self.claim_limit.rows);
-        let capacity = self.queue_capacity(name)?.min(batch_rows as usize);
-        u32::try_from(capacity.div_ceil(2)).ok().filter(|_| destination.waiting.len() <= capacity / 4)
+
+        let http = destination.policy.http();
+        let may_have_surplus = |id: &DomainId| {
+            let is_only_provider = self.destinations.len() == 1 && http.domain_ids().count() == 1;
+            !is_only_provider && !http[*id].throughput.is_all_recalled
+        };
+        let batch_rows = self.sizes().batch_rows.min(self.claim_limit.rows) as usize;
+        let (id, capacity) = http.domain_ids().filter(may_have_surplus).find_map(|id| {
+            let capacity = self.measured_pace(&name, id)?.capacity.min(batch_rows);
+            (http.schedule.rows_of(id) <= capacity / 4).then_some((id, capacity))
+        })?;
+
+        let kind = RecallKind::Surplus(capacity.div_ceil(2).try_into().ok()?);
+        Some(Recall { awaited: Awaited::Capacity(name, http[id].event_type.clone()), kind })
     }
 }

@@ -156,27 +156,38 @@ impl<D: RandomSource> Relay<D> {
         claim: Claim,
         until: Until,
     ) -> Duration {
-        let destination = self.destinations.get_mut(name).expect("routes only name configured destinations");
-        let circuit = destination.deciding_circuit(now, id, group);
+        let circuit = self.destinations[name].deciding_circuit(now, id, group);
         let wait = match circuit.admission(now) {
             Admission::Wait(delay) => delay,
             Admission::Full | Admission::Probe => SHORT_WAIT,
         };
+        let probe_at = circuit.probe_at();
+        if until == Until::Recovery
+            && group != Group::Retry
+            && let Some(delay) = self.paused_surplus_delay(now, name, id, wait)
+        {
+            self.postpone_surplus(now, name, id, claim, delay);
+            return delay;
+        }
+
+        let destination = self.destinations.get_mut(name).expect("routes only name configured destinations");
         let domain = &destination.policy.http()[id];
         let mut why = match domain.evidence.last_failure(&claim.event.id, claim.attempt) {
             Some(failed) => failed.error.clone(),
             None if destination.circuit.forbids_probes(now) => destination.unavailable_reason.clone(),
             None => domain.unavailable_reason.clone(),
         };
+
         // A `Retry-After` is in force, or the destination is unavailable. The row then gets no mark.
         let is_paused = now < domain.paused_until || destination.circuit.forbids_probes(now);
         // Set only if the row gets the mark, so that a recall can wake it.
         let outage = domain.outage(now).filter(|_| self.waits == Waits::UntilWoken && !is_paused);
         let delay = match (outage, until) {
             (None, _) => destination.return_delay(now, wait),
-            (Some(_), Until::NextProbe) => circuit.probe_at().map_or(wait, |at| at.since(now).max(wait)),
+            (Some(_), Until::NextProbe) => probe_at.map_or(wait, |at| at.since(now).max(wait)),
             (Some(length), Until::Recovery) => postponement(length, &mut self.draw),
         };
+
         if outage.is_some() {
             why.push_str(&FailureReason::waiting_mark(name.as_str()));
             // Note that the domain has waiting rows. Its recovery then asks for a recall, and until then

@@ -29,22 +29,41 @@ fn an_outage_of_ten_minutes_updates_each_row_at_most_twenty_times() {
 }
 
 #[test]
-fn after_an_outage_all_types_arrive_oldest_first_behind_the_probe() {
-    for orders in [20, 700] {
+fn after_an_outage_each_type_arrives_oldest_first_behind_the_probe() {
+    for orders in [50, 700] {
         let mut system = System::new(&TYPES);
         for event_type in TYPES {
             system.insert(event_type, orders);
             system.run(seconds(3));
         }
-        let calls = system.called.len();
         system.run(seconds(2));
-        let in_backoff = system.called.split_off(calls);
+        // These are retries, which may be due before the others are woken.
+        let failed = std::mem::take(&mut system.called);
 
         system.recover();
 
-        let others: Vec<_> = system.delivered[1..].iter().filter(|id| !in_backoff.contains(id)).collect();
-        assert!(others.len() > 2 * orders && others.is_sorted(), "{others:?}");
+        let mut others: Vec<_> = system.delivered[1..].iter().filter(|id| !failed.contains(id)).collect();
+        // The types take turns. The sort is stable, so it keeps the order within each.
+        others.sort_by_key(|id| **id / orders);
+        let misplaced: Vec<_> = others.windows(2).filter(|pair| pair[0] > pair[1]).collect();
+        assert!(others.len() > 2 * orders && misplaced.is_empty(), "{misplaced:?}");
     }
+}
+
+#[test]
+fn after_an_outage_the_types_of_an_aggregate_arrive_oldest_first() {
+    let mut system = System { aggregate_rows: 4, ..System::new(&TYPES) };
+    for event_type in ["Created", "Created", "Paid", "Mail"].repeat(100) {
+        system.insert(event_type, 1);
+    }
+    system.run(seconds(10));
+    let failed = std::mem::take(&mut system.called);
+
+    system.recover();
+
+    let mut untried: Vec<_> = system.delivered[1..].iter().filter(|id| !failed.contains(id)).collect();
+    untried.sort_by_key(|id| **id / 4);
+    assert!(untried.len() > 300 && untried.is_sorted(), "{untried:?}");
 }
 
 #[test]

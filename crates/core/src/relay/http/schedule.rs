@@ -1,0 +1,202 @@
+//! Chooses the queued row that gets a free *slot*, one of the concurrent calls of an HTTP destination.
+//!
+//! The event type with the fewest running calls goes next, and among its rows the [`Turn`] decides. All events of a
+//! provider count as one type.
+
+use std::collections::{BTreeMap, HashMap, VecDeque};
+use std::ops::Range;
+use std::time::Duration;
+
+use crate::lease::Claim;
+use crate::route::Route;
+use crate::time::Monotonic;
+
+use super::domain::{Group, Turn, creation_key};
+use super::state::{DomainId, HttpPolicy};
+
+/// An unchanged queue is reviewed at most this often, because probes become due and leases run out.
+const REVIEW_INTERVAL: Duration = Duration::from_millis(100);
+
+/// A row under review.
+pub(super) struct Row {
+    pub(super) claim: Claim,
+    pub(super) route: Route,
+    pub(super) domain: DomainId,
+    pub(super) group: Group,
+    pub(super) turn: Turn,
+}
+
+impl Row {
+    pub(super) fn aggregate(&self) -> Option<(Option<&str>, &str)> {
+        let aggregate = &self.claim.event.aggregate;
+        Some((aggregate.kind.as_deref(), aggregate.id.as_deref()?))
+    }
+
+    /// Returns whether the row keeps the order of its aggregate, unlike a retry, a probe, or a provider's reversed backlog.
+    pub(super) fn is_in_line(&self) -> bool {
+        match self.turn {
+            Turn::OldestFirst | Turn::New => true,
+            Turn::YoungestFirst => self.domain != DomainId::SHARED,
+            Turn::NewProbe | Turn::BacklogProbe | Turn::Retry | Turn::Blocked => false,
+        }
+    }
+}
+
+/// The result of the last review.
+#[derive(Debug, Default)]
+pub(crate) struct Schedule {
+    /// An entry for each row of `DestinationState::waiting`, at the same position. They are sorted by turn.
+    entries: VecDeque<Entry>,
+    /// Whether each reviewed row is still queued, by [`Entry::number`].
+    is_queued: Vec<bool>,
+    /// The number of queued rows of each domain, including those that were claimed since the review.
+    pub(super) rows: BTreeMap<DomainId, usize>,
+    pub(super) valid_until: Monotonic,
+}
+
+#[derive(Debug)]
+struct Entry {
+    /// The row's position at the review.
+    number: usize,
+    domain: DomainId,
+    turn: Turn,
+    /// The number of the aggregate's previous row, which must start first.
+    predecessor: Option<usize>,
+}
+
+impl Schedule {
+    pub(super) fn new(now: Monotonic, rows: &[Row], lease: Duration) -> Self {
+        let entries = rows.iter().zip(predecessors(rows, lease)).enumerate();
+        let entries = entries.map(|(number, (row, predecessor))| Entry {
+            number,
+            domain: row.domain,
+            turn: row.turn,
+            predecessor,
+        });
+        Self {
+            entries: entries.collect(),
+            is_queued: vec![true; rows.len()],
+            rows: count_by_domain(rows),
+            valid_until: now.plus(REVIEW_INTERVAL),
+        }
+    }
+
+    pub(crate) fn invalidate(&mut self) {
+        self.valid_until = Monotonic::default();
+    }
+
+    pub(super) fn next_review(&self) -> Option<Monotonic> {
+        (!self.entries.is_empty()).then_some(self.valid_until)
+    }
+
+    /// Follows the removal of a row from the queue.
+    pub(crate) fn remove(&mut self, position: usize) {
+        if let Some(entry) = self.entries.remove(position) {
+            self.is_queued[entry.number] = false;
+            self.rows.entry(entry.domain).and_modify(|rows| *rows -= 1);
+        }
+    }
+
+    pub(super) fn rows_of(&self, id: DomainId) -> usize {
+        self.rows.get(&id).copied().unwrap_or_default()
+    }
+
+    pub(super) fn positions(&self, turn: Turn) -> Range<usize> {
+        self.entries.partition_point(|entry| entry.turn < turn)
+            ..self.entries.partition_point(|entry| entry.turn <= turn)
+    }
+
+    /// Returns the position of the first row with this turn that belongs to a chosen domain, and may start.
+    fn first(&self, turn: Turn, is_chosen: impl Fn(DomainId) -> bool) -> Option<usize> {
+        self.positions(turn).find(|position| {
+            let entry = &self.entries[*position];
+            is_chosen(entry.domain) && entry.predecessor.is_none_or(|number| !self.is_queued[number])
+        })
+    }
+}
+
+impl HttpPolicy {
+    /// Returns the position in the queue of the row to call next, if a slot is free for it.
+    pub(super) fn next_call(&self) -> Option<usize> {
+        if self.calls.len() >= self.limits.window {
+            return None;
+        }
+        if !self.has_several_types() {
+            return self.next_by_turn(|_| true);
+        }
+
+        let mut running = vec![0; self.domain_ids().count()];
+        for call in self.calls.values() {
+            running[call.domain.0] += 1;
+        }
+
+        let with_rows = self.schedule.rows.iter().filter(|(_, rows)| **rows > 0);
+        let mut counts: Vec<usize> = with_rows.map(|(id, _)| running[id.0]).collect();
+        counts.retain(|count| *count == 0 || self.calls.len() < self.shared_slots());
+        counts.sort_unstable();
+        counts.dedup();
+        counts.into_iter().find_map(|count| self.next_by_turn(|id| running[id.0] == count))
+    }
+
+    /// Returns the number of slots that any type may take. A further one is kept for a type without a running call.
+    pub(super) fn shared_slots(&self) -> usize {
+        self.limits.window.saturating_sub(self.has_several_types().into()).max(1)
+    }
+
+    /// Returns the position of the next row among those of the chosen domains.
+    fn next_by_turn(&self, is_chosen: impl Fn(DomainId) -> bool) -> Option<usize> {
+        let window = self.limits.window;
+        let first = |turn| self.schedule.first(turn, &is_chosen);
+        let risky = || self.calls.values().filter(|call| call.is_risky() && is_chosen(call.domain));
+        let new = first(Turn::New);
+
+        // Risky calls may hang until their deadline, so they leave one slot to new events, unless there is only one.
+        let risky_calls = risky().count();
+        let risky_calls_max = self.shared_slots().saturating_sub(1).max(1);
+        if risky_calls >= risky_calls_max {
+            return first(Turn::NewProbe).or(new);
+        }
+
+        // Retries and the rows of a failing backlog yield to new events, but get one slot so that they do not starve.
+        let may_precede_new = new.is_none() || risky_calls == 0 && window > 1;
+        let retry = first(Turn::Retry).filter(|_| may_precede_new);
+        let has_no_retry_in_flight = || risky().all(|call| call.turn != Turn::Retry);
+
+        // Probes go first, because they can end an outage. With only one slot, a new event precedes the backlog's
+        // probe.
+        let probe = first(Turn::NewProbe)
+            .or_else(|| first(Turn::BacklogProbe).filter(|_| window > 1 || new.is_none()));
+        // One retry at a time may pass the backlog. Further retries come after it.
+        let single_retry = || retry.filter(|_| has_no_retry_in_flight());
+        // A working backlog precedes new events, which keeps the order. A failing one is sent youngest first.
+        let backlog =
+            || first(Turn::OldestFirst).or_else(|| first(Turn::YoungestFirst).filter(|_| may_precede_new));
+        probe.or_else(single_retry).or_else(backlog).or(retry).or(new)
+    }
+}
+
+pub(super) fn count_by_domain(rows: &[Row]) -> BTreeMap<DomainId, usize> {
+    let mut counts = BTreeMap::new();
+    for row in rows {
+        *counts.entry(row.domain).or_default() += 1;
+    }
+    counts
+}
+
+/// Returns for each row the position of the previous row of its aggregate, unless the queue keeps that order anyway.
+pub(super) fn predecessors(rows: &[Row], lease: Duration) -> Vec<Option<usize>> {
+    let mut predecessors = vec![None; rows.len()];
+    if rows.iter().all(|row| row.domain == rows[0].domain && row.turn != Turn::YoungestFirst) {
+        return predecessors;
+    }
+
+    let mut oldest_first: Vec<usize> =
+        (0..rows.len()).filter(|position| rows[*position].is_in_line()).collect();
+    oldest_first.sort_by_key(|position| creation_key(&rows[*position].claim, lease));
+
+    let mut latest = HashMap::new();
+    for position in oldest_first {
+        predecessors[position] = rows[position].aggregate().and_then(|it| latest.insert(it, position));
+    }
+    predecessors
+}
