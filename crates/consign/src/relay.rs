@@ -350,13 +350,7 @@ where
                 "the destination did not accept this event; it is retried, and becomes a dead letter if it keeps \
                  failing while other events succeed. Other events of this type are not logged for a minute"
             ),
-            Report::Paused(route, why) => tracing::error!(
-                outbox,
-                way = route_name(route).replace(SPACE_IN_ROUTE_KEY, " "),
-                why = without_body(why),
-                "route paused because {}; see `consign status`",
-                pause_explanation(why)
-            ),
+            Report::Paused(route, why) => log_paused_route(outbox, route, why),
             Report::Unreadable(id, why) => tracing::error!(
                 outbox,
                 event_id = %id,
@@ -413,6 +407,21 @@ where
                 tracing::warn!(outbox, unit = what, %error, "database operation failed; retrying");
             }
         }
+    }
+}
+
+fn log_paused_route(outbox: &str, route: &str, why: &str) {
+    let way = route_name(route).replace(SPACE_IN_ROUTE_KEY, " ");
+    if FailureReason::parse(why).http_status() == Some(429) {
+        tracing::info!(outbox, way, "the handler answered 429, so this event type waits");
+    } else {
+        tracing::error!(
+            outbox,
+            way,
+            why = without_body(why),
+            "route paused because {}; see `consign status`",
+            pause_explanation(why)
+        );
     }
 }
 
