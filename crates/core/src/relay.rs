@@ -279,6 +279,9 @@ impl<D: RandomSource> Relay<D> {
                 for route in self.route_circuits.merge(now, failures) {
                     self.resume_route(route);
                 }
+                for scope in self.route_circuits.take_replaced_routes() {
+                    self.wake_route(AwaitedRoute::Circuit { scope });
+                }
             }
             Input::TroubleUnshared(error) => self.route_circuits.exchange_failed(now, &error),
             Input::Readiness(name, readiness) => self.update_readiness(now, name, readiness),

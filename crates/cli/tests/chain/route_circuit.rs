@@ -73,6 +73,33 @@ async fn events_wait_for_a_missing_binding_and_none_goes_dead() {
     assert!(!run_command(&["doctor"], &config).stdout.contains("way-paused"));
 }
 
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
+async fn postponed_events_are_woken_once_their_binding_exists() {
+    const POSTPONED: &str = "status = 'NEW' AND last_error LIKE '%(waits for the recovery of route %)' \
+        AND available_at > NOW(6) + INTERVAL 5 SECOND";
+    let deployment = Deployment::migrated().await;
+    let config = unbound(&deployment);
+    deployment.insert_paid_events(EVENTS).await;
+    let _relay = Child::start("relay", &config, &[]);
+    let postponed = format!("SELECT COUNT(*) FROM outbox_event WHERE {POSTPONED}");
+    deployment.until_at_least(WAIT_LIMIT, &postponed, 200).await;
+    run_command(&["doctor"], &config).assert_stdout(1, &["subscribers = \"optional\""]);
+
+    // As in a long outage, so that only a wake-up can send these in time.
+    for id in deployment.lines(&format!("SELECT event_id FROM outbox_event WHERE {POSTPONED} LIMIT 30")).await
+    {
+        let delay = "available_at = NOW(6) + INTERVAL 5 MINUTE";
+        deployment
+            .run(&format!("UPDATE outbox_event SET {delay} WHERE event_id = '{id}' AND {POSTPONED}"))
+            .await;
+    }
+    let name = &deployment.name;
+    RabbitMqClient::open(Broker::RabbitMq).await.bind(&format!("{name}-audit"), name, "OrderPaid").await;
+
+    deployment.until_sent(WAIT_LIMIT, EVENTS).await;
+}
+
 /// Either the event or its route could cause a single failure, so an operator has to decide.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RabbitMQ"]

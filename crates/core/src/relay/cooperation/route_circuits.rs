@@ -6,14 +6,15 @@
 //! *alone* until one succeeds.
 
 use std::borrow::Cow;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use crate::event::Event;
 use crate::failure::Verdict;
+use crate::lease::Pending;
 use crate::ports::StoreError;
 use crate::relay::destination::InFlight;
-use crate::relay::failures::route_circuit::{Recovery, RouteAdmission, RouteCircuit};
+use crate::relay::failures::route_circuit::{ROW_WAIT, Recovery, RouteAdmission, RouteCircuit};
 use crate::route::{DestinationName, Route, RouteTable};
 use crate::systemic::{SystemicFailure, SystemicFailureNote, scope};
 use crate::time::Monotonic;
@@ -47,6 +48,8 @@ pub(crate) struct RouteCircuits {
     decides_alone: bool,
     /// Whether any route's circuit may be open, here or at another relay. If not, `admits` skips the lookup.
     maybe_open: bool,
+    /// The types of the events that were sent since the last exchange, and may have waited for an open circuit.
+    resumed_types: BTreeSet<String>,
 }
 
 /// Like [`SystemicFailure::is_open`], but also true if a success closely followed the first failure. Relays
@@ -72,6 +75,7 @@ impl RouteCircuits {
             due: now,
             decides_alone: false,
             maybe_open: false,
+            resumed_types: BTreeSet::new(),
         }
     }
 
@@ -120,7 +124,24 @@ impl RouteCircuits {
         if let Some(scope) = recovery.circuit.clone() {
             self.queue_note(now, SystemicFailureNote::Succeeded { scope, ago: Duration::ZERO });
         }
+
+        let Pending { event, age, .. } = &publish.pending;
+        if self.maybe_open && *age >= ROW_WAIT / 2 && self.resumed_types.len() < ROUTES_MAX {
+            self.resumed_types.insert(event.event_type.clone());
+        }
         recovery
+    }
+
+    /// Returns the open circuits of other relays whose events this relay has just sent on another route. Its config has
+    /// replaced theirs, so no success will ever close them.
+    pub(crate) fn take_replaced_routes(&mut self) -> Vec<String> {
+        let types: Vec<_> =
+            std::mem::take(&mut self.resumed_types).iter().map(|name| format!(" {name} ")).collect();
+        let open =
+            self.shared.values().filter(|failure| failure.paused.is_some()).map(|failure| &failure.scope);
+        open.filter(|scope| types.iter().any(|name| scope.contains(name)) && !self.is_open(scope))
+            .cloned()
+            .collect()
     }
 
     /// Records a failed publish. Returns the cause, and the route's name and error if an open circuit is due to be

@@ -9,6 +9,7 @@
 //! | a failed probe | one row of the route, as another candidate |
 //! | the circuit has closed | the rows of the route, except those of a key that fails while its other keys work |
 //! | a success of such a key | the rows of that key |
+//! | it has sent a waiting event with another route than the relay that postponed it | the rows of that relay's route |
 //! | its start or a reload | the rows of all routes, because the config may have been corrected |
 
 use std::collections::VecDeque;
@@ -127,10 +128,10 @@ impl<D: RandomSource> Relay<D> {
         Some(Recall { awaited: Awaited::Route(awaited), kind })
     }
 
-    /// Repeats a recall that has found `rows` while its circuit is closed, because one recall has a limit.
+    /// Repeats a recall that has found many `rows` while its circuit is closed, because one recall has a limit.
     pub(crate) fn finish_route_recall(&mut self, awaited: &AwaitedRoute, rows: u32) {
         if let AwaitedRoute::Circuit { scope } | AwaitedRoute::Key { scope, .. } = awaited
-            && rows > 0
+            && rows >= self.sizes().batch_rows
             && !self.route_circuits.is_open(scope)
         {
             self.wake_route(awaited.clone());

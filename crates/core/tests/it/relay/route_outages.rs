@@ -5,6 +5,7 @@ use std::time::Duration;
 use consign_core::relay::Input;
 use consign_core::retry::RetryPolicy;
 use consign_core::route::RouteTable;
+use consign_core::systemic::SystemicFailure;
 
 use super::system::{System, app};
 use crate::harness::{confirmed, rejected, rule, seconds, unroutable};
@@ -127,4 +128,22 @@ fn a_restart_or_a_reload_with_a_corrected_key_wakes_the_rows() {
 
         assert_eq!(system.delivered.len(), 100, "restarts: {restarts}");
     }
+}
+
+#[test]
+fn a_standby_with_a_corrected_key_wakes_the_rows_after_its_takeover() {
+    let mut standby = broker("correct", &[]);
+    standby.run(seconds(1));
+    let mut system = broker("mistyped", &["Mail"]);
+    system.insert("Mail", 100);
+    system.run(seconds(100));
+
+    system.failing_types = &[];
+    system.relays = standby.relays;
+    let scope = "app Mail mistyped".into();
+    system.shared_failure =
+        Some(SystemicFailure { scope, paused: Some(Duration::ZERO), ..SystemicFailure::default() });
+    system.run(seconds(6));
+
+    assert_eq!(system.delivered.len(), 100);
 }

@@ -11,6 +11,7 @@ use consign_core::relay::{Command, Input, Relay, RelaySettings};
 use consign_core::retry::RetryPolicy;
 use consign_core::route::{DestinationName, Limits, RouteTable};
 use consign_core::settle::{Settled, Settlement, Swept, Transition};
+use consign_core::systemic::SystemicFailure;
 use consign_core::time::Monotonic;
 
 use crate::draw::Seeded;
@@ -45,6 +46,8 @@ pub struct System {
     pub failure: Outcome,
     /// Answers for all other types.
     pub receiver: Receiver,
+    /// What another relay has shared. Without it, each relay decides alone.
+    pub shared_failure: Option<SystemicFailure>,
     /// The calls of the only relay that have no answer yet, with the time at which they end.
     pub hanging: Vec<(Monotonic, PublishId, Outcome)>,
     /// This many consecutive rows belong to one aggregate.
@@ -87,6 +90,7 @@ impl System {
             receiver: Box::new(|_, publish| {
                 (seconds(if publish.event.event_type == SLOW_TYPE { 4 } else { 0 }), confirmed())
             }),
+            shared_failure: None,
             hanging: Vec::new(),
             aggregate_rows: 1,
             called: Vec::new(),
@@ -175,7 +179,10 @@ impl System {
                 Input::Settled(batch, answers)
             }
             Command::Sweep(_) => Input::Swept(Swept { returned: 0, dead: 0 }),
-            Command::ShareTrouble(_) => Input::TroubleUnshared(StoreError::Schema("no such table".into())),
+            Command::ShareTrouble(_) => match self.shared_failure.clone() {
+                Some(failure) => Input::Trouble(vec![failure]),
+                None => Input::TroubleUnshared(StoreError::Schema("no such table".into())),
+            },
             Command::Report(_) | Command::Stopped => Input::Timer,
         }
     }
