@@ -4,12 +4,14 @@
 //! - `mysql`, `postgres` and `sql` (feature `sql`): a temporary database for each test, and queries for assertions.
 //! - [`process`]: child processes that are killed when dropped.
 //! - [`proxy`]: a TCP proxy that injects network faults.
+//! - [`kafka`]: a proxy that fails Kafka's Produce requests.
 //! - [`waiting`]: waiting for a condition, with a deadline.
 //! - [`random`]: seeded random numbers and unique names.
 //!
 //! This crate depends on no product crate, so a bug in the product cannot hide in the tools that check it. A function that
 //! returns neither `Result` nor `Option` panics on failure, which fails the test. A missing server is such a failure.
 
+pub mod kafka;
 #[cfg(feature = "sql")]
 pub mod mysql;
 #[cfg(feature = "sql")]

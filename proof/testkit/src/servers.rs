@@ -7,7 +7,7 @@ use std::net::{SocketAddr, TcpListener, ToSocketAddrs};
 use std::process::Command;
 use std::str::FromStr;
 
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
 use crate::process::output;
@@ -120,9 +120,7 @@ async fn rewrite(mut client: TcpStream, node: SocketAddr, old: Vec<u8>, new: Vec
     let (mut from_server, mut to_server) = server.split();
     let responses = async {
         loop {
-            let length = from_server.read_u32().await?;
-            let mut frame = length.to_be_bytes().to_vec();
-            (&mut from_server).take(length.into()).read_to_end(&mut frame).await?;
+            let mut frame = read_frame(&mut from_server).await?;
             while let Some(at) = frame.windows(old.len()).position(|window| window == old) {
                 frame[at..at + new.len()].copy_from_slice(&new);
             }
@@ -133,6 +131,16 @@ async fn rewrite(mut client: TcpStream, node: SocketAddr, old: Vec<u8>, new: Vec
         copied = tokio::io::copy(&mut from_client, &mut to_server) => copied.map(drop),
         ended = responses => ended,
     }
+}
+
+/// Reads a message that begins with its length in four bytes. The result includes those bytes.
+pub(crate) async fn read_frame(from: &mut (impl AsyncRead + Unpin)) -> io::Result<Vec<u8>> {
+    let length = from.read_u32().await?;
+    let mut frame = length.to_be_bytes().to_vec();
+    if from.take(length.into()).read_to_end(&mut frame).await? < length as usize {
+        return Err(io::ErrorKind::UnexpectedEof.into());
+    }
+    Ok(frame)
 }
 
 /// Returns a loopback port that refuses connections. No other test can take it before this process exits.
