@@ -35,7 +35,6 @@ use std::path::Path;
 use anyhow::{Context, anyhow, ensure};
 use consign_config::internal::Location;
 use consign_config::{Config, StoreConfig, parts};
-use consign_core::relay::Order;
 use consign_operations::output::{self, Exit, Table};
 use serde_json::json;
 
@@ -43,7 +42,7 @@ use crate::command::preview::messages::{self, Preview};
 use crate::command::{doctor, usage};
 pub use arguments::Arguments;
 use broker::Destination;
-use draft::{Draft, Mode, Usage, folder};
+use draft::{Draft, Usage, folder};
 
 pub async fn run(mut arguments: Arguments) -> anyhow::Result<Exit> {
     if arguments.name_server.is_some() {
@@ -102,8 +101,8 @@ async fn init(arguments: &Arguments) -> anyhow::Result<Exit> {
     // `append_only` is set for every source table, with or without a sent marker.
     if let Some(table) = &config.outboxes[0].append_only {
         draft.notes.extend(source::order_notes(&config, table));
-    } else if matches!(destination, Destination::Existing) {
-        draft.notes.extend(order_note(draft.mode, &config).map(String::from));
+    } else {
+        draft.notes.extend(mode::order_notes(draft.mode, &config, destination));
     }
     draft.notes.extend(rocketmq::tag_note(&draft, &config));
     rocketmq::write_consumer_example(&mut draft, &config);
@@ -117,17 +116,6 @@ async fn init(arguments: &Arguments) -> anyhow::Result<Exit> {
     }
     write(file, &draft.text, arguments.force).with_context(|| format!("cannot write {}", file.display()))?;
     report(arguments, &draft, &config, &preview, destination)
-}
-
-/// Returns what can reorder the events of consign's own table on their way through an existing destination.
-fn order_note(mode: Mode, config: &Config) -> Option<&'static str> {
-    if mode == Mode::Default && config.relay.settings.order == Order::Competing {
-        return Some(
-            "events are published in no order. If consumers need one, read docs/guides/ordering.md.",
-        );
-    }
-    let is_rabbitmq = config.destinations.values().any(|destination| destination.kind() == "rabbitmq");
-    is_rabbitmq.then_some("your queues keep the order of events only while each has one active consumer.")
 }
 
 struct Connected {

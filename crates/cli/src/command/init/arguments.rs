@@ -54,7 +54,8 @@ pub struct Arguments {
     /// Whether to select ordered mode, in which a failed or delayed event holds back the later events of its aggregate.
     /// Pushes keep their order only with yes, and a new table keeps none with no [default: ask for a new table and for
     /// pushes; with --yes, a new table gets exclusive mode from a database server to Kafka, RabbitMQ or RocketMQ
-    /// without a proxy, which keeps the order and holds nothing back; otherwise no].
+    /// without a proxy, which keeps the order and holds nothing back; yes for pushes from a poller's table with a key
+    /// and a sequence; otherwise no].
     #[arg(long, value_parser = ["yes", "no"])]
     pub ordered: Option<String>,
     /// PostgreSQL: a separate schema for consign's tables, or "none" [default: consign if a migration tool

@@ -64,6 +64,7 @@ pub async fn section(
     }
     let is_consign_table = column("lease_token").is_some();
     if !is_consign_table {
+        draft.has_poller_order = column("aggregate_id").is_some() && column("sequence").is_some();
         draft
             .notes
             .push(format!("stop any other program that publishes from {table} before you start consign."));

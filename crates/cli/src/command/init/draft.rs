@@ -49,6 +49,8 @@ pub struct Draft {
     /// Set for a source table: its rows counted by state, and its first message.
     pub survey: Option<SourceSurvey>,
     pub mode: Mode,
+    /// Whether a poller's table that gets consign's columns already has a key and a sequence.
+    pub has_poller_order: bool,
     /// The PostgreSQL schema that a flag, an answer or the URL names for this service. It can be "none".
     pub schema: Option<String>,
     /// The process's variables, and those of `unset`.
@@ -72,6 +74,7 @@ impl Draft {
             debezium: None,
             survey: None,
             mode: Mode::Default,
+            has_poller_order: false,
             schema: None,
             environment,
             file: file.into(),

@@ -7,11 +7,16 @@
 //! - otherwise no `mode`, which means competing relays.
 //!
 //! A source table always has a leader, so [`select_for_source_table`] decides only about ordered mode.
+//!
+//! A script gets ordered mode without `--ordered yes` only if pushes replace a poller whose table has a key and a
+//! sequence. That poller's listeners may rely on the order, and only ordered mode keeps it for pushes.
 
 use anyhow::ensure;
+use consign_config::Config;
 use consign_store::SourceTable;
 
 use super::arguments::Arguments;
+use super::broker::Destination;
 use super::draft::{Draft, Mode, Usage};
 
 const HOLD_BACK_QUESTION: &str = "The events of one aggregate, such as an order, arrive in the order of their INSERTs. \
@@ -26,6 +31,10 @@ const EXCLUSIVE_SECTION: &str = "\n# One relay publishes the events of each aggr
      [relay]\nmode = \"exclusive\"";
 const ORDERED_SECTION: &str = "\n# Publishes the events of each aggregate_id one at a time. A failed or delayed event holds back the later ones.\n\
      [relay]\nmode = \"ordered\"";
+
+/// The cost of ordered mode.
+pub const HOLD_BACK_NOTE: &str = "An event that fails or is scheduled for later holds back the later events of its key, \
+     and a dead letter does so until you requeue or discard it.";
 
 /// The destination types that always keep the order in which a leader publishes. RocketMQ does so only without a proxy.
 pub const ORDER_KEEPING_TYPES: [&str; 2] = ["kafka", "rabbitmq"];
@@ -59,9 +68,7 @@ pub fn select_for_source_table(
     let table = draft.config()?.outboxes.remove(0).append_only.expect("the section was just written");
     let is_ordered = match &arguments.ordered {
         Some(answer) => answer == "yes",
-        None => {
-            arguments.push_to.is_some() && table.has_order() && confirm(draft, PUSH_ORDER_QUESTION, "yes")?
-        }
+        None => arguments.push_to.is_some() && table.has_order() && confirm_push_order(draft, true)?,
     };
     if is_ordered {
         ensure!(
@@ -94,18 +101,50 @@ pub fn select_for_fifo_topic(draft: &mut Draft) {
     }
 }
 
+/// Returns the notes about the order of the events in a table with consign's own columns.
+pub fn order_notes(mode: Mode, config: &Config, destination: Destination) -> Vec<String> {
+    const REMEDY: &str = "run init again with --force --ordered yes";
+    let exception = match mode {
+        Mode::Default | Mode::Undecided => {
+            return vec![format!("events are published in no order. If consumers need one, {REMEDY}.")];
+        }
+        Mode::Exclusive => format!(
+            "Later events overtake an event that fails or is scheduled for later; to prevent that, {REMEDY}."
+        ),
+        Mode::Ordered => HOLD_BACK_NOTE.into(),
+    };
+    let mut notes = vec![format!(
+        "events with the same aggregate_type and aggregate_id are published in order, provided that the transactions \
+         that write them do not overlap. {exception}"
+    )];
+
+    let losses = config.findings.iter().filter(|finding| finding.code == "order-lost");
+    notes.extend(losses.map(|finding| format!("{}: {}.", finding.text, finding.fix)));
+    let is_rabbitmq = config.destinations.values().any(|it| it.kind() == "rabbitmq");
+    if is_rabbitmq && matches!(destination, Destination::Existing) {
+        notes.push("your queues keep the order of events only while each has one active consumer.".into());
+    }
+    notes
+}
+
 fn choose(draft: &Draft, arguments: &Arguments, leader_keeps_order: bool) -> anyhow::Result<Mode> {
     let (is_ordered, otherwise) = match &arguments.ordered {
         Some(answer) => (answer == "yes", Mode::Default),
         None if leader_keeps_order => (confirm(draft, HOLD_BACK_QUESTION, "no")?, Mode::Exclusive),
-        None if arguments.push_to.is_some() => (confirm(draft, PUSH_ORDER_QUESTION, "yes")?, Mode::Default),
+        None if arguments.push_to.is_some() => {
+            (confirm_push_order(draft, draft.has_poller_order)?, Mode::Default)
+        }
         None => (confirm(draft, ORDER_QUESTION, "yes")?, Mode::Default),
     };
     Ok(if is_ordered { Mode::Ordered } else { otherwise })
 }
 
+fn confirm_push_order(draft: &Draft, has_poller_order: bool) -> anyhow::Result<bool> {
+    if draft.can_ask() { confirm(draft, PUSH_ORDER_QUESTION, "yes") } else { Ok(has_poller_order) }
+}
+
+/// `default` is the answer of Enter. A script always answers no.
 fn confirm(draft: &Draft, question: &str, default: &str) -> anyhow::Result<bool> {
-    // A script gets ordered mode only with --ordered yes.
     if !draft.can_ask() {
         return Ok(false);
     }

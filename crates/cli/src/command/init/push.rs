@@ -19,7 +19,7 @@ use super::mode;
 
 const KEY_FILE: &str = "webhook.key";
 
-/// Writes `[[consumer]]`, without its signing key.
+/// Writes `[relay]` and `[[consumer]]`, without the signing key.
 pub async fn section(draft: &mut Draft, arguments: &Arguments, url: &str) -> anyhow::Result<()> {
     // `--broker` may also come from AMQP_URL, which is no request for a broker.
     ensure!(
@@ -33,9 +33,15 @@ pub async fn section(draft: &mut Draft, arguments: &Arguments, url: &str) -> any
         ["http://", "https://"].iter().any(|scheme| draft.resolved(url).starts_with(scheme)),
         Usage("--push-to needs your service's URL, such as http://127.0.0.1:8000/events".into())
     );
+
     // Pushes are concurrent, so exclusive mode would not keep their order.
     let leader_keeps_order = false;
     mode::section(draft, arguments, leader_keeps_order)?;
+    // Ordered mode has written `[relay]`, and has no such delay by default.
+    if !draft.is_ordered() {
+        draft.add("\n[relay]\nsweep_delay_seconds = 0    # retries a crashed relay's pushes as soon as their lease ends");
+    }
+
     let url = draft.url(url, "PUSH_TO")?;
     draft.add("\n# Gets every event in a POST request. The handler deduplicates by the header webhook-id.\n[[consumer]]");
     draft.set("name", arguments.name.as_deref().unwrap_or("app"));

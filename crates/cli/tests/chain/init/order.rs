@@ -2,7 +2,7 @@
 
 use consign_testkit::servers::closed_port;
 
-use crate::harness::command::{run_command, set_up};
+use crate::harness::command::{CommandOutput, run_command, set_up};
 use crate::harness::events::numbers_table;
 use crate::harness::rabbitmq::RabbitMqClient;
 use crate::harness::{Broker, Child, Database, Deployment, WAIT_LIMIT, assert_contains};
@@ -32,7 +32,8 @@ async fn init(deployment: &Deployment, source: &str) {
     let store = deployment.store_url();
     let broker = deployment.broker.url();
     let init = ["init", "--database", &store, "--broker", &broker, "--name", &deployment.name, "--yes"];
-    run_command(&init, &deployment.config).assert_success();
+    run_command(&init, &deployment.config)
+        .assert_stdout(0, &["are published in order", "Later events overtake"]);
     deployment.append_config(&format!("{CONSUMER}{source}\n"));
     deployment.run("CREATE TABLE applied (id SERIAL, n BIGINT NOT NULL)").await;
     set_up(&deployment.config);
@@ -91,18 +92,51 @@ async fn a_backlog_from_postgres_to_kafka_is_applied_in_order_although_the_leade
     assert_order_survives_a_crash(&deployment).await;
 }
 
+fn init_pushes(deployment: &Deployment, flags: &[&str]) -> CommandOutput {
+    let store = deployment.store_url();
+    let endpoint = format!("http://127.0.0.1:{}/events", closed_port());
+    let usual = ["init", "--database", &store, "--push-to", &endpoint, "--yes", "--force"];
+    run_command(&[&usual, flags].concat(), &deployment.config)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn pushes_keep_the_order_of_a_pollers_table_with_a_key_and_a_sequence() {
+    const KEY: &str = "--column=aggregate_id=order_no";
+    const HELD_BACK: &str = "holds back the later events of its key, and a dead letter does so";
+    let deployment = Deployment::on_sqlite(Broker::Embedded);
+    let table = "CREATE TABLE outbox (sequence INTEGER PRIMARY KEY, event_id TEXT NOT NULL UNIQUE, order_no TEXT, \
+                 type TEXT, payload TEXT, sent_at TEXT)";
+    deployment.run(table).await;
+
+    for (flags, note) in [
+        (&[KEY][..], HELD_BACK),
+        (&[KEY, "--add-columns"], HELD_BACK),
+        (&[KEY, "--ordered=no"], "can overtake each other"),
+        (&[], "can overtake each other"),
+        (&["--add-columns"], "in no order"),
+    ] {
+        init_pushes(&deployment, flags).assert_stdout(0, &[note]);
+        assert_eq!(deployment.read_config().contains("\nordered = true"), note == HELD_BACK, "{flags:?}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn pushes_from_consigns_own_table_are_ordered_only_on_request() {
+    let deployment = Deployment::on_sqlite(Broker::Embedded);
+
+    init_pushes(&deployment, &["--ordered=yes"]).assert_stdout(0, &["are published in order", "holds back"]);
+    init_pushes(&deployment, &[]).assert_stdout(0, &["in no order"]);
+    run_command(&["migrate"], &deployment.config).assert_success();
+    init_pushes(&deployment, &[]).assert_stdout(0, &["in no order"]);
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn the_advised_flags_give_an_existing_table_ordered_pushes() {
     let deployment = Deployment::on_sqlite(Broker::Embedded);
     let table =
         "CREATE TABLE outbox (id INTEGER PRIMARY KEY, order_no TEXT, type TEXT, payload TEXT, sent_at TEXT)";
     deployment.run(table).await;
-    let store = deployment.store_url();
-    let endpoint = format!("http://127.0.0.1:{}/events", closed_port());
-    let init = |flags: &[&str]| {
-        let usual = ["init", "--database", &store, "--push-to", &endpoint, "--yes", "--force"];
-        run_command(&[&usual, flags].concat(), &deployment.config)
-    };
+    let init = |flags: &[&str]| init_pushes(&deployment, flags);
 
     init(&["--ordered=no"])
         .assert_stdout(0, &["--ordered yes --column aggregate_id=NAME, which sets ordered = true"]);

@@ -27,6 +27,7 @@ async fn init_writes_a_config_that_pushes_signed_events(database: Database) {
     let url = handler.url.split('?').next().unwrap();
     let init = ["init", "--database", &store, "--push-to", url, "--yes", "--force"];
     run_command(&init, config).assert_stdout(0, &["has a new signing key", "consign migrate && consign run"]);
+    assert_contains(&deployment.read_config(), &["[relay]\nsweep_delay_seconds = 0"]);
     let key_file = config.with_file_name("webhook.key");
     let key = std::fs::read_to_string(&key_file).unwrap();
     assert_eq!(key_file.metadata().unwrap().permissions().mode() & 0o777, 0o600);

@@ -9,7 +9,7 @@ use consign_config::{Config, DestinationConfig};
 use consign_core::relay::Order;
 use consign_store::SourceTable;
 
-use crate::command::init::mode::{ORDER_KEEPING_TYPES, order_flags};
+use crate::command::init::mode::{HOLD_BACK_NOTE, ORDER_KEEPING_TYPES, order_flags};
 
 /// Returns the notes about the order of `table`'s events.
 pub fn order_notes(config: &Config, table: &SourceTable) -> Vec<String> {
@@ -54,9 +54,7 @@ pub fn order_notes(config: &Config, table: &SourceTable) -> Vec<String> {
              fails, is scheduled for later, or is on a broker that is down; to prevent that, {remedy}."
         )
     } else if is_ordered_mode {
-        format!(
-            "{guarantee} An event that fails or is scheduled for later holds back the later events of its key."
-        )
+        format!("{guarantee} {HOLD_BACK_NOTE}")
     } else if destinations_keep_order {
         format!(
             "{guarantee} Later events overtake an event that fails or is scheduled for later; to prevent that, {remedy}."
@@ -67,6 +65,9 @@ pub fn order_notes(config: &Config, table: &SourceTable) -> Vec<String> {
              destination. If consumers rely on the order, {remedy}."
         )
     }];
+    if is_pushed && is_ordered_mode {
+        notes.push("if your handlers need no order, run init again with --force --ordered no.".into());
+    }
     if table.sequence == table.created_at {
         notes.push(format!(
             "{sequence} is a time, so the order is not exact: the events of one transaction, for example, can have \
