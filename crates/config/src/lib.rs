@@ -355,7 +355,7 @@ impl Config {
         {
             checker.reject(
                 "relay.mode",
-                "\"exclusive\" requires a database server: use \"competing\" with SQLite",
+                "\"exclusive\" requires a database server: with SQLite, use \"ordered\" to keep the order of events",
             );
         }
         // The destinations and their retry policies. Each URL in a consumer's `push_to` adds a destination.

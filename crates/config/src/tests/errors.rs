@@ -561,3 +561,11 @@ fn an_outbox_with_its_own_url_needs_the_same_engine_and_a_distinct_table() {
         assert!(matches!(&found[..], [only] if only.ends_with(expected)), "{found:?}");
     }
 }
+
+#[test]
+fn the_advice_for_exclusive_mode_on_sqlite_keeps_the_order() {
+    let errors = |mode: &str| error_messages(&format!("{LEAST}[relay]\nmode = '{mode}'"));
+
+    assert!(errors("exclusive")[0].contains("use \"ordered\""));
+    assert_eq!(errors("ordered"), [""; 0]);
+}
