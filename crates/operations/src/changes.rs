@@ -3,6 +3,7 @@
 //! - `history` remembers the name and the key of each queue's consumers. Markers are found by both, so after a change to
 //!   either, a consumer no longer recognizes the events that it has applied.
 //! - `handler_moves` finds the push handlers that have moved behind a queue or away from it, with the same result.
+//! - `outbox_names` remembers the name of each outbox, on which the ids of its direct pushes depend.
 //! - `crossing` tells a replay or a repair which events those are.
 //! - `routes` finds a route that takes an event type from a queue.
 
@@ -11,6 +12,7 @@ use std::time::Duration;
 use anyhow::ensure;
 use consign_config::parts::Store;
 use consign_config::{Config, ConsumerConfig, unhandled_name};
+use consign_core::event::Event;
 use consign_core::finding::Finding;
 use consign_core::internal::shell_option;
 use consign_core::internal::verification::Progress;
@@ -26,6 +28,7 @@ use crate::reconcile::continuous::queue::QueueReader;
 pub(crate) mod crossing;
 mod handler_moves;
 mod history;
+mod outbox_names;
 pub(crate) mod routes;
 
 use history::{Change, History, Identity};
@@ -51,6 +54,21 @@ pub async fn record_consumers(
         let after = before.updated(inbox, &consumers, is_recorded, entry.now).await?;
         // `replace` returns false if another process has changed the entry since it was read.
         if after == before || entry.replace(inbox.database(), &after.to_json(), None).await? {
+            return Ok(());
+        }
+    }
+}
+
+/// Stores the names of the outboxes that push straight to a handler. Call it when their relays start.
+pub async fn record_outboxes(config: &Config, home: &Database) -> Result<(), StoreError> {
+    if outbox_names::pushing_outboxes(config).is_empty() {
+        return Ok(());
+    }
+    loop {
+        let (entry, before) = History::read(home).await?;
+        let mut after = before.clone();
+        after.outboxes.update(config, entry.now);
+        if after == before || entry.replace(home, &after.to_json(), None).await? {
             return Ok(());
         }
     }
@@ -192,6 +210,12 @@ fn abandoned_finding(ParkedBacklog { consumer, messages, .. }: &ParkedBacklog) -
             consumer.replace('\'', "''")
         ),
     )
+}
+
+/// Returns false if the event was certainly written after `time`, which counts from the Unix epoch.
+fn may_predate(event: &Event, time: Duration) -> bool {
+    let created = event.created_at_micros.and_then(|micros| u64::try_from(micros).ok());
+    created.is_none_or(|micros| Duration::from_micros(micros) <= time)
 }
 
 /// A table that was never created holds nothing.

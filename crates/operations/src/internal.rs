@@ -9,7 +9,7 @@ use consign_store::internal::{is_missing, unfilled_column_findings};
 
 pub use crate::changes::crossing::ConsumerChanges;
 pub use crate::changes::routes::{diverted_applied_types, diverted_declared_types};
-pub use crate::changes::{confirm_changes, consumer_changes, record_consumers};
+pub use crate::changes::{confirm_changes, consumer_changes, record_consumers, record_outboxes};
 pub use crate::dead::decision::decide_unforced;
 pub use crate::dead::listing::{filtered_consumer, list_letters, named_dead_queue};
 pub use crate::dead::times::LetterTimes;

@@ -1,6 +1,6 @@
 //! Finds the events that *cross* a change: they were written before a consumer changed its name or key, and would reach
 //! it again afterwards. The consumer would not find their markers. The same holds for a push handler that has
-//! moved to or from a queue ([`HandlerMoves`]), because its pushes then have other ids.
+//! moved to or from a queue, or whose outbox was renamed ([`HandlerMoves`]), because its pushes then have other ids.
 //!
 //! A replay of such an event could apply it twice, so [`ConsumerChanges::check_replay`] objects to it.
 
@@ -17,6 +17,7 @@ use consign_store::{Inbox, Outbox};
 
 use super::handler_moves::HandlerMoves;
 use super::history::{Change, History, Queue};
+use super::may_predate;
 use crate::places::{self, Receiver, load_other_services, query_within};
 use crate::reach::{reaches_consumer, tag_of};
 
@@ -142,7 +143,6 @@ impl ConsumerChanges {
         event: &Event,
         only: Option<&str>,
     ) -> Option<String> {
-        let created = event.created_at_micros.and_then(|micros| u64::try_from(micros).ok());
         let is_crossed = |KnownChange { change, receiver, .. }: &&KnownChange| {
             let is_reached = match receiver {
                 Some(to) => {
@@ -155,9 +155,7 @@ impl ConsumerChanges {
                         && may_reach_queue(producer, outbox, event, &change.after.queue)
                 }
             };
-            is_reached
-                && change.before.handles(&event.event_type)
-                && created.is_none_or(|micros| Duration::from_micros(micros) <= change.at)
+            is_reached && change.before.handles(&event.event_type) && may_predate(event, change.at)
         };
         self.changes.iter().find(is_crossed).map(|known| known.change.to_string())
     }

@@ -6,6 +6,8 @@
 //!
 //! The event's own records show its path: only a direct push leaves the result of an HTTP call under the event's id.
 //!
+//! The rename of an outbox counts as a move too, because the id of a direct push also depends on that name.
+//!
 //! An event *crosses* a move if it was sent before the move, and would be sent again after it. Replays
 //! (`crossing.rs`) and the repairs of `consign reconcile` check for that first.
 
@@ -19,7 +21,8 @@ use consign_core::route::DestinationName;
 use consign_store::Outbox;
 
 use super::history::History;
-use super::unless_missing;
+use super::outbox_names::Rename;
+use super::{may_predate, unless_missing};
 use crate::places::Receiver;
 use crate::reach::reaches_consumer;
 
@@ -30,6 +33,8 @@ pub struct HandlerMoves {
     behind_queue: Vec<Receiver<()>>,
     /// The direct consumers whose name has read a queue before.
     formerly_queued: BTreeSet<String>,
+    /// The renamed outboxes, by their present names.
+    renames: BTreeMap<String, Rename>,
 }
 
 impl HandlerMoves {
@@ -44,11 +49,12 @@ impl HandlerMoves {
         Self {
             behind_queue: config.push_consumers().map(receiver).collect(),
             formerly_queued: direct.filter(|name| history.has_read_queue(config, name)).collect(),
+            renames: history.outboxes.renames(config),
         }
     }
 
     pub fn is_empty(&self) -> bool {
-        self.behind_queue.is_empty() && self.formerly_queued.is_empty()
+        self.behind_queue.is_empty() && self.formerly_queued.is_empty() && self.renames.is_empty()
     }
 
     /// Returns the moves that these sent events of the outbox `name` would cross.
@@ -67,10 +73,11 @@ impl HandlerMoves {
         // A row that is itself a stored push keeps its id.
         let originals = events.iter().filter(|event| event.pushed_by().is_none());
         let moves = originals.map(|event| {
-            let moves = match calls.done(event.id.as_str()) {
+            let mut moves = match calls.done(event.id.as_str()) {
                 Some(result) => self.moves_behind_queue(config, name, event, &result.destination),
                 None => self.move_from_queue(config, name, event).into_iter().collect(),
             };
+            moves.extend(self.move_by_rename(config, name, event));
             (event.id.to_string(), moves)
         });
         Ok(CrossedMoves(moves.collect()))
@@ -92,7 +99,7 @@ impl HandlerMoves {
             .iter()
             .filter(|to| is_gone || to.consumer.push_to() == Some(&accepted_by))
             .filter(|to| reaches_consumer(config, outbox, event, to) != Reach::Misses)
-            .map(|to| Move { consumer: to.name.clone(), path: "behind a queue" })
+            .map(|to| Move { consumer: to.name.clone(), path: "behind a queue".into() })
             .collect()
     }
 
@@ -100,7 +107,17 @@ impl HandlerMoves {
     fn move_from_queue(&self, config: &Config, outbox: &str, event: &Event) -> Option<Move> {
         let route = config.routes.resolve_from(outbox, event).ok()?;
         let consumer = self.formerly_queued.get(config.direct_consumer(route.destination.as_str())?)?;
-        Some(Move { consumer: consumer.clone(), path: "without a queue" })
+        Some(Move { consumer: consumer.clone(), path: "without a queue".into() })
+    }
+
+    /// Returns the direct handler that may have received the event while its outbox had another name.
+    fn move_by_rename(&self, config: &Config, outbox: &str, event: &Event) -> Option<Move> {
+        let rename = self.renames.get(outbox).filter(|rename| may_predate(event, rename.at))?;
+        let route = config.routes.resolve_from(outbox, event).ok()?;
+        Some(Move {
+            consumer: config.direct_consumer(route.destination.as_str())?.to_owned(),
+            path: format!("from an outbox that was renamed from {:?} to {outbox:?}", rename.former_name),
+        })
     }
 }
 
@@ -111,7 +128,7 @@ pub struct CrossedMoves(BTreeMap<String, Vec<Move>>);
 struct Move {
     consumer: String,
     /// How the consumer pushes now, as part of a sentence.
-    path: &'static str,
+    path: String,
 }
 
 impl CrossedMoves {

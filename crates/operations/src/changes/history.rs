@@ -18,6 +18,7 @@ use consign_store::internal::{EntrySubject, VersionedEntry, sample_markers};
 use consign_store::{Database, Inbox};
 use serde::{Deserialize, Serialize};
 
+use super::outbox_names::OutboxNames;
 use super::unless_missing;
 
 /// Stored as JSON.
@@ -31,6 +32,8 @@ pub struct History {
     pub replaced_names: BTreeSet<String>,
     /// The previous name of each consumer that has taken over a queue.
     predecessors: BTreeMap<String, String>,
+    #[serde(skip_serializing_if = "OutboxNames::is_empty")]
+    pub outboxes: OutboxNames,
 }
 
 /// The settings that decide which marker a consumer looks up for a message.
@@ -77,10 +80,11 @@ impl History {
         Ok((entry, history.unwrap_or_default()))
     }
 
-    /// Returns the history as if the config's consumers started now, and the database's time.
+    /// Returns the history as if the config's consumers and relays started now, and the database's time.
     pub async fn as_configured(config: &Config, inbox: &Inbox) -> Result<(Self, Duration), StoreError> {
         let stored = Self::read(inbox.database()).await.map(|(entry, history)| (history, entry.now));
-        let (history, now) = unless_missing(stored)?;
+        let (mut history, now) = unless_missing(stored)?;
+        history.outboxes.update(config, now);
         Ok((history.updated(inbox, &Identity::of_consumers(config), |_| true, now).await?, now))
     }
 

@@ -2,6 +2,8 @@
 //!
 //! A consumer with a new name or business key no longer finds its old markers, so it could apply an event twice. A
 //! changed route can divert events from a consumer that needs them. The crate `operations` detects both.
+//!
+//! Relays also record the names of their outboxes, so that a replay can notice a rename.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -12,7 +14,7 @@ use consign_config::internal::with_outboxes_of;
 use consign_config::parts::Store;
 use consign_core::ports::StoreError;
 use consign_operations::internal::{
-    consumer_changes, diverted_applied_types, diverted_declared_types, record_consumers,
+    consumer_changes, diverted_applied_types, diverted_declared_types, record_consumers, record_outboxes,
 };
 use consign_store::Inbox;
 use tokio::sync::oneshot;
@@ -51,11 +53,15 @@ pub(super) async fn watch(
     Ok(())
 }
 
-/// Records the consumers, signals `recorded` even after a permanent error, and then logs their changes. The record
-/// should precede the first marker that a changed consumer writes.
+/// Records the consumers and outboxes, signals `recorded` even after a permanent error, and then logs the consumers'
+/// changes. The record should precede the first marker that a changed consumer writes.
 async fn check_consumers(config: Arc<Config>, inbox: Inbox, role: Role, recorded: oneshot::Sender<()>) {
     loop {
-        match record_consumers(&config, &inbox, role.consumes()).await {
+        let recording = async {
+            record_consumers(&config, &inbox, role.consumes()).await?;
+            if role.relays() { record_outboxes(&config, inbox.database()).await } else { Ok(()) }
+        };
+        match recording.await {
             Ok(()) => break,
             Err(StoreError::Unavailable(_) | StoreError::Contended(_) | StoreError::CommitUnknown(_)) => {
                 tokio::time::sleep(RETRY_DELAY).await;
@@ -76,7 +82,7 @@ async fn check_consumers(config: Arc<Config>, inbox: Inbox, role: Role, recorded
     }
 }
 
-/// Checks the routes now and after each reload.
+/// Checks the routes now and after each reload. A reload can also add or rename an outbox, which is then recorded.
 async fn check_routes(mut config: Arc<Config>, store: Store, mut reloads: Reloads) {
     loop {
         log_findings(&diverted_declared_types(&config));
@@ -89,6 +95,9 @@ async fn check_routes(mut config: Arc<Config>, store: Store, mut reloads: Reload
         }
         if let Some(reloaded) = &*reloads.borrow_and_update() {
             config = Arc::new(reloaded.clone());
+        }
+        if let Err(error) = record_outboxes(&config, &store.home).await {
+            tracing::info!(%error, "cannot record the outboxes' names; the next start or reload tries again");
         }
     }
 }
