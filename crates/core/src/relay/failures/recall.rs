@@ -27,7 +27,7 @@ use super::route_wait::AwaitedRoute;
 pub const POSTPONEMENT_MAX: Duration = Duration::from_mins(5);
 /// A waiting row is postponed for this multiple of the outage so far, and for up to twice as long.
 const OUTAGE_MULTIPLE: u32 = 4;
-const POSTPONEMENT_MIN: Duration = Duration::from_secs(20);
+pub(super) const POSTPONEMENT_MIN: Duration = Duration::from_secs(20);
 /// The number of different delays. Rows that share one are updated by one statement.
 const DELAY_STEPS: f64 = 8.0;
 /// This share of the rows comes back sooner, so that probes can find healthy events among failing ones.

@@ -22,7 +22,7 @@ use crate::route::{DestinationName, Route};
 use crate::settle::ReleaseCause;
 use crate::time::{Monotonic, RandomSource};
 
-use super::recall::{Awaited, EventTypes, Recall, RecallKind, Waits, postponement};
+use super::recall::{Awaited, EventTypes, POSTPONEMENT_MIN, Recall, RecallKind, Waits, postponement};
 use super::route_circuit::ROW_WAIT;
 
 /// The route whose recovery some rows wait for. A `scope` is the name of a route's circuit.
@@ -84,7 +84,9 @@ impl<D: RandomSource> Relay<D> {
 
         let delay = match wait {
             // A young row may be healthy, if poison messages have opened the circuit.
-            Some(wait) if !wait.is_candidate => postponement(wait.outage.min(claim.age), &mut self.draw),
+            Some(wait) if !wait.is_candidate => {
+                postponement(rounded_down(wait.outage.min(claim.age)), &mut self.draw)
+            }
             Some(_) | None => self.open_route_delay(now, name),
         };
         self.push_settlement(now, claim.release(delay, why).because(ReleaseCause::RouteOpen));
@@ -137,4 +139,10 @@ impl<D: RandomSource> Relay<D> {
             self.wake_route(awaited.clone());
         }
     }
+}
+
+/// Leaves few different lengths, because the store needs one statement for each different delay.
+const fn rounded_down(length: Duration) -> Duration {
+    let step = POSTPONEMENT_MIN.as_secs();
+    Duration::from_secs(length.as_secs() / step * step)
 }

@@ -1,14 +1,16 @@
 //! Rows behind an open route circuit wait with few updates, and leave promptly once their route works.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
+use consign_core::internal::allow_waking;
 use consign_core::relay::Input;
 use consign_core::retry::RetryPolicy;
 use consign_core::route::RouteTable;
 use consign_core::systemic::SystemicFailure;
 
 use super::system::{System, app};
-use crate::harness::{confirmed, rejected, rule, seconds, unroutable};
+use crate::harness::{Harness, confirmed, millis, rejected, release_delay, row, rule, seconds, unroutable};
 
 /// The longest pause between two probes, and the time until a candidate has been claimed and chosen.
 const RECOVERY: Duration = Duration::from_secs(15);
@@ -50,6 +52,21 @@ fn ten_minutes_without_a_binding_update_each_row_at_most_twenty_times() {
         let updates = system.updates - 2 * 600;
         assert!(updates <= 20 * 3000, "{key}, {relays} relays: {updates}");
     }
+}
+
+#[test]
+fn rows_of_different_ages_share_few_delays_and_so_few_statements() {
+    let mut harness = Harness::publishing(5);
+    allow_waking(&mut harness.relay);
+    harness.complete_all("e", 0..5, &unroutable());
+    harness.settle_all();
+    harness.pass(seconds(50));
+    harness.claimed([]);
+
+    harness.claimed((0..500).map(|number| row(number.to_string(), "a").age(millis(100 * number))));
+
+    let delays: BTreeSet<_> = harness.settle_all().iter().map(|(_, to)| release_delay(to)).collect();
+    assert!((10..=50).contains(&delays.len()), "{delays:?}");
 }
 
 #[test]
