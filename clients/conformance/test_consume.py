@@ -26,18 +26,6 @@ def test_duplicates_have_no_effect(service: Service) -> None:
     assert service.markers(order.key)[0][:2] == (service.name, "first")
 
 
-def test_concurrent_duplicates_have_one_effect(service: Service) -> None:
-    order, db = Order(UPDATE_ACCOUNT), service.database
-
-    with ThreadPoolExecutor() as threads, db.holding(LOCK_ACCOUNT):
-        replies = [threads.submit(service.push, service.variant.adapters[0], order) for _ in range(3)]
-        waiting = ("UPDATE account%", "INSERT INTO %consumed_operation%")
-        service.until("all three to be in a transaction", lambda: list(map(db.waiting, waiting)), [1, 2])
-
-    assert [reply.result()[0] for reply in replies] == [204] * 3
-    assert service.stored(order) == ONCE
-
-
 def test_other_content_under_an_applied_key_is_a_conflict(service: Service) -> None:
     order = Order()
 

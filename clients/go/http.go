@@ -56,7 +56,8 @@ func (in *Inbox[Tx]) HTTPHandler(secret string) (http.Handler, error) {
 		case Reject:
 			http.Error(w, result.Reason, http.StatusUnprocessableEntity)
 		case Retry:
-			if later := (*RetryLaterError)(nil); errors.As(result.Err, &later) {
+			var later *RetryLaterError
+			if errors.As(result.Err, &later) || errors.Is(result.Err, errMarkerLocked) {
 				w.Header().Set("Retry-After", fmt.Sprintf("%.0f", math.Ceil(result.RetryAfter.Seconds())))
 			}
 			http.Error(w, result.Reason, http.StatusInternalServerError)

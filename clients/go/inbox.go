@@ -183,19 +183,25 @@ func (in *Inbox[Tx]) runHook(ctx context.Context, message Metadata, attempt func
 func (in *Inbox[Tx]) deliverAndCount(
 	ctx context.Context, message Message, headers map[string]string, pushed bool,
 ) Result {
-	op := operation[Tx]{consumer: in.name}
+	op := operation[Tx]{consumer: in.name, pushed: pushed}
 	if pushed {
 		op.consumer += pushedSuffix
 	}
 	expired := ctx.Err() != nil
 	b := in.store.transactions(in.txOptions)
+	if pushed && in.store.dialect == MySQL {
+		b = b.postponingCancel(&op.sessionChanged)
+	}
 	result := in.deliver(ctx, &op, b, message, headers)
+
 	ref := messageRef{fmt.Sprintf("%.255s", message.Type), op.key}
 	if ref.key == "" {
 		ref.key = digest([]byte(cmp.Or(message.ID, string(message.Body))))
 	}
 	if later := (*RetryLaterError)(nil); result.Outcome == Failed && errors.As(result.Err, &later) {
 		result.Reason, result.RetryAfter = later.Error(), max(later.Delay, 0)
+	} else if errors.Is(result.Err, errMarkerLocked) {
+		result.Reason, result.RetryAfter = errMarkerLocked.Error(), lockedRetryDelay
 	} else if result.Outcome == Failed {
 		result.RetryAfter = min(in.failures.delay, in.failures.delayMax)
 		// consign counts the attempts of a pushed message, and a shutdown is not the message's fault.

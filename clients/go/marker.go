@@ -8,6 +8,7 @@ import (
 	"runtime/debug"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 )
 
@@ -41,10 +42,17 @@ type operation[Tx any] struct {
 	consumer, messageID string
 	run                 func(context.Context, Tx) error
 
+	pushed         bool
+	sessionChanged sync.Mutex // locked while MySQL's session has the lock timeout of a push
+
 	started  bool // run was called
 	returned bool // run returned nil
 	unused   bool // run did not use its transaction
 	inDoubt  bool // the key may be applied although the attempt failed, as after a lost reply to COMMIT
+}
+
+func (op *operation[Tx]) markerValues(fingerprint string) []any {
+	return []any{op.consumer, op.key, nullIfEmpty(op.messageID), nullIfEmpty(fingerprint)}
 }
 
 // apply follows the marker protocol. The outcome is Failed for every error of the handler or the database,
@@ -59,6 +67,9 @@ func (in *Inbox[Tx]) apply(ctx context.Context, op *operation[Tx], b boundary[Tx
 		return Applied, nil
 	}
 	if errors.Is(ctx.Err(), context.Canceled) { // a shutdown must not wait; the next delivery reads the marker
+		return Failed, err
+	}
+	if errors.Is(err, errMarkerLocked) {
 		return Failed, err
 	}
 	// The marker decides, and not the error's code, which a library may hide.
@@ -96,9 +107,14 @@ func (in *Inbox[Tx]) attempt(ctx context.Context, op *operation[Tx], tx Tx, b bo
 	if !canUpdate {
 		initial = op.fingerprint
 	}
-	if err := in.insertMarker(ctx, op, tx, initial); err != nil {
+	insert := in.insertMarker
+	if op.pushed {
+		insert = in.insertPushedMarker
+	}
+	if err := insert(ctx, op, tx, initial); err != nil {
 		return err
 	}
+
 	op.started = true
 	err := catch(func() (err error) {
 		op.unused, err = in.store.lend(ctx, tx, b.options, func(ctx context.Context, tx Tx) error {
@@ -116,17 +132,22 @@ func (in *Inbox[Tx]) attempt(ctx context.Context, op *operation[Tx], tx Tx, b bo
 	// On MySQL, it must not follow a handler's error, because an ordinary deadlock also ends the transaction.
 	if err != nil && (in.store.dialect == Postgres || errors.Is(err, errMarkerGone) ||
 		op.returned && errors.Is(err, errEnded)) {
-		_ = in.insertMarker(ctx, op, tx, provisional)
+		_ = insert(ctx, op, tx, provisional)
 	}
 	return err
 }
 
 func (in *Inbox[Tx]) insertMarker(ctx context.Context, op *operation[Tx], tx Tx, fingerprint string) error {
-	args := []any{op.consumer, op.key, nullIfEmpty(op.messageID), nullIfEmpty(fingerprint)}
+	args := op.markerValues(fingerprint)
 	if in.store.dialect != Postgres {
 		return in.store.driver.Exec(ctx, tx, in.store.render(insertMarker), args...)
 	}
 	const insert = insertMarker + " ON CONFLICT (consumer_name, business_key) DO NOTHING RETURNING business_key"
+	return in.insertReturning(ctx, tx, insert, args)
+}
+
+// insertReturning runs an INSERT that returns a row unless the marker exists.
+func (in *Inbox[Tx]) insertReturning(ctx context.Context, tx Tx, insert string, args []any) error {
 	inserted, err := in.store.driver.Strings(ctx, tx, in.store.render(insert), args...)
 	if err == nil && len(inserted) == 0 {
 		return errMarkerExists

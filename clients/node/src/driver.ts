@@ -30,6 +30,11 @@ export interface Driver<Tx> {
   /** Runs an INSERT or UPDATE, and returns the number of rows. It saves the inbox a statement per message. */
   execute?(tx: Tx, sql: string, values: Value[]): Promise<number>;
   /**
+   * @internal Runs a SELECT outside any transaction. It is for a library that ends a transaction by itself after
+   * a timeout, so that the store could not restore a setting of MySQL's session.
+   */
+  queryOutside?(sql: string, values: Value[]): Promise<unknown>;
+  /**
    * Returns the transaction that the application gets: one that sends its statements through `guard`. Without
    * this method, the application gets `tx` itself, which may still work after the transaction has ended.
    */

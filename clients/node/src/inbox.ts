@@ -7,6 +7,7 @@ import { PAYLOAD_BYTES_MAX } from "./event.js";
 import { Failures, type RetryOptions } from "./failures.js";
 import { checkKey, fingerprintOf, Identity, type KeyOptions } from "./identity.js";
 import { decode, encode } from "./json.js";
+import { MarkerLockedError } from "./lock-wait.js";
 import { type Marker, Markers } from "./markers.js";
 import { ConflictError, PartlyAppliedError, RejectError, type Result, RetryLaterError } from "./result.js";
 import { type Begin, Scope, type Work } from "./scope.js";
@@ -246,7 +247,7 @@ export class Inbox<Tx> {
     const message = { ...received, headers: textHeaders(received.headers ?? {}) };
     const work = (tx: Tx) => handler(tx, payload, message);
     return {
-      marker: { name: pushed ? this.name + PUSHED_SUFFIX : this.name, key, id, fingerprint },
+      marker: { name: pushed ? this.name + PUSHED_SUFFIX : this.name, key, id, fingerprint, isPushed: pushed },
       begin,
       work: options.optionalTransaction ? work : this.#watch(`the handler of "${type}"`, work),
     };
@@ -282,6 +283,7 @@ export class Inbox<Tx> {
     if (error instanceof ConflictError) {
       return { action: "reject", outcome: "conflict", reason: error.message, error };
     }
+    if (error instanceof MarkerLockedError) return retry(error.message, error.delayMs);
     const isRejection = error instanceof RejectError;
     if (error instanceof PartlyAppliedError || (isRejection && !marker)) return reject(error.message);
     const probe = await this.markers.probe(marker);

@@ -4,6 +4,7 @@
 // MySQL does before TRUNCATE, every process can see that the work did not finish.
 import { randomBytes, randomUUID } from "node:crypto";
 import { databaseCode } from "./errors.js";
+import { LIMITED_MYSQL_SELECT, limitedPostgresInsert, limitMysqlWait, throwIfLocked } from "./lock-wait.js";
 import { ConflictError, PartlyAppliedError } from "./result.js";
 import type { Begin, Work } from "./scope.js";
 import type { Store } from "./store.js";
@@ -27,6 +28,7 @@ export interface Marker {
   key: string;
   id: string | null;
   fingerprint: string | null;
+  isPushed?: boolean;
 }
 
 /** `unavailable` means that the database cannot store a marker now. */
@@ -53,25 +55,34 @@ export class Markers<Tx> {
   ): Promise<boolean> {
     const canUpdate = (this.#canUpdate ??= await this.#tryUpdate(begin));
     const first = canUpdate ? PROVISIONAL + randomBytes(28).toString("hex") : marker.fingerprint;
+
+    const { driver } = this.store;
+    const isMysql = driver.dialect === "mysql";
+    const limitsSession = marker.isPushed && isMysql && !driver.queryOutside;
+    if (marker.isPushed && isMysql && !limitsSession) await this.#waitOutside(marker);
+
     // The snapshot of a joined MySQL transaction may be older than the marker.
-    const isMysql = this.store.driver.dialect === "mysql";
     const read = (tx: Tx) => this.#read(tx, marker, isJoined && isMysql ? " LOCK IN SHARE MODE" : "");
     let isAborted = false;
     let stored: string | null | undefined;
+    const insertOrRead = async (tx: Tx): Promise<boolean> => {
+      try {
+        if (await this.#insert(tx, { ...marker, fingerprint: first })) return true;
+        stored = await read(tx);
+      } catch (error) {
+        if (marker.isPushed) throwIfLocked(error);
+        // An error aborts the transaction only on PostgreSQL.
+        isAborted = !isMysql;
+        if (isMysql) stored = await read(tx).catch(() => undefined);
+        if (stored === undefined) throw error;
+      }
+      return false;
+    };
+
     try {
       const hasRun = await begin(async (tx) => {
-        try {
-          if (!(await this.#insert(tx, { ...marker, fingerprint: first }))) {
-            stored = await read(tx);
-            return false;
-          }
-        } catch (error) {
-          // An error aborts the transaction only on PostgreSQL.
-          isAborted = !isMysql;
-          if (isMysql) stored = await read(tx).catch(() => undefined);
-          if (stored === undefined) throw error;
-          return false;
-        }
+        const isNew = await (limitsSession ? limitMysqlWait(driver, tx, () => insertOrRead(tx)) : insertOrRead(tx));
+        if (!isNew) return false;
         await work(tx);
         await this.#finalize(tx, marker, first);
         return true;
@@ -82,6 +93,7 @@ export class Markers<Tx> {
       stored = await begin(read).catch(() => undefined);
       if (stored === undefined) throw error;
     }
+
     if (stored === undefined) throw new Error("the marker was deleted while it was being read");
     if (stored?.startsWith(PROVISIONAL)) throw new PartlyAppliedError();
     if (marker.fingerprint !== null && marker.fingerprint !== stored) throw new ConflictError();
@@ -117,14 +129,26 @@ export class Markers<Tx> {
     return false;
   }
 
+  async #waitOutside({ name, key }: Marker): Promise<void> {
+    try {
+      await this.store.driver.queryOutside?.(this.store.render(LIMITED_MYSQL_SELECT), [name, key]);
+    } catch (error) {
+      throwIfLocked(error);
+      // Before MySQL 8.0.22, a locking read needs more than the SELECT privilege.
+      if (!ACCESS_DENIED.includes(databaseCode(error) ?? "")) throw error;
+    }
+  }
+
   /** Returns false, or throws, if the marker exists. */
-  async #insert(tx: Tx, { name, key, id, fingerprint }: Marker): Promise<boolean> {
+  async #insert(tx: Tx, { name, key, id, fingerprint, isPushed }: Marker): Promise<boolean> {
     const { driver } = this.store;
     const values = [name, key, id, fingerprint];
-    if (driver.dialect === "postgres" && driver.execute) {
-      return (await driver.execute(tx, this.store.render(`${INSERT} ON CONFLICT DO NOTHING`), values)) === 1;
-    }
-    await this.store.query(tx, INSERT, values);
+    const isPostgres = driver.dialect === "postgres";
+    const onConflict = isPostgres && driver.execute ? " ON CONFLICT DO NOTHING" : "";
+    const sql = isPostgres && isPushed ? limitedPostgresInsert(onConflict) : INSERT + onConflict;
+
+    if (isPostgres && driver.execute) return (await driver.execute(tx, this.store.render(sql), values)) === 1;
+    await this.store.query(tx, sql, values);
     return true;
   }
 

@@ -52,6 +52,7 @@ export function prismaStore<Tx extends RawClient>(
 ): Store<Tx> {
   requireLibrary("Prisma", prisma, "$transaction");
   const root = watchExtensions<Tx>(prisma, () => Scope.active(driver)?.fail(MOVED_WRITE));
+  const queryRoot = (prisma as Partial<RawClient>).$queryRawUnsafe?.bind(prisma);
   const driver: Driver<Tx> = {
     dialect: options.dialect,
     transaction: (work, isolation) =>
@@ -72,6 +73,7 @@ export function prismaStore<Tx extends RawClient>(
       return [];
     },
     execute: (tx, sql, values) => tx.$executeRawUnsafe(sql, ...values),
+    queryOutside: queryRoot && ((sql, values) => queryRoot(sql, ...values)),
     guard: guardClient,
   };
   return new Store(driver, options);

@@ -99,7 +99,7 @@ def _reply(result: Result) -> Reply:
         "retry": HTTPStatus.INTERNAL_SERVER_ERROR,
     }
     text = b"" if result.action == "ack" else result.reason.encode(errors="replace")
-    # With this header, consign does not count the attempt, so only a handler may ask for it.
+    # With this header, consign does not count the attempt, so an ordinary failure must not have it.
     is_requested = result.action == "retry" and isinstance(result.error, RetryLater)
     return Reply(statuses[result.action], text, result.retry_after if is_requested else None)
 

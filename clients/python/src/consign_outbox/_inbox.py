@@ -16,6 +16,7 @@ from ._errors import database_code
 from ._event import PAYLOAD_BYTES_MAX, encode
 from ._failures import Failures
 from ._identity import KEY_CHARACTERS_MAX, Identity, fingerprint_of
+from ._lock_wait import LOCKED, MarkerLockedError
 from ._log import Warnings, log
 from ._markers import Isolation, Marker, Markers, partly_applied
 from ._message import Headers, Label, Message, decode_message, handling
@@ -195,6 +196,8 @@ class BaseInbox(Generic[Transaction]):
                 result = Result(self._apply(delivery))
             except (Conflict, PartlyApplied) as error:
                 result = _rejection(error)
+            except MarkerLockedError as error:
+                result = Result(Outcome.FAILED, LOCKED, error, error.seconds)
             except Exception as error:
                 result = self._judge(delivery, error, pushed)
         if result.action != "retry":
@@ -224,7 +227,7 @@ class BaseInbox(Generic[Transaction]):
                 "or pass optional_fingerprint=True"
             )
         name = self.name + PUSHED_SUFFIX if pushed else self.name
-        return Delivery(message, handler, payload, Marker(name, key, message.id, fingerprint))
+        return Delivery(message, handler, payload, Marker(name, key, message.id, fingerprint, pushed))
 
     def _apply(self, delivery: Delivery, within: Transaction | None = None) -> Outcome:
         has_run = self._markers.apply(delivery.marker, lambda each: self._run_handler(each, delivery), within)

@@ -2,13 +2,14 @@
 
 import secrets
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager, nullcontext, suppress
 from dataclasses import dataclass
 from typing import Generic, Literal, get_args
 
 from ._driver import Driver, Transaction, is_postgres
 from ._errors import database_code, find_hidden_deadlock
 from ._event import qualify
+from ._lock_wait import LIMITED_POSTGRES_INSERT, LOCK_TIMEOUTS, MarkerLockedError, limiting_mysql_wait
 from ._log import Warnings, log
 from ._result import Conflict, PartlyApplied
 
@@ -26,6 +27,7 @@ class Marker:
     key: str
     event_id: str | None = None
     fingerprint: str | None = None
+    is_pushed: bool = False
 
 
 class BrokenTransactionError(Exception):
@@ -108,6 +110,8 @@ class Markers(Generic[Transaction]):
             # If the rollback to the savepoint has failed too, as after a deadlock, `within` is lost.
             if error is not insert_error:
                 raise
+            if marker.is_pushed and database_code(error) in LOCK_TIMEOUTS:
+                raise MarkerLockedError from error
             # Libraries hide or change error codes, so only the marker itself proves a duplicate.
             with self._begin(within) as transaction:
                 stored = self._read(transaction, marker, is_joined=within is not None)
@@ -168,9 +172,16 @@ class Markers(Generic[Transaction]):
             f"INSERT INTO {self._table} (consumer_name, business_key, event_id, fingerprint) "
             "VALUES (%(name)s, %(key)s, %(event_id)s, %(fingerprint)s)"
         )
-        if is_postgres(self._driver.dialect(transaction)):
-            sql += " ON CONFLICT DO NOTHING"
-        if self._driver.execute(transaction, sql, vars(marker) | {"fingerprint": fingerprint}) != 1:
+        is_mysql = not is_postgres(self._driver.dialect(transaction))
+        if not is_mysql:
+            limited = LIMITED_POSTGRES_INSERT.format(table=self._table)
+            sql = limited if marker.is_pushed else f"{sql} ON CONFLICT DO NOTHING"
+        values = {"name": marker.name, "key": marker.key, "event_id": marker.event_id}
+
+        limits_session = is_mysql and marker.is_pushed
+        with limiting_mysql_wait(self._driver, transaction) if limits_session else nullcontext():
+            count = self._driver.execute(transaction, sql, values | {"fingerprint": fingerprint})
+        if count != 1:
             raise RuntimeError("the marker exists but cannot be read: it may have just been deleted")
 
     def _read(self, transaction: Transaction, marker: Marker, is_joined: bool) -> list[str | None]:

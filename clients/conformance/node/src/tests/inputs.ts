@@ -131,6 +131,12 @@ export function testInputs<Tx>(fixture: Fixture<Tx>): void {
       assert.deepEqual([await call(1), await call(1)], [true, false]);
       await assert.rejects(call(2), imported.ConflictError);
       assert.throws(() => new Inbox("node", minimal, { isolation: "serializable" }), /isolation level/);
+
+      let runs = 0;
+      inbox.on("Sold", {}, () => Promise.resolve(runs++));
+      const headers = sign("{}");
+      const push = async () => (await rawHandler(inbox, SECRET)(headers, Buffer.from("{}"))).status;
+      assert.deepEqual([await push(), await push(), runs], [204, 204, 1]);
     });
   }
 }

@@ -235,7 +235,7 @@ public final class Inbox {
             return transactions.run(connection -> {
                 String fingerprint =
                     key.values == null ? null : Json.sha256(Json.canonical(Json.parse(store.write(key.values))));
-                var marker = new Marker(name, Key.check(key.text), checkId(key.eventId), fingerprint);
+                var marker = new Marker(name, Key.check(key.text), checkId(key.eventId), fingerprint, false);
                 return switch (markers.apply(connection, marker, isJoined, () -> guard(connection, "once()", task))) {
                     case APPLIED -> true;
                     case DUPLICATE -> false;
@@ -356,7 +356,7 @@ public final class Inbox {
         private <T> JdbcTask<Exception> prepare(Registration<T> registration, String json) {
             Object tree = Json.parse(json);
             var identity = registration.key().identify(id, type, tree);
-            marker = new Marker(consumer(), identity.key(), id, identity.fingerprint());
+            marker = new Marker(consumer(), identity.key(), id, identity.fingerprint(), pushed);
             if (registration.key().lacksFingerprint(tree)) {
                 warnings.warn("consumer %s: a payload of %s has none of the fingerprint's names %s, so a conflict "
                     + "would pass as a duplicate: correct the names, or declare this with "

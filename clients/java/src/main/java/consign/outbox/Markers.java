@@ -29,7 +29,7 @@ final class Markers {
     // The constant condition keeps MySQL from locking a gap.
     private static final String UPDATE_NOTHING = "UPDATE @consumed_operation SET fingerprint = NULL WHERE 1 = 0";
 
-    record Marker(String consumer, String key, String eventId, String fingerprint) {}
+    record Marker(String consumer, String key, String eventId, String fingerprint, boolean isPushed) {}
 
     enum Claim { APPLIED, DUPLICATE, CONFLICT, PARTLY_APPLIED }
 
@@ -55,7 +55,9 @@ final class Markers {
         Boolean known = mayUpdate;
         boolean isProvisional = known != null ? known : probeUpdate(connection);
         String first = isProvisional ? PROVISIONAL + randomHex() : marker.fingerprint();
-        var existing = insert(connection, marker, first, isJoined, isProvisional);
+        Store.Work<List<String>> insert = each -> insert(each, marker, first, isJoined, isProvisional);
+        boolean limitsSession = marker.isPushed() && Dialect.of(connection) == Dialect.MYSQL;
+        var existing = limitsSession ? LockWait.limitOnMysql(connection, insert) : insert.run(connection);
         if (!existing.isEmpty()) {
             return compare(marker, existing.get(0));
         }
@@ -88,7 +90,7 @@ final class Markers {
     /** Throws unless the database accepts a new marker now. */
     void probe(String consumer) throws Exception {
         store.inTransaction(connection -> {
-            apply(connection, new Marker(consumer, "probe:" + randomHex(), null, null), false, () -> {});
+            apply(connection, new Marker(consumer, "probe:" + randomHex(), null, null, false), false, () -> {});
             connection.rollback();
             return null;
         });
@@ -100,7 +102,7 @@ final class Markers {
         Object[] values = {marker.consumer(), marker.key(), marker.eventId(), fingerprint};
         var dialect = Dialect.of(connection);
         if (dialect == Dialect.POSTGRES) {
-            if (store.update(connection, INSERT + " ON CONFLICT DO NOTHING", values) == 1) {
+            if (insertOnPostgres(connection, marker, values)) {
                 return List.of();
             }
             var existing = store.query(connection, SELECT, marker.consumer(), marker.key());
@@ -115,6 +117,9 @@ final class Markers {
             store.update(connection, INSERT, values);
             return List.of();
         } catch (SQLException error) {
+            if (marker.isPushed()) {
+                LockWait.throwIfLocked(error);
+            }
             try {
                 if (isJoined) {
                     connection.rollback(savepoint);
@@ -129,6 +134,19 @@ final class Markers {
             } catch (SQLException suppressed) {
                 error.addSuppressed(suppressed);
             }
+            throw error;
+        }
+    }
+
+    /** Returns false if the marker exists. */
+    private boolean insertOnPostgres(Connection connection, Marker marker, Object[] values) throws SQLException {
+        if (!marker.isPushed()) {
+            return store.update(connection, INSERT + " ON CONFLICT DO NOTHING", values) == 1;
+        }
+        try {
+            return !store.query(connection, LockWait.LIMITED_POSTGRES_INSERT, values).isEmpty();
+        } catch (SQLException error) {
+            LockWait.throwIfLocked(error);
             throw error;
         }
     }

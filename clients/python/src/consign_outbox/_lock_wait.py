@@ -1,0 +1,50 @@
+"""Limits how long a push waits for a marker that another transaction has locked.
+
+consign repeats a push whose handler does not answer. Without a limit, each repetition would wait for that
+handler's marker with a connection of its own, until the application's pool is empty.
+"""
+
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+
+from ._driver import Driver, Transaction
+from ._result import RetryLater
+
+# PostgreSQL's lock_not_available, and MySQL's ER_LOCK_WAIT_TIMEOUT.
+LOCK_TIMEOUTS = ("55P03", "1205")
+# `consign status` recognizes the text before the colon.
+LOCKED = "the marker is locked: an earlier attempt may still be running"
+_RETRY_SECONDS = 15
+
+# WHERE sets the limit before the row is inserted, and RETURNING restores the application's value afterwards.
+# If no row is inserted, the handler does not run, and the limit ends with the transaction.
+LIMITED_POSTGRES_INSERT = """WITH usual AS MATERIALIZED (SELECT current_setting('lock_timeout') AS timeout)
+    INSERT INTO {table} (consumer_name, business_key, event_id, fingerprint)
+    SELECT %(name)s, %(key)s, %(event_id)s, %(fingerprint)s
+    FROM usual WHERE set_config('lock_timeout', '1s', true) IS NOT NULL
+    ON CONFLICT DO NOTHING
+    RETURNING set_config('lock_timeout', (SELECT timeout FROM usual), true)"""
+
+
+class MarkerLockedError(RetryLater):
+    def __init__(self) -> None:
+        super().__init__(_RETRY_SECONDS)
+
+
+@contextmanager
+def limiting_mysql_wait(driver: Driver[Transaction], transaction: Transaction) -> Iterator[None]:
+    """MySQL's timeout belongs to the session, so a rollback does not restore it."""
+
+    def set_timeout(seconds: int) -> None:
+        driver.execute(transaction, f"SET SESSION innodb_lock_wait_timeout = {seconds}", {})
+
+    usual = int(driver.query(transaction, "SELECT @@innodb_lock_wait_timeout", {})[0][0])
+
+    try:
+        set_timeout(1)
+        yield
+    except BaseException:
+        with suppress(Exception):  # the connection may be closed already
+            set_timeout(usual)
+        raise
+    set_timeout(usual)
