@@ -28,6 +28,8 @@ pub const GROUPS_SHOWN: usize = 20;
 pub const GRACE: Duration = Duration::from_secs(30);
 /// A relay postpones an event by an hour at most, which is its cap on `Retry-After`.
 pub(crate) const POSTPONED_MAX: Duration = Duration::from_hours(1);
+/// Part of the protocol of the client packages: their answer begins with this text if a push cannot lock its marker.
+const LOCKED_MARKER_ANSWER: &str = "the marker is locked:";
 const NO_ERROR_COLUMN: &str = "the table has no column last_error";
 
 /// Why the members of a group wait.
@@ -84,6 +86,14 @@ pub struct Group {
     pub example: Option<String>,
     /// The types of the events; empty for messages.
     pub(crate) event_types: BTreeSet<String>,
+}
+
+impl Group {
+    /// Returns whether the members are pushes whose markers another transaction has locked, as a stuck handler does.
+    pub(crate) fn has_locked_markers(&self) -> bool {
+        let reason = FailureReason::parse(&self.error);
+        matches!(reason, FailureReason::HandlerFailed(answer) if answer.contains(LOCKED_MARKER_ANSWER))
+    }
 }
 
 /// The groups among a bounded sample of rows.

@@ -140,6 +140,7 @@ fn page_and_chinese_headline(code: &str) -> (&'static str, Option<&'static str>)
     let (page, headline) = match code {
         "events-waiting" | "order-scheduled" => ("events", "等待中的事件"),
         "events-failing" | "way-paused" => ("events", "发送失败的事件"),
+        "push-marker-locked" => ("events", "去重记录被锁住的推送"),
         "events-without-route" => ("events", "没有路由的事件"),
         "destination-unavailable" => ("events", "目的地不接收消息"),
         "events-dead" => ("dead", "已放弃的事件"),

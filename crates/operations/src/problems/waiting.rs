@@ -1,6 +1,8 @@
 //! Turns a [`Group`] of events or messages that wait for the same reason into a problem with a remedy, for `status`
 //! and `doctor`.
 
+use std::time::Duration;
+
 use consign_config::{Config, Reads};
 use consign_core::failure::FailureReason;
 use consign_core::finding::Severity;
@@ -10,6 +12,9 @@ use consign_store::diagnostic::counted;
 use super::{RuntimeProblem, Subject};
 use crate::push;
 use crate::stuck::{Cause, GRACE, Group};
+
+/// Until a push is this old, its locked marker may only mean that the handler is slow.
+const SLOW_HANDLER_MAX: Duration = Duration::from_mins(5);
 
 /// `truncated` says that more events wait than were counted.
 pub(crate) fn stuck_events(config: &Config, outbox: &str, group: &Group, truncated: bool) -> RuntimeProblem {
@@ -21,6 +26,15 @@ pub(crate) fn stuck_events(config: &Config, outbox: &str, group: &Group, truncat
             "add the route or the destination to the config of the relays, then send them SIGHUP for a route or restart \
              them for a destination; the events wait until then".to_owned(),
         ),
+        Cause::Failed if group.has_locked_markers() => {
+            let severity = if group.age >= SLOW_HANDLER_MAX { Severity::Error } else { Severity::Warning };
+            let fix = format!(
+                "if the handler of {} should have finished by now, restart its process or end its database session, \
+                 and give its calls a timeout; the relay retries by itself",
+                event_types(group)
+            );
+            ("push-marker-locked", severity, fix)
+        }
         Cause::Failed | Cause::Held | Cause::OlderThanPurge => {
             let severity = if group.age >= GRACE { Severity::Error } else { Severity::Warning };
             ("events-failing", severity, failure_fix(config, group))

@@ -111,7 +111,8 @@ pub(super) async fn events(
 
 /// Names the event types of a group of failing pushes, since each type can have its own handler, and says what to do.
 fn failing_pushes_note(config: &Config, group: &Group) -> Option<String> {
-    let destination = group.target.as_deref().filter(|_| group.cause == Cause::Failed)?;
+    let is_failing = group.cause == Cause::Failed && !group.has_locked_markers();
+    let destination = group.target.as_deref().filter(|_| is_failing)?;
     let (subject, consumer) = match push::consumers_at(config, destination).as_slice() {
         [] => return None,
         [consumer] => (format!("consumer {consumer:?}"), *consumer),

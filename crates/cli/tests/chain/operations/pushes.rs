@@ -21,7 +21,8 @@ pub const SENT_PUSHES: &str =
 type Exchange = (String, Vec<u8>, u16);
 
 /// An endpoint. It answers 422 to a body with the word `reject`, and 500 to one with `fail`, until it is fixed.
-/// With the word `later`, it also asks for a retry in an hour.
+/// With the word `later`, it also asks for a retry in an hour. With `locked`, it fails as a client package does
+/// while the marker is locked.
 pub struct Handler {
     pub url: String,
     state: Arc<Mutex<State>>,
@@ -100,9 +101,19 @@ async fn serve(mut stream: BufReader<TcpStream>, state: Arc<Mutex<State>>) -> Op
             status
         };
         let retry_after = if text.contains("later") { "retry-after: 3600\r\n" } else { "" };
-        let response = format!("HTTP/1.1 {status} Test\r\n{retry_after}content-length: 0\r\n\r\n");
+        let answer =
+            if status == 500 && text.contains("locked") { locked_marker_answer() } else { String::new() };
+        let length = answer.len();
+        let response =
+            format!("HTTP/1.1 {status} Test\r\n{retry_after}content-length: {length}\r\n\r\n{answer}");
         stream.write_all(response.as_bytes()).await.ok()?;
     }
+}
+
+fn locked_marker_answer() -> String {
+    let vectors = include_str!("../../../../../clients/conformance/vectors.json");
+    let vectors: serde_json::Value = serde_json::from_str(vectors).unwrap();
+    vectors["locked_marker"].as_str().unwrap().into()
 }
 
 const ROUTE: &str = "[[route]]\nevent_type = '*'\ndestination = 'main'\n";
@@ -346,6 +357,34 @@ async fn a_request_for_a_later_retry_delays_no_other_push() {
 
     deployment.until(WAIT_LIMIT, SENT_PUSHES, 1).await;
     assert_eq!((handler.bodies(500).len(), handler.bodies(200).len()), (1, 1));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_locked_marker_delays_no_other_push_and_is_reported_until_it_is_free() {
+    let handler = Handler::start().await;
+    let deployment = pushing(Database::Sqlite, &handler, "").await;
+    let severities = |code: &str| -> Vec<_> {
+        let status = run_command(&["status", "--json"], &deployment.config).json();
+        let problems = status["runtime_problems"].as_array().unwrap().iter();
+        problems.filter(|it| it["code"] == code).map(|it| it["severity"].clone()).collect()
+    };
+
+    deployment.insert_event("stuck", "Billed", r#"["fail, locked until later"]"#).await;
+    let _program = Child::start("run", &deployment.config, &[]);
+    let postponed = "SELECT COUNT(*) FROM outbox_event WHERE status = 'NEW' AND last_error LIKE '%500%'";
+    deployment.until(WAIT_LIMIT, postponed, 1).await;
+    deployment.insert_event("other", "Billed", "[1]").await;
+    deployment.until(WAIT_LIMIT, SENT_PUSHES, 1).await;
+    assert_eq!(severities("push-marker-locked"), ["warning"]);
+
+    deployment.run("UPDATE outbox_event SET created_at = {long_ago} WHERE status = 'NEW'").await;
+    assert_eq!(severities("push-marker-locked"), ["error"]);
+    assert!(severities("events-failing").is_empty());
+
+    handler.fix();
+    run_command(&["retry", "--consumer", "billing"], &deployment.config).assert_success();
+    deployment.until(WAIT_LIMIT, SENT_PUSHES, 2).await;
+    assert!(severities("push-marker-locked").is_empty());
 }
 
 #[tokio::test(flavor = "multi_thread")]
