@@ -5,7 +5,7 @@
 
 mod history;
 mod probe;
-mod reason;
+pub(crate) mod reason;
 
 pub(crate) use history::History;
 pub(crate) use probe::ProbeTimer;

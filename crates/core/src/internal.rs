@@ -8,6 +8,7 @@ pub use crate::consumer::pacing::PARKED_MAX;
 use crate::declared::{DeclaredChange, DeclaredConsumer};
 use crate::delivery::Message;
 pub use crate::due::{DUE_HEADER, due_time, set_due_time};
+pub use crate::failure::reason::RETRY_LATER_REMARK;
 pub use crate::forwarded::forwarded_json;
 use crate::lease::{Claim, ClaimRequest};
 use crate::operation::Comparison;
@@ -88,6 +89,16 @@ pub const DENIED: u16 = 403;
 /// Returns whether a row's `last_error` says that the broker denied access.
 pub fn is_denial(reason: &str) -> bool {
     crate::failure::FailureReason::parse(reason).is_denial()
+}
+
+/// Returns whether a row's `last_error` says that the marker of its push is locked.
+pub fn is_locked_marker(reason: &str) -> bool {
+    crate::failure::FailureReason::parse(reason).is_locked_marker()
+}
+
+/// Returns whether a row's `last_error` says that a handler has asked to wait.
+pub fn is_requested_wait(reason: &str) -> bool {
+    crate::failure::FailureReason::parse(reason).is_requested_wait()
 }
 
 /// Splits a `last_error` into the error and its suffix " (waits for …)", which may be absent.

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use consign_config::Config;
 use consign_core::failure::FailureReason;
+use consign_core::internal::{is_locked_marker, is_requested_wait};
 use consign_core::ports::{ParkReason, StoreError};
 use consign_core::relay::pause_reason;
 use consign_core::route::{DestinationName, NoRoute};
@@ -28,8 +29,6 @@ pub const GROUPS_SHOWN: usize = 20;
 pub const GRACE: Duration = Duration::from_secs(30);
 /// A relay postpones an event by an hour at most, which is its cap on `Retry-After`.
 pub(crate) const POSTPONED_MAX: Duration = Duration::from_hours(1);
-/// Part of the protocol of the client packages: their answer begins with this text if a push cannot lock its marker.
-const LOCKED_MARKER_ANSWER: &str = "the marker is locked:";
 const NO_ERROR_COLUMN: &str = "the table has no column last_error";
 
 /// Why the members of a group wait.
@@ -91,8 +90,7 @@ pub struct Group {
 impl Group {
     /// Returns whether the members are pushes whose markers another transaction has locked, as a stuck handler does.
     pub(crate) fn has_locked_markers(&self) -> bool {
-        let reason = FailureReason::parse(&self.error);
-        matches!(reason, FailureReason::HandlerFailed(answer) if answer.contains(LOCKED_MARKER_ANSWER))
+        is_locked_marker(&self.error)
     }
 }
 
@@ -219,6 +217,9 @@ fn stuck_event(config: &Config, event: WaitingEvent, keeps_errors: bool) -> Opti
         // A relay put the event back without trying it, for example behind an earlier event of its aggregate.
         (_, Some(error)) if FailureReason::parse(&error).is_postponement() => {
             (age >= GRACE).then_some((Cause::Queued, error))?
+        }
+        (_, Some(error)) if is_requested_wait(&error) => {
+            (age >= GRACE).then(|| (Cause::Queued, push_error(&error)))?
         }
         // Most pushes of a failing handler wait untried, and quote the error of those that were tried.
         (Ok(name), Some(error)) if !push::consumers_at(config, name.as_str()).is_empty() => {

@@ -14,6 +14,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use consign_core::effect::{Answer, LearntBy, Reply, Verdict};
 use consign_core::event::Event;
+use consign_core::internal::RETRY_LATER_REMARK;
 use consign_core::json::{Json, unmarked};
 use consign_core::outcome::{Outcome, UnknownReason, answer_reason};
 
@@ -293,10 +294,7 @@ pub(super) fn interpret(
         }
         // The handler asks to retry this message later. A limit on all requests comes with 429 or 503.
         (None, 500) if is_push && retry_after.is_some() => {
-            return Reply::Open(Outcome::Doubtful {
-                reason: reason(" and `Retry-After`"),
-                again: retry_after,
-            });
+            return Reply::Open(Outcome::Doubtful { reason: reason(RETRY_LATER_REMARK), again: retry_after });
         }
         (None, _) if receiver.is_success(status) => Meaning::Decided(Verdict::Confirmed),
         (None, 302 | SEE_OTHER) if receiver != Receiver::Provider && retry_after.is_none() => {

@@ -21,6 +21,10 @@ const ROUTE_OPEN: &str = "the route's circuit breaker is open because events of 
 const DESTINATION_UNAVAILABLE: &str = "the destination is unavailable: ";
 const WAITING: &str = " (waits for a successful call to ";
 const WAITING_FOR_ROUTE: &str = " (waits for the recovery of route ";
+/// Follows the status 500 if a handler asks to retry this one message later.
+pub const RETRY_LATER_REMARK: &str = " and `Retry-After`";
+/// Part of the protocol of the client packages: their answer begins with this text if a push cannot lock its marker.
+const LOCKED_MARKER: &str = "the marker is locked:";
 const EXHAUSTED: &str = "given up after ";
 
 /// The reasons without a detail: the start that identifies each in a short column, and the rest of its text.
@@ -154,6 +158,19 @@ impl<'a> FailureReason<'a> {
     pub(crate) fn is_denial(self) -> bool {
         let Self::Unroutable(cause) = self.root_cause() else { return false };
         cause.split(' ').next().and_then(|code| code.parse().ok()) == Some(crate::internal::DENIED)
+    }
+
+    /// Returns whether another transaction has locked the marker of a push, as a stuck handler does.
+    pub(crate) fn is_locked_marker(self) -> bool {
+        matches!(self, Self::HandlerFailed(answer) if answer.contains(LOCKED_MARKER))
+    }
+
+    /// Returns whether the handler of a push has asked for a later retry, or has answered 429.
+    pub(crate) fn is_requested_wait(self) -> bool {
+        let cause @ Self::HandlerFailed(answer) = self.root_cause() else { return false };
+        let is_retry_later =
+            answer.strip_prefix("500").is_some_and(|rest| rest.starts_with(RETRY_LATER_REMARK));
+        cause.http_status() == Some(429) || is_retry_later && !cause.is_locked_marker()
     }
 
     /// Returns the reason as it applies to a push, where an error status means that the handler has failed.

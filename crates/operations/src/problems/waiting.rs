@@ -6,7 +6,7 @@ use std::time::Duration;
 use consign_config::{Config, Reads};
 use consign_core::failure::FailureReason;
 use consign_core::finding::Severity;
-use consign_core::internal::{is_denial, shell_operand, shell_option};
+use consign_core::internal::{is_denial, is_requested_wait, shell_operand, shell_option};
 use consign_store::diagnostic::counted;
 
 use super::{RuntimeProblem, Subject};
@@ -39,6 +39,10 @@ pub(crate) fn stuck_events(config: &Config, outbox: &str, group: &Group, truncat
             let severity = if group.age >= GRACE { Severity::Error } else { Severity::Warning };
             ("events-failing", severity, failure_fix(config, group))
         }
+        Cause::Queued if is_requested_wait(&group.error) => waiting(&format!(
+            "none is needed: the handler of {} has asked to wait, and the relay retries by itself",
+            event_types(group)
+        )),
         // Only a warning, because `doctor` may run before the relay is started.
         Cause::Unclaimed | Cause::Queued => waiting(
             "look for an unreachable destination, a backlog, or an earlier event of the same aggregate; if no relay is \

@@ -145,6 +145,27 @@ async fn retry_sends_the_pushes_of_one_consumer() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_wait_that_the_handler_has_requested_is_no_error() {
+    for gateway_status in [None, Some(429)] {
+        let handler = Handler::start().await;
+        handler.set_gateway_status(gateway_status);
+        let deployment = deploy(Database::Sqlite, Origin::Outbox, &handler).await;
+        deployment.insert_event("m-1", "Mail", POSTPONED).await;
+        deployment.run("UPDATE outbox_event SET created_at = datetime('now', '-1 minute')").await;
+        let _program = Child::start("run", &deployment.config, &[]);
+
+        let mut shown = String::new();
+        let is_shown = async || {
+            shown = run_command(&["status", "--json"], &deployment.config).stdout;
+            shown.contains("has asked to wait")
+        };
+        deployment.eventually(WAIT_LIMIT, "status shows the wait", is_shown).await;
+
+        assert!(!shown.contains("events-failing") && !shown.contains("fix the handler"), "{shown}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn the_dashboard_lists_a_push_consumer_with_its_waiting_pushes() {
     for origin in [Origin::Outbox, Origin::Queue] {
         let handler = Handler::start().await;
