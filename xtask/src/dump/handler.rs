@@ -43,6 +43,8 @@ fn serve(mut stream: &TcpStream, requests: &Sender<Request>) -> Option<()> {
         let request = read_request(&mut reader)?;
         let status = if request.name.contains("fails") {
             500
+        } else if request.name.contains("unavailable") {
+            503
         } else if request.name.contains("rejected") {
             // Only 422 rejects a push. For other calls, 402 saves a retry.
             if request.is_push { 422 } else { 402 }

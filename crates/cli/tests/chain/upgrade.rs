@@ -2,7 +2,7 @@
 //!
 //! From format 3 on, `cargo xtask dump` writes a folder for each format. [`dump`] loads it, and [`in_flight`] has the
 //! tests. From format 5 on, it has a subfolder for each of the relay's other [`modes`]. Formats 1 and 2 have other events,
-//! and tests of their own. [`since6`] tests the states that format 6 has added.
+//! and tests of their own. [`since6`] and [`since7`] test the states that those formats have added.
 
 mod dump;
 mod format1;
@@ -10,6 +10,7 @@ mod format2;
 mod in_flight;
 mod modes;
 mod since6;
+mod since7;
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -58,19 +59,45 @@ macro_rules! on_server {
     };
 }
 
-formats!(format3 = 3 [], format4 = 4 [], format5 = 5 [ordered, exclusive], format6 = 6 [ordered, exclusive]);
+/// Declares the tests of [`since6`] for a format.
+macro_rules! since6 {
+    ($module:ident = $format:literal) => {
+        mod $module {
+            mod exclusive {
+                on_servers!($format, Some("exclusive"), since6:
+                    the_leader_uses_the_order_index
+                    a_loss_stays_reported_and_can_be_repaired
+                    a_confirmed_rename_still_refuses_a_replay
+                    a_replay_keeps_its_due_time_and_finds_the_marker_of_the_former_name
+                );
+            }
 
-mod format6_exclusive {
-    on_servers!(6, Some("exclusive"), since6:
-        the_leader_uses_the_order_index
-        a_loss_stays_reported_and_can_be_repaired
-        a_confirmed_rename_still_refuses_a_replay
-        a_replay_keeps_its_due_time_and_finds_the_marker_of_the_former_name
-    );
+            mod ordered {
+                on_servers!($format, Some("ordered"), since6:
+                    a_postponed_event_resumes_when_the_delayed_event_is_deleted
+                );
+            }
+        }
+    };
 }
 
-mod format6_ordered {
-    on_servers!(6, Some("ordered"), since6: a_postponed_event_resumes_when_the_delayed_event_is_deleted);
+formats!(
+    format3 = 3 [],
+    format4 = 4 [],
+    format5 = 5 [ordered, exclusive],
+    format6 = 6 [ordered, exclusive],
+    format7 = 7 [ordered, exclusive]
+);
+
+since6!(format6_since6 = 6);
+since6!(format7_since6 = 7);
+
+mod format7_exclusive {
+    on_servers!(7, Some("exclusive"), since7: pushes_with_the_waiting_mark_are_woken_before_they_are_due);
+}
+
+mod format7_ordered {
+    on_servers!(7, Some("ordered"), since7: pushes_with_the_waiting_mark_are_woken_before_they_are_due);
 }
 
 #[test]

@@ -98,10 +98,10 @@ impl Upgrade {
              SET available_at = available_at + {seconds} * 1000, locked_until = locked_until + {seconds} * 1000"
         );
         self.deployment.embedded_queue().run(&update).await;
-        // The rows of `consign:released-push` stay, because format 6 has the constant 10^15 in them instead of a time.
+        // A released push of format 6 has the constant 10^15 instead of a time.
         let cutoffs = format!(
             "UPDATE consign_progress SET version = version + {}
-             WHERE consumer_name = 'consign:purge-cutoff'",
+             WHERE consumer_name IN ('consign:purge-cutoff', 'consign:released-push') AND version <> 1000000000000000",
             seconds * 1_000_000
         );
         self.deployment.run(&cutoffs).await;
