@@ -61,6 +61,7 @@ pub struct DestinationOptions {
     pub message_bytes_max: usize,
     /// How long the client keeps trying to deliver a record. The default of 12 s is shorter than the relay's
     /// publish deadline, so that the client has stopped when the relay retries. The records behind it expire with it.
+    /// While a partition has too few in-sync replicas, the limit is at most 2 s.
     pub delivery_timeout: Duration,
     /// Writes records as Debezium's outbox router does, instead of as CloudEvents.
     pub debezium: Option<DebeziumFormat>,

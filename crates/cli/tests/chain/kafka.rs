@@ -3,6 +3,7 @@
 mod debezium;
 mod fetching;
 mod logins;
+mod order;
 mod other_producers;
 mod permissions;
 mod publishing;

@@ -6,8 +6,8 @@
 //! ```
 //!
 //! The destination accepts records only during `serve`. A record *expires* if Kafka has not confirmed it within the
-//! delivery timeout. The supervisor then fails all unconfirmed records together, so that none overtakes the expired
-//! one (`expiry.rs`), and continues to serve with new producers.
+//! delivery timeout, or sooner if replicas are missing. The supervisor then fails all unconfirmed records together,
+//! so that none overtakes the expired one (`expiry.rs`), and continues to serve with new producers.
 //!
 //! There are always two producers: `batching` for ordinary records, and `quarantine` for records that must succeed
 //! or fail alone. Publishes (`batch.rs`) reach them through an [`Intake`], and get each result back as a
@@ -31,7 +31,7 @@ use rdkafka::{ClientContext, Message};
 use tokio::sync::{mpsc, watch};
 
 use super::DestinationOptions;
-use super::expiry::{Stamp, Unconfirmed};
+use super::expiry::{ReplicaShortage, Stamp, Unconfirmed};
 use super::outcome::{self, Subject};
 use super::record::Record;
 use super::topics::{Probe, Topics};
@@ -78,6 +78,7 @@ pub(super) struct Shared {
     producers: RwLock<Option<Producers>>,
     /// Whether the producers take no records, because they are being replaced after an expiry.
     is_expiring: AtomicBool,
+    shortage: ReplicaShortage,
     log: ClientLog,
     all_brokers_down: AtomicBool,
     /// Whether a connection has failed since the supervisor last compared the credentials.
@@ -104,6 +105,7 @@ impl Producers {
             let producer = config.create_with_context(Callbacks(Arc::clone(shared)));
             producer.map_err(|error| KafkaError::failed("create the Kafka producer", &error))
         };
+
         // The configured servers may be the ones that have failed.
         let servers = [options.connect.servers.clone(), shared.topics.brokers()].concat();
         config
@@ -119,16 +121,20 @@ impl Producers {
                 "queue.buffering.max.kbytes",
                 QUEUE_BYTES.max(options.message_bytes_max).div_ceil(1024).to_string(),
             )
-            // No limit: see `expiry.rs`.
-            .set("message.timeout.ms", "0")
-            .set("request.timeout.ms", (options.delivery_timeout / 2).as_millis().to_string())
-            // Enough for a lost connection, while too few replicas are reported within a second. Following a new
-            // leader does not count as a retry.
-            .set("retries", "2");
-        let batching = create(&config)?;
+            .set("request.timeout.ms", (options.delivery_timeout / 2).as_millis().to_string());
+
+        // `expiry.rs` replaces both limits, and reads the log. This context logs nothing for a successful request.
+        let mut unlimited = config.clone();
+        unlimited.set("message.timeout.ms", "0").set("retries", i32::MAX.to_string());
+        unlimited.set("debug", "broker").set_log_level(RDKafkaLogLevel::Debug);
+        let batching = create(&unlimited)?;
+
         // With idempotence, each rejected record would interrupt the sequence of the records behind it.
         config.set("enable.idempotence", "false").set("batch.num.messages", "1").set("linger.ms", "0");
         config.set("message.timeout.ms", options.delivery_timeout.as_millis().to_string());
+        // Enough for a lost connection, while too few replicas are reported within a second. Following a new leader
+        // does not count as a retry.
+        config.set("retries", "2");
         Ok(Self {
             batching,
             unconfirmed: Unconfirmed::default(),
@@ -153,11 +159,12 @@ impl Intake<'_> {
         ticket: DeliveryTicket,
     ) -> Result<(), Code> {
         let producers = self.0.as_ref().ok_or(Code::Fatal)?;
-        // A probe of a partition that has timed out will probably expire too. In `batching`, that would fail the
-        // records of all partitions. It can safely expire alone, because it is its partition's only record in
-        // flight.
-        let is_probe_after_timeout = ticket.probe.as_deref() == Some(&Code::MessageTimedOut);
-        let (producer, stamp) = if mode == PublishMode::Quarantine || is_probe_after_timeout {
+        // A probe of an unavailable partition will probably fail too. In `batching`, it would expire with the records
+        // of all partitions, and hide the broker's error. It can safely fail alone, because it is its partition's
+        // only record in flight.
+        let is_partition_probe =
+            ticket.probe.as_deref().is_some_and(|code| outcome::classify(*code).0 == Subject::Partition);
+        let (producer, stamp) = if mode == PublishMode::Quarantine || is_partition_probe {
             (&producers.quarantine, None)
         } else {
             (&producers.batching, Some(producers.unconfirmed.stamp()))
@@ -182,6 +189,7 @@ impl Shared {
             topics: Topics::default(),
             producers: RwLock::default(),
             is_expiring: AtomicBool::new(false),
+            shortage: ReplicaShortage::default(),
             log: ClientLog::default(),
             all_brokers_down: AtomicBool::new(false),
             connection_failed: AtomicBool::new(false),
@@ -294,8 +302,9 @@ impl Shared {
             let topic = wanted.or_else(|| self.topics.any_known());
             let started = Instant::now();
             // The request blocks this thread, so it must end when the oldest record is due to expire.
+            let waited = producers.unconfirmed.longest_wait();
             let until_expiry =
-                self.options.delivery_timeout.saturating_sub(producers.unconfirmed.longest_wait());
+                self.shortage.timeout(waited, self.options.delivery_timeout).saturating_sub(waited);
             let Ok(metadata) =
                 client.fetch_metadata(topic.as_deref(), until_expiry.clamp(TICK, REQUEST_TIMEOUT))
             else {
@@ -332,10 +341,11 @@ impl Shared {
     /// librdkafka cannot withdraw the records of one partition. And a purged producer is of no further use, because
     /// its sequence numbers have a gap (`rd_kafka_toppar_purge_queues`).
     fn expire_records(self: &Arc<Self>, successors: &mut Option<Producers>) -> Result<(), KafkaError> {
-        let timeout = self.options.delivery_timeout;
         let longest_wait =
             || self.installed().as_ref().map_or(Duration::ZERO, |it| it.unconfirmed.longest_wait());
         let waited = longest_wait();
+        let timeout = self.shortage.timeout(waited, self.options.delivery_timeout);
+
         if waited < timeout / 2 {
             *successors = None;
         } else if successors.is_none() {
@@ -344,6 +354,7 @@ impl Shared {
         if waited < timeout {
             return Ok(());
         }
+
         self.is_expiring.store(true, Ordering::SeqCst);
         thread::sleep(EXPIRY_GRACE.min(timeout / 8));
         let expired = if longest_wait() >= timeout { self.install(successors.take()) } else { None };
@@ -372,7 +383,11 @@ impl ClientContext for Callbacks {
     }
 
     fn log(&self, level: RDKafkaLogLevel, facility: &str, message: &str) {
-        self.0.log.log(level, facility, message);
+        if matches!(level, RDKafkaLogLevel::Debug) {
+            self.0.shortage.read_log(facility, message);
+        } else {
+            self.0.log.log(level, facility, message);
+        }
     }
 
     fn error(&self, error: rdkafka::error::KafkaError, reason: &str) {

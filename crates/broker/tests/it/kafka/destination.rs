@@ -21,6 +21,9 @@ use tokio::task::JoinSet;
 use super::fixture::{Publisher, TestTopic, connect, keep_openssl_at_exit};
 use crate::events::{event, within};
 
+/// The delivery timeout of the tests that wait for it.
+const EXPIRY: Duration = Duration::from_secs(12);
+
 fn keyed(key: Option<&str>) -> Event {
     let mut event = event("e", "{}");
     event.aggregate.id = key.map(Into::into);
@@ -58,13 +61,18 @@ async fn publish_all(publisher: &Arc<Publisher>, topic: &str, events: Vec<Event>
     outcomes.into_iter().map(|(_, outcome)| outcome).collect()
 }
 
-async fn mock(partitions: i32) -> (MockCluster<'static, DefaultProducerContext>, Arc<Publisher>) {
+fn mock_cluster(partitions: i32) -> (MockCluster<'static, DefaultProducerContext>, ConnectOptions) {
     keep_openssl_at_exit();
     let cluster = MockCluster::new(1).unwrap();
     // With later versions, the mock crashes when it receives a record for a partition without a leader.
     cluster.apiversion(RDKafkaApiKey::Produce, Some(3), Some(7)).unwrap();
     cluster.create_topic("t", partitions, 1).unwrap();
     let connect = ConnectOptions::parse(&format!("kafka://{}", cluster.bootstrap_servers())).unwrap();
+    (cluster, connect)
+}
+
+async fn mock(partitions: i32) -> (MockCluster<'static, DefaultProducerContext>, Arc<Publisher>) {
+    let (cluster, connect) = mock_cluster(partitions);
     (cluster, Arc::new(Publisher::connected(connect, |_| {}).await))
 }
 
@@ -256,7 +264,6 @@ async fn a_partition_without_a_leader_refuses_its_own_records_only() {
 /// Without the withdrawal, the later record would be stored as soon as its broker is back.
 #[tokio::test]
 async fn an_expiry_withdraws_the_records_behind_it_and_leaves_other_partitions_alone() {
-    const TIMEOUT: Duration = Duration::from_secs(12);
     keep_openssl_at_exit();
     let cluster = MockCluster::new(2).unwrap();
     for (topic, broker) in [("sick", 1), ("healthy", 2)] {
@@ -266,7 +273,7 @@ async fn an_expiry_withdraws_the_records_behind_it_and_leaves_other_partitions_a
     let mut connect = ConnectOptions::parse(&format!("kafka://{}", cluster.bootstrap_servers())).unwrap();
     // The producer that follows the expiry must find the second broker without the first.
     connect.servers.truncate(1);
-    let publisher = Publisher::connected(connect, |options| options.delivery_timeout = TIMEOUT).await;
+    let publisher = Publisher::connected(connect, |options| options.delivery_timeout = EXPIRY).await;
     let publish = async |topic| publisher.publish(topic, keyed(Some("k"))).await;
     for topic in ["sick", "healthy"] {
         publisher.deliver(topic, keyed(Some("k"))).await;
@@ -276,7 +283,7 @@ async fn an_expiry_withdraws_the_records_behind_it_and_leaves_other_partitions_a
     let mut first = pin!(publish("sick"));
     let mut later = pin!(publish("sick"));
     // The records must differ in age.
-    assert!(tokio::time::timeout(TIMEOUT / 4, first.as_mut()).await.is_err());
+    assert!(tokio::time::timeout(EXPIRY / 4, first.as_mut()).await.is_err());
     assert!(poll_once(later.as_mut()).await.is_pending());
 
     assert_eq!(kind(&first.await), "waits, perhaps sent");
@@ -289,7 +296,9 @@ async fn an_expiry_withdraws_the_records_behind_it_and_leaves_other_partitions_a
 
 #[tokio::test]
 async fn each_error_of_a_broker_has_its_outcome_and_the_destination_recovers() {
-    let (cluster, publisher) = mock(1).await;
+    let (cluster, connect) = mock_cluster(1);
+    // librdkafka retries a request that has timed out, until its records expire.
+    let publisher = Publisher::connected(connect, |options| options.delivery_timeout = EXPIRY).await;
     let attempt = async || kind(&publisher.publish("t", keyed(Some("k"))).await);
     for (error, first, later) in [
         (RDKafkaRespErr::RD_KAFKA_RESP_ERR_NOT_ENOUGH_REPLICAS, "waits, perhaps sent", "waits, unsent"),
