@@ -22,7 +22,7 @@ const REPLY_TIMEOUT: Duration = Duration::from_secs(20);
 const ROWS_PER_INSERT: usize = 500;
 
 /// A message that the audit read from its queue or from the topic.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct Received {
     pub event_id: String,
     pub body: String,

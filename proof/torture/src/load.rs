@@ -30,6 +30,10 @@ pub const EVENT_TYPE: &str = "OrderPaid";
 pub const SECOND_EVENT_TYPE: &str = "ReceiptRequested";
 /// An event of the second type has this prefix before the id of the event that it accompanies.
 pub const SECOND_ID_PREFIX: &str = "second-";
+/// An odd number, so that the second type occurs in each of a writer's four aggregates in the table of promises.
+const SECOND_ONE_IN: u64 = 9;
+/// One event of the second type in so many has its own aggregate, so that no waiting event precedes it.
+const UNRELATED_ONE_IN: u64 = 5;
 const WRITERS: u64 = 4;
 const AGGREGATES_PER_WRITER: u64 = 25;
 /// Maximum number of events per transaction.
@@ -55,8 +59,30 @@ pub struct Shape {
     pub aggregates_per_writer: u64,
     /// One payload in so many has [`PADDING_BYTES`].
     pub large_one_in: Option<u64>,
-    /// One event in so many is accompanied by one of [`SECOND_EVENT_TYPE`], which the ledger omits.
-    pub second_one_in: Option<u64>,
+    pub second_type: SecondType,
+}
+
+/// Whether one event in [`SECOND_ONE_IN`] is followed by one of [`SECOND_EVENT_TYPE`], which the ledger omits.
+#[derive(Clone, Copy)]
+pub enum SecondType {
+    Absent,
+    /// Both events have the same aggregate, except for one pair in [`UNRELATED_ONE_IN`].
+    SharedAggregates,
+    OwnAggregates,
+}
+
+impl SecondType {
+    /// Returns the aggregate of the event that follows the event `number` of `aggregate`, if one does.
+    fn aggregate_after(self, number: u64, aggregate: &str) -> Option<String> {
+        let is_shared = match self {
+            Self::Absent => return None,
+            Self::SharedAggregates => !number.is_multiple_of(SECOND_ONE_IN * UNRELATED_ONE_IN),
+            Self::OwnAggregates => false,
+        };
+        number
+            .is_multiple_of(SECOND_ONE_IN)
+            .then(|| if is_shared { aggregate.into() } else { number.to_string() })
+    }
 }
 
 /// The producer tasks, which write only as many events as [`Load::grant`] allows.
@@ -93,7 +119,7 @@ impl Load {
             table: None,
             aggregates_per_writer: AGGREGATES_PER_WRITER,
             large_one_in: (mode == Mode::Exclusive).then_some(LARGE_ONE_IN),
-            second_one_in: None,
+            second_type: SecondType::Absent,
         };
         Self::start_shaped(database, mode, shape, random)
     }
@@ -146,12 +172,12 @@ impl Load {
         task
     }
 
-    /// Commits further events in one transaction, so that they appear as a backlog.
-    pub async fn write_at_once(&self, events: u64, random: &mut Random) {
-        self.write_transaction(None, events, random).await;
+    /// Commits further events in one transaction, so that they appear as a backlog. Returns their numbers.
+    pub async fn write_at_once(&self, events: u64, random: &mut Random) -> Range<u64> {
+        self.write_transaction(None, events, random).await
     }
 
-    /// Like [`Self::write_at_once`], in the table of a tenant. Returns the numbers of the events.
+    /// Like [`Self::write_at_once`], in the table of a tenant.
     pub async fn write_to_tenant(&self, tenant: Tenant, events: u64, random: &mut Random) -> Range<u64> {
         self.write_transaction(Some(tenant), events, random).await
     }
@@ -321,10 +347,10 @@ impl Shared {
             let aggregate = format!("{writer}-{}", run % self.shape.aggregates_per_writer);
             let id = id(number);
             let event = format!("'{id}', '{aggregate}', '{EVENT_TYPE}', '{payload}'{rest}");
-            if self.shape.second_one_in.is_some_and(|one_in| number % one_in == 0) {
+            if let Some(aggregate) = self.shape.second_type.aggregate_after(number, &aggregate) {
                 let payload = format!(r#"{{"number": {number}}}"#);
                 format!(
-                    "{event}), ('{SECOND_ID_PREFIX}{id}', '{number}', '{SECOND_EVENT_TYPE}', '{payload}'{rest}"
+                    "{event}), ('{SECOND_ID_PREFIX}{id}', '{aggregate}', '{SECOND_EVENT_TYPE}', '{payload}'{rest}"
                 )
             } else {
                 event

@@ -4,6 +4,7 @@
 //! - [`deployment`]: sets up a row's path; [`destination`]: the differences between the brokers
 //! - [`endpoint`]: receives pushes and webhooks
 //! - [`fault`]: injects a row's fault; [`verdict`]: checks the promises afterwards
+//! - [`second_type`]: audits the second event type; [`writes`]: counts the writes to rows
 //!
 //! Each relay has its own proxies, so the rows run side by side on one set of servers.
 
@@ -11,8 +12,10 @@ mod deployment;
 mod destination;
 mod endpoint;
 mod fault;
+mod second_type;
 mod table;
 mod verdict;
+mod writes;
 
 use std::path::PathBuf;
 use std::rc::Rc;
@@ -134,12 +137,20 @@ async fn run_row(run: &Run, row: Row) -> Report {
 
 impl Report {
     fn print(&self) {
-        let Verdict { events, duplicates, writes, failures } = &self.verdict;
+        let Verdict { events, duplicates, waiting, failures, .. } = &self.verdict;
+        let waits = self.verdict.healthy_wait_max_seconds.zip(self.verdict.healthy_wait_median_seconds);
+        let healthy = waits.map(|(longest, median)| {
+            format!(", healthy events waited up to {longest:.1} s (median {median:.1} s)")
+        });
+
         eprintln!(
-            "{} {:<58} {:>3} s, {events} events, {duplicates} duplicates, {writes} row writes",
+            "{} {:<58} {:>3} s, {events} events, {duplicates} duplicates, {} writes for each of {} waiting rows{}",
             if failures.is_empty() { "ok    " } else { "FAILED" },
             self.row,
-            self.seconds
+            self.seconds,
+            waiting.per_row(),
+            waiting.rows,
+            healthy.unwrap_or_default()
         );
         for line in failures.iter().chain(&self.kept) {
             eprintln!("       {line}");

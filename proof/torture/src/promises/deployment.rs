@@ -2,6 +2,7 @@
 //!
 //! No line that `init` wrote is changed. Environment variables give each relay its name and its addresses.
 
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -11,16 +12,17 @@ use consign_testkit::random::{Random, unique_suffix};
 use consign_testkit::servers::{proxied, with_database};
 use consign_testkit::waiting::poll;
 use tempfile::TempDir;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 
 use super::Run;
 use super::destination::Destination;
-use super::endpoint::{Endpoint, count_unapplied};
-use super::table::{Extra, Row, Table};
-use super::verdict::log_writes;
+use super::endpoint::{self, Endpoint, count_unapplied};
+use super::table::{Extra, Fault, Row, Table};
+use super::writes::log_writes;
+use crate::audit::Received;
 use crate::database::{Database, Kind};
 use crate::fleet::{Fleet, Host, Mode, Paths, Role};
-use crate::load::{EVENT_TYPE, Load, SECOND_EVENT_TYPE, Shape};
+use crate::load::{EVENT_TYPE, Load, SECOND_EVENT_TYPE, SecondType, Shape};
 use crate::stage::{self, LEADER, TABLES};
 
 /// The time limit for any progress. A takeover may wait for a silent connection (30 s) and for two leader leases.
@@ -67,6 +69,10 @@ pub struct Deployment {
     pub load: Load,
     pub random: Random,
     pub has_consumer: bool,
+    /// The ids of the events that the fault has kept waiting longest.
+    pub waiting_events: BTreeSet<String>,
+    /// The times from INSERT to SENT of the events that a partial outage did not affect.
+    pub healthy_waits: Vec<Duration>,
     name: String,
     server: Database,
     folder: TempDir,
@@ -133,16 +139,11 @@ impl Deployment {
             variables.extend(address);
             links.push(Links { store, broker, host: Host { program: Some(program.clone()), variables } });
         }
-        let shape = Shape {
-            table: Some(row.table.name()),
-            aggregates_per_writer: 4,
-            large_one_in: row.has(Extra::Large).then_some(2),
-            second_one_in: (row.has_second_route() || row.has(Extra::Push)).then_some(10),
-        };
+
         let mut random = Random::new(run.seed);
         Ok(Self {
             row,
-            load: Load::start_shaped(database.clone(), row.table.mode(), shape, &mut random),
+            load: Load::start_shaped(database.clone(), row.table.mode(), shape(row), &mut random),
             database,
             destination,
             endpoint,
@@ -150,6 +151,8 @@ impl Deployment {
             links,
             random,
             has_consumer: consumer.is_some(),
+            waiting_events: BTreeSet::new(),
+            healthy_waits: Vec::new(),
             name,
             server,
             folder,
@@ -214,6 +217,16 @@ impl Deployment {
         })
     }
 
+    /// Returns the messages of the second type that have reached the broker or the endpoint so far.
+    pub async fn read_second_type(&mut self) -> Result<Vec<Received>> {
+        if !self.row.has(Extra::SecondTopic) {
+            return Ok(endpoint::copies(self.endpoint.calls(), SECOND_EVENT_TYPE));
+        }
+        timeout(PROGRESS_LIMIT, self.destination.read_second_topic())
+            .await
+            .context("timed out reading the second topic")?
+    }
+
     pub async fn remove(self) -> Result<()> {
         self.server.drop_database(&self.name).await?;
         self.destination.remove().await
@@ -222,6 +235,25 @@ impl Deployment {
     /// Keeps the database, the configs and the logs, and says where they are.
     pub fn keep(self) -> String {
         format!("database {} and the logs in {} were kept", self.name, self.folder.keep().display())
+    }
+}
+
+fn shape(row: Row) -> Shape {
+    let second_type = if row.fault == Fault::HandlerOutage && row.has(Extra::Ordered) {
+        // An ordered consumer must hold back the whole aggregate of a failed push, so no healthy event would be left.
+        SecondType::OwnAggregates
+    } else if row.has_second_route() || row.has(Extra::Push) {
+        SecondType::SharedAggregates
+    } else {
+        SecondType::Absent
+    };
+
+    Shape {
+        table: Some(row.table.name()),
+        // A brief error can reorder only events that follow each other closely.
+        aggregates_per_writer: if row.fault.is_brief_kafka_error() { 1 } else { 4 },
+        large_one_in: row.has(Extra::Large).then_some(2),
+        second_type,
     }
 }
 

@@ -5,10 +5,11 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, bail};
 use consign_amqp::{Connection, ExchangeDeclaration, FieldTable, QueueDeclaration};
+use consign_testkit::kafka::ProduceFaults;
 use consign_testkit::proxy::Proxy;
 use consign_testkit::servers::{address, rewriting, with_address};
 
-use super::table::{Broker, Extra, Fault, Row};
+use super::table::{Broker, Extra, Row, Table};
 use crate::audit::{self, Received};
 use crate::load::{EVENT_TYPE, SECOND_EVENT_TYPE};
 use crate::servers::Servers;
@@ -21,13 +22,17 @@ pub const PUSH_CONSUMER: &str = "app";
 pub struct Destination {
     row: Row,
     /// The name of the topic, or of the exchange and its queue.
-    topic: String,
+    pub topic: String,
     /// The URL of the first node, or the address of RocketMQ's name server. It is empty without a broker.
     url: String,
     /// The nodes that store messages.
     pub nodes: Vec<SocketAddr>,
+    /// Fails the Kafka produce requests of both relays, in the rows with brief errors.
+    pub produce_faults: ProduceFaults,
     cluster: Cluster,
     program: PathBuf,
+    /// The messages that earlier reads have removed from RabbitMQ's queue for the second type.
+    second_copies: Vec<Received>,
 }
 
 enum Cluster {
@@ -58,7 +63,16 @@ impl Destination {
             }
             Broker::Direct => (Vec::new(), Cluster::Absent),
         };
-        Ok(Self { row, topic, url, nodes, cluster, program: program.into() })
+        Ok(Self {
+            row,
+            topic,
+            url,
+            nodes,
+            produce_faults: ProduceFaults::default(),
+            cluster,
+            program: program.into(),
+            second_copies: Vec::new(),
+        })
     }
 
     /// Returns the arguments that name this destination to `consign init`.
@@ -72,6 +86,9 @@ impl Destination {
         };
         if self.row.has(Extra::Ordered) {
             arguments.extend(["--ordered", "yes"]);
+        } else if self.row.broker == Broker::Direct && self.row.table == Table::Existing {
+            // By default, pushes keep the order of a poller's table.
+            arguments.extend(["--ordered", "no"]);
         }
         arguments
     }
@@ -114,7 +131,11 @@ impl Destination {
                     [it.ip().to_string().as_bytes(), &u32::from(it.port()).to_be_bytes()].concat()
                 };
                 for (proxy, &node) in proxies.iter().zip(&self.nodes) {
-                    proxy.lead_to(advertising_proxies(node, encode).await);
+                    let mut server = advertising_proxies(node, encode).await;
+                    if self.row.fault.is_brief_kafka_error() {
+                        server = self.produce_faults.in_front_of(server).await;
+                    }
+                    proxy.lead_to(server);
                 }
                 let list: Vec<_> = fronts.iter().map(ToString::to_string).collect();
                 (URL, with_address(&self.url, list.join(",")))
@@ -148,7 +169,7 @@ impl Destination {
     /// Returns the topic or exchange that the consumer and the audit read. A late binding must reach both of their
     /// queues at once, so those queues then have an exchange of their own.
     fn subscribed(&self) -> String {
-        let is_late = self.row.broker == Broker::Rabbitmq && self.row.fault == Fault::MissingTopic;
+        let is_late = self.row.broker == Broker::Rabbitmq && self.row.fault.delays_topic();
         format!("{}{}", self.topic, if is_late { "-late" } else { "" })
     }
 
@@ -171,10 +192,10 @@ impl Destination {
         if self.row.broker == Broker::Direct {
             return Ok(());
         }
-        if self.row.has(Extra::SecondTopic) {
+        if self.row.has(Extra::SecondTopic) && self.row.broker != Broker::Rabbitmq {
             self.apply_topology(config, &self.second_topic()).await?;
         }
-        if self.row.broker == Broker::Rabbitmq || self.row.fault != Fault::MissingTopic {
+        if self.row.broker == Broker::Rabbitmq || !self.row.fault.delays_topic() {
             self.apply_topology(config, &self.subscribed()).await?;
         }
         if self.row.broker == Broker::Rabbitmq {
@@ -185,6 +206,8 @@ impl Destination {
             channel.queue_declare(&self.audit_queue(), &QueueDeclaration::durable(none.clone())).await?;
             channel.queue_bind(&self.audit_queue(), &self.subscribed(), EVENT_TYPE, &none).await?;
             if self.row.has(Extra::SecondTopic) {
+                // A classic queue keeps the position of a message that a read has fetched, but not acknowledged.
+                channel.queue_declare(&self.second_topic(), &QueueDeclaration::durable(none.clone())).await?;
                 channel.queue_bind(&self.second_topic(), &self.topic, &self.second_topic(), &none).await?;
             }
             connection.close(QUERY_TIMEOUT).await;
@@ -217,6 +240,20 @@ impl Destination {
             Cluster::Kafka(cluster) => cluster.read(&self.topic).await,
             Cluster::Rabbitmq => audit::read_queue(&self.url, &self.audit_queue()).await,
             Cluster::Rocketmq(cluster) => cluster.read(&self.topic).await,
+            Cluster::Absent => bail!("the row has no broker"),
+        }
+    }
+
+    /// Returns all messages that have arrived on the route of [`Extra::SecondTopic`].
+    pub async fn read_second_topic(&mut self) -> Result<Vec<Received>> {
+        let name = self.second_topic();
+        match &self.cluster {
+            Cluster::Kafka(cluster) => cluster.read(&name).await,
+            Cluster::Rabbitmq => {
+                self.second_copies.extend(audit::read_queue(&self.url, &name).await?);
+                Ok(self.second_copies.clone())
+            }
+            Cluster::Rocketmq(cluster) => cluster.read(&name).await,
             Cluster::Absent => bail!("the row has no broker"),
         }
     }

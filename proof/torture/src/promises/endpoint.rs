@@ -160,11 +160,12 @@ pub fn count_changed_ids(calls: &[Call]) -> u64 {
     changed
 }
 
-/// Returns the accepted calls of the main event type, as messages for the audit.
-pub fn copies(calls: Vec<Call>) -> Vec<Received> {
+/// Returns the accepted calls of one event type, as messages for the audit.
+pub fn copies(calls: Vec<Call>, event_type: &str) -> Vec<Received> {
+    let is_second = event_type == SECOND_EVENT_TYPE;
     calls
         .into_iter()
-        .filter(|call| call.is_accepted && !call.event_id.starts_with(SECOND_ID_PREFIX))
+        .filter(|call| call.is_accepted && call.event_id.starts_with(SECOND_ID_PREFIX) == is_second)
         .map(|call| Received { event_id: call.event_id, body: call.body, ..Received::default() })
         .collect()
 }

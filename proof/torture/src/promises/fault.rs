@@ -1,21 +1,24 @@
 //! The faults of the table. Each one checks that it had its effect, and that unaffected events moved while it lasted.
 
+mod kafka;
+mod outage;
 mod push;
 
+use std::ops::Range;
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
 use consign_testkit::process::Signal;
 use consign_testkit::proxy::{Direction, Flow, Proxy};
 use consign_testkit::waiting::{QUICKLY, poll};
-use tokio::time::{Instant, sleep, sleep_until};
+use tokio::time::{Instant, sleep};
 
 use super::deployment::{Deployment, PROGRESS_LIMIT};
 use super::endpoint::Behaviour;
 use super::table::{Extra, Fault, Table};
-use crate::collector::unix_time;
 use crate::load::SECOND_ID_PREFIX;
 use crate::rocketmq;
+use outage::Outage;
 
 /// The seconds of each silence. These surround Kafka's request timeout (6) and RocketMQ's (7.5), and the leader
 /// lease and the timeout of a connection attempt (10).
@@ -30,9 +33,9 @@ const DATABASE_SILENCES: &[u64] = &[4, 6, 9, 11, 14, 16];
 const NODE_SILENCES: [u64; 2] = [14, 35];
 /// How long a topic is missing or a master refuses. It is within the bound up to which the order is kept.
 const OUTAGE: Duration = Duration::from_secs(30);
-/// In an outage of at least this length, unaffected events from its first third must be sent before it ends.
-const LONG_OUTAGE: Duration = Duration::from_secs(29);
-/// The events that are committed at once at the start of such an outage.
+/// This exceeds the minute for which unroutable rows keep their place beside other traffic, but not the five without it.
+const LONG_MISSING: Duration = Duration::from_mins(3);
+/// The events that are committed at once at the start of a long outage.
 const BACKLOG: u64 = 200;
 const EVENT_INTERVAL: Duration = Duration::from_millis(100);
 /// So many further events must be sent to show progress.
@@ -49,17 +52,26 @@ pub async fn inject(deployment: &mut Deployment) -> Result<()> {
         deployment.leader().await?;
     }
     deployment.start_relay().await?;
+    if fault.delays_topic() {
+        // The first election must not count as a wait of the healthy events.
+        deployment.leader().await?;
+    }
+
     let _traffic = deployment.load.grant_steadily(EVENT_INTERVAL);
-    if fault != Fault::MissingTopic {
+    if !fault.delays_topic() {
         deployment.start_consumer()?;
         wait_for_progress(deployment, "before the fault").await?;
     }
+
     let injected = match fault {
         Fault::ShortSilences => silence_all(deployment, SHORT_SILENCES).await,
         Fault::MediumSilences => silence_all(deployment, MEDIUM_SILENCES).await,
         Fault::LongSilences => silence_all(deployment, LONG_SILENCES).await,
         Fault::DatabaseSilences => silence_all(deployment, DATABASE_SILENCES).await,
-        Fault::MissingTopic => create_topic_late(deployment).await,
+        Fault::MissingTopic => create_topic_late(deployment, OUTAGE).await,
+        Fault::LongMissingTopic => create_topic_late(deployment, LONG_MISSING).await,
+        Fault::TooFewReplicas => kafka::lack_replicas(deployment).await,
+        Fault::LostConnections => kafka::lose_connections(deployment).await,
         Fault::SilentNode => silence_node(deployment).await,
         Fault::RefusingMaster => refuse_on_master(deployment).await,
         Fault::BrokerCutOff | Fault::DatabaseCutOff => cut_off_leader(deployment).await,
@@ -76,11 +88,36 @@ pub async fn inject(deployment: &mut Deployment) -> Result<()> {
 }
 
 /// Returns the tables and the condition that select committed events. `id_prefix` selects their route.
-fn events(deployment: &Deployment, id_prefix: &str, condition: &str) -> String {
+pub fn events(deployment: &Deployment, id_prefix: &str, condition: &str) -> String {
     let table = deployment.row.table.name();
     format!(
         "ledger JOIN {table} ON {table}.event_id = CONCAT('{id_prefix}', ledger.event_id) WHERE {condition}"
     )
+}
+
+/// Returns the condition that selects the events with these numbers.
+fn among(numbers: &Range<u64>) -> String {
+    format!("number >= {} AND number < {}", numbers.start, numbers.end)
+}
+
+/// Returns the ids of the committed events that [`events`] selects.
+async fn event_ids(deployment: &Deployment, id_prefix: &str, condition: &str) -> Result<Vec<String>> {
+    let table = deployment.row.table.name();
+    let query = format!("SELECT {table}.event_id FROM {}", events(deployment, id_prefix, condition));
+    Ok(deployment.database.column(&query).await?)
+}
+
+/// Records that the fault has kept these events waiting, so that the verdict counts the writes to their rows.
+async fn record_waiting(deployment: &mut Deployment, id_prefix: &str, condition: &str) -> Result<()> {
+    let ids = event_ids(deployment, id_prefix, condition).await?;
+    deployment.waiting_events.extend(ids);
+    Ok(())
+}
+
+/// Commits a backlog that has to wait for the end of the fault.
+async fn write_waiting_backlog(deployment: &mut Deployment) -> Result<()> {
+    let numbers = deployment.load.write_at_once(BACKLOG, &mut deployment.random).await;
+    record_waiting(deployment, "", &among(&numbers)).await
 }
 
 /// Waits until the producers have committed further events, and these and all earlier ones are sent.
@@ -121,70 +158,8 @@ fn hold_confirms(deployment: &Deployment, relay: usize) {
 
 fn heal(deployment: &Deployment) {
     deployment.endpoint.set(Behaviour::Working);
+    deployment.destination.produce_faults.heal();
     deployment.links.iter().flat_map(|links| links.broker.iter().chain([&links.store])).for_each(Proxy::heal);
-}
-
-/// The numbers of the events that were written during an outage. It is checked afterwards, from the times at which the
-/// rows were marked, so that a slow query cannot prolong it.
-struct Outage {
-    length: Duration,
-    first: u64,
-    /// The next number after a third of the outage.
-    third: u64,
-    /// A Unix time.
-    ended: Duration,
-}
-
-impl Outage {
-    /// Waits while a fault that has just begun lasts.
-    async fn pass(deployment: &mut Deployment, length: Duration) -> Self {
-        let began = Instant::now();
-        let first = deployment.load.next_number();
-        let backlog = if length >= LONG_OUTAGE { BACKLOG } else { PROGRESS_EVENTS };
-        deployment.load.write_at_once(backlog, &mut deployment.random).await;
-        sleep_until(began + length / 3).await;
-        let third = deployment.load.next_number();
-        sleep_until(began + length).await;
-        Self { length, first, third, ended: unix_time() }
-    }
-
-    /// Waits for the recovery. Checks that the affected events had to wait, and that the others did not.
-    async fn check(&self, deployment: &Deployment, sick: Option<&SickNode>) -> Result<()> {
-        let Self { length, first, third, ended } = self;
-        wait_for_progress(deployment, &format!("after an outage of {length:?}")).await?;
-        let sent_at = deployment.database.kind().unix_micros("sent_at");
-        let count = async |prefix, keys: &str, comparison| {
-            let condition =
-                format!("number >= {first} AND {keys} AND {sent_at} {comparison} {}", ended.as_micros());
-            deployment
-                .database
-                .number(&format!("SELECT COUNT(*) FROM {}", events(deployment, prefix, &condition)))
-                .await
-        };
-        let affected = sick.map_or("TRUE", |sick| &sick.own_keys);
-        let early = count("", affected, "<").await?;
-        ensure!(
-            early == 0,
-            "{early} events were sent during an outage of {length:?} that should have stopped them"
-        );
-        if *length < LONG_OUTAGE {
-            return Ok(());
-        }
-        let second_route =
-            deployment.row.has_second_route().then_some((SECOND_ID_PREFIX, "TRUE", "the second route"));
-        let other_nodes = sick.map(|sick| ("", sick.other_keys.as_str(), "healthy nodes"));
-        for (prefix, keys, owner) in second_route.into_iter().chain(other_nodes) {
-            let keys = format!("{keys} AND number < {third}");
-            let sent = count(prefix, &keys, "<").await?;
-            let held = count(prefix, &keys, ">=").await?;
-            ensure!(
-                held == 0 && sent > 0,
-                "events of {owner} did not keep moving: of those from the first third of an outage of {length:?}, \
-                 {sent} were sent and {held} waited until its end"
-            );
-        }
-        Ok(())
-    }
 }
 
 async fn silence_all(deployment: &mut Deployment, lengths: &[u64]) -> Result<()> {
@@ -203,11 +178,24 @@ async fn silence_all(deployment: &mut Deployment, lengths: &[u64]) -> Result<()>
     Ok(())
 }
 
-async fn create_topic_late(deployment: &mut Deployment) -> Result<()> {
-    let outage = Outage::pass(deployment, OUTAGE).await;
+/// The second type, if the row has one, is healthy. Most of its events follow an unroutable event of their aggregate.
+async fn create_topic_late(deployment: &mut Deployment, length: Duration) -> Result<()> {
+    let outage = Outage::pass(deployment, length).await;
+    let arrived = deployment.read_second_type().await;
     deployment.destination.create_missing(&deployment.init_config()).await?;
     deployment.start_consumer()?;
-    outage.check(deployment, None).await
+    let checked = outage.check(deployment, None).await;
+
+    let arrived = arrived?;
+    let healthy = event_ids(deployment, SECOND_ID_PREFIX, &among(&outage.early)).await?;
+    let held = healthy.iter().filter(|&id| !arrived.iter().any(|copy| copy.event_id == *id)).count();
+    ensure!(
+        held == 0,
+        "events of the second route did not keep moving: {held} of the {} from the first third of the outage had not \
+         arrived at its end",
+        healthy.len()
+    );
+    checked
 }
 
 /// A node of the broker, with SQL conditions for the aggregates that it stores and for those on other nodes.
@@ -270,8 +258,12 @@ async fn refuse_on_master(deployment: &mut Deployment) -> Result<()> {
     Ok(())
 }
 
-async fn wait_for_takeover(deployment: &Deployment, old_leader: usize) -> Result<()> {
-    wait_for_progress(deployment, "although the standby was healthy").await?;
+async fn wait_for_takeover(deployment: &mut Deployment, old_leader: usize) -> Result<()> {
+    let first = deployment.load.next_number();
+    let moved = wait_for_progress(deployment, "although the standby was healthy").await;
+    record_waiting(deployment, "", &among(&(first..first + PROGRESS_EVENTS))).await?;
+    moved?;
+
     ensure!(
         deployment.leader().await? != old_leader,
         "the fault had no effect: the leader is still the same"
@@ -279,7 +271,7 @@ async fn wait_for_takeover(deployment: &Deployment, old_leader: usize) -> Result
     Ok(())
 }
 
-async fn cut_off_leader(deployment: &Deployment) -> Result<()> {
+async fn cut_off_leader(deployment: &mut Deployment) -> Result<()> {
     let leader = deployment.leader().await?;
     if deployment.row.fault == Fault::DatabaseCutOff {
         silence(&deployment.links[leader].store);
@@ -340,12 +332,7 @@ async fn freeze_with_row_locks(deployment: &mut Deployment) -> Result<usize> {
 /// Returns whether another transaction has locked a committed event from the number `first` on.
 async fn has_locked_rows(deployment: &Deployment, first: u64) -> Result<bool> {
     let database = &deployment.database;
-    let pending = database
-        .column(&format!(
-            "SELECT ledger.event_id FROM {}",
-            events(deployment, "", &format!("number >= {first}"))
-        ))
-        .await?;
+    let pending = event_ids(deployment, "", &format!("number >= {first}")).await?;
     let query = format!(
         "SELECT event_id FROM outbox_event WHERE event_id IN ('{}') FOR UPDATE SKIP LOCKED",
         pending.join("', '")
@@ -362,9 +349,10 @@ async fn replace_leaders(deployment: &mut Deployment) -> Result<()> {
         let published = || proxies.iter().map(|proxy| proxy.bytes(Direction::ToServer)).sum::<u64>();
         hold_confirms(deployment, leader);
         let before = published();
-        deployment.load.write_at_once(BACKLOG, &mut deployment.random).await;
+        let backlog = deployment.load.write_at_once(BACKLOG, &mut deployment.random).await;
         let is_in_flight = async || (published() > before + MESSAGE_BYTES_MIN).then_some(());
         poll(PROGRESS_LIMIT, QUICKLY, is_in_flight).await.context("the leader published nothing")?;
+
         let is_killed = deployment.row.fault == Fault::Killed;
         deployment.fleet.signal(leader, if is_killed { Signal::KILL } else { Signal::TERM })?;
         heal(deployment);
@@ -374,6 +362,8 @@ async fn replace_leaders(deployment: &mut Deployment) -> Result<()> {
             is_killed || status.success(),
             "the leader did not shut down cleanly after SIGTERM: {status}"
         );
+
+        record_waiting(deployment, "", &among(&backlog)).await?;
         let taken_over = wait_for_takeover(deployment, leader).await;
         deployment.fleet.restart(leader)?;
         taken_over?;

@@ -9,8 +9,8 @@ use Broker::{Direct, Kafka, Rabbitmq, Rocketmq};
 use Extra::{EarlierLeader, EarlierStandby, Large, Ordered, Push, Scheduled, SecondTopic, Webhook};
 use Fault::{
     BrokerCutOff, DatabaseCutOff, DatabaseSilences, Deployment, EndpointOutage, Frozen, HandlerOutage,
-    Killed, LongSilences, MediumSilences, MissingTopic, RefusingMaster, RollingRestart, ShortSilences,
-    SilentNode,
+    Killed, LongMissingTopic, LongSilences, LostConnections, MediumSilences, MissingTopic, RefusingMaster,
+    RollingRestart, ShortSilences, SilentNode, TooFewReplicas,
 };
 use Table::{Existing, New};
 
@@ -18,6 +18,9 @@ use Table::{Existing, New};
 const ROWS: &[Row] = &[
     row(RefusingMaster, Rocketmq, Mysql, Existing, &[Scheduled, Webhook]),
     row(RefusingMaster, Rocketmq, Postgres, New, &[Large]),
+    row(LongMissingTopic, Kafka, Mysql, Existing, &[Scheduled, SecondTopic]),
+    row(LongMissingTopic, Rabbitmq, Postgres, New, &[SecondTopic]),
+    row(LongMissingTopic, Rocketmq, Mysql, New, &[Large]),
     row(LongSilences, Kafka, Mysql, Existing, &[Large, Webhook]),
     row(LongSilences, Rabbitmq, Postgres, New, &[]),
     row(LongSilences, Rocketmq, Mysql, Existing, &[Large, Scheduled]),
@@ -43,10 +46,15 @@ const ROWS: &[Row] = &[
     row(ShortSilences, Rabbitmq, Mysql, Existing, &[Large]),
     row(ShortSilences, Rocketmq, Postgres, New, &[]),
     row(MissingTopic, Kafka, Postgres, Existing, &[Scheduled, SecondTopic]),
-    row(MissingTopic, Rabbitmq, Mysql, New, &[]).gating(),
+    row(MissingTopic, Rabbitmq, Mysql, New, &[SecondTopic]).gating(),
+    row(MissingTopic, Rabbitmq, Postgres, New, &[]),
     row(MissingTopic, Rocketmq, Postgres, New, &[Large, SecondTopic]),
     row(MissingTopic, Kafka, Postgres, New, &[Webhook]),
     row(MissingTopic, Rabbitmq, Postgres, Existing, &[SecondTopic]),
+    row(TooFewReplicas, Kafka, Postgres, New, &[]),
+    row(TooFewReplicas, Kafka, Mysql, Existing, &[Large, Scheduled, SecondTopic]),
+    row(LostConnections, Kafka, Mysql, New, &[Large, SecondTopic]),
+    row(LostConnections, Kafka, Postgres, Existing, &[Scheduled]),
     row(SilentNode, Kafka, Mysql, New, &[Large, Webhook]),
     row(SilentNode, Rocketmq, Postgres, Existing, &[Scheduled]),
     row(BrokerCutOff, Kafka, Mysql, New, &[Large, Webhook]),
@@ -93,6 +101,12 @@ pub enum Fault {
     DatabaseSilences,
     /// The topic or the binding is created after the first events.
     MissingTopic,
+    /// The same, but so late that the rows lose their place if the broker confirms other events.
+    LongMissingTopic,
+    /// Kafka answers `NOT_ENOUGH_REPLICAS` for about half a second, several times.
+    TooFewReplicas,
+    /// Three produce requests in a row lose their connection to Kafka, several times.
+    LostConnections,
     /// No bytes pass between the relays and one node of the broker.
     SilentNode,
     /// One of two RocketMQ masters first refuses messages, and then lacks its synchronous replica.
@@ -113,6 +127,16 @@ pub enum Fault {
     HandlerOutage,
     /// The endpoint answers 503 for all events.
     EndpointOutage,
+}
+
+impl Fault {
+    pub fn delays_topic(self) -> bool {
+        matches!(self, MissingTopic | LongMissingTopic)
+    }
+
+    pub fn is_brief_kafka_error(self) -> bool {
+        matches!(self, TooFewReplicas | LostConnections)
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -178,8 +202,19 @@ impl Row {
         self.has(Push) && self.broker != Direct
     }
 
+    /// Returns whether the main type's rows lose their place, and are postponed. That happens after one minute if the
+    /// broker confirms other events, and otherwise after five.
+    pub fn opens_route_circuit(&self) -> bool {
+        self.fault == LongMissingTopic && self.has(SecondTopic)
+    }
+
     pub fn promises_order(&self) -> bool {
-        !self.has(Push) || self.has(Ordered)
+        if self.has(Push) { self.has(Ordered) } else { !self.opens_route_circuit() }
+    }
+
+    /// Returns whether the events of the second type must keep the order among themselves.
+    pub fn promises_second_order(&self) -> bool {
+        self.has(SecondTopic) || self.has(Ordered)
     }
 
     /// Returns whether one relay stands by. Otherwise the relays share the work.

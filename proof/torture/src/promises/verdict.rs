@@ -1,23 +1,23 @@
 //! Checks a row's promises with the torture's audit. No row arranges an invalid event, so nothing is excused.
 
+use std::time::Duration;
+
 use anyhow::{Context, Result};
 use serde::Serialize;
 use tokio::time::timeout;
 
 use super::deployment::{Deployment, PROGRESS_LIMIT, SCHEDULED_ROWS};
 use super::destination::PUSH_CONSUMER;
-use super::endpoint;
 use super::table::{Extra, Fault, Table};
+use super::writes::{self, Writes};
+use super::{endpoint, second_type};
 use crate::audit::{self, Findings};
-use crate::database::{Database, Kind};
-use crate::load::SECOND_ID_PREFIX;
+use crate::load::{EVENT_TYPE, SECOND_EVENT_TYPE, SECOND_ID_PREFIX};
 
-/// The relays' writes to the outbox and the retry table, on average for each event. A healthy event needs one. In an
-/// outage, each of the two relays may also claim and release it once.
-const WRITES_PER_EVENT_MAX: u64 = 5;
-/// The same for pushes that wait up to a minute for their endpoint. Five claims and releases need ten writes, waking the
-/// row one, and sending it two. The rest is for probes, and for the copy and the marker of a poller's row.
-pub const WRITES_PER_WAITING_PUSH_MAX: u64 = 16;
+/// How long any healthy event may wait beside a missing topic. It allows for a busy machine that stalls a process.
+const HEALTHY_WAIT_MAX: Duration = Duration::from_secs(20);
+/// The limit of the median wait. It applies only to the long outage, in which one stall cannot move the median.
+const HEALTHY_MEDIAN_MAX: Duration = Duration::from_secs(2);
 /// Gives the audit's queries a poller's table in the form of consign's own.
 const ALL_EVENTS: &str = "
 CREATE VIEW all_events AS
@@ -30,6 +30,10 @@ pub struct Verdict {
     pub events: u64,
     pub duplicates: u64,
     pub writes: u64,
+    pub waiting: Writes,
+    /// The longest time from INSERT to SENT among the events that a partial outage did not affect.
+    pub healthy_wait_max_seconds: Option<f64>,
+    pub healthy_wait_median_seconds: Option<f64>,
     /// The broken promises, and any error of the test itself.
     pub failures: Vec<String>,
 }
@@ -54,8 +58,7 @@ impl Verdict {
         let due = format!("SELECT COUNT(*) FROM {table} WHERE event_id NOT LIKE 'scheduled-%'");
         let waiting = format!("{due} AND sent_at IS NULL");
         self.record(deployment.wait_for_count(&waiting, |count| count == 0, "events were not sent").await);
-        let has_sql_consumer = deployment.has_consumer && !row.has(Extra::Push);
-        if has_sql_consumer {
+        if has_sql_consumer(deployment) {
             self.record(
                 deployment.wait_for_count(UNAPPLIED, |count| count == 0, "events were not applied").await,
             );
@@ -67,6 +70,14 @@ impl Verdict {
         let database = &deployment.database;
         self.events = database.number(&due).await?;
         self.writes = database.number("SELECT COUNT(*) FROM row_write").await?;
+        self.waiting = Writes::to_waiting_rows(deployment).await?;
+        self.record(self.waiting.check(writes::per_waiting_row_max(row), "waiting rows"));
+        self.record(
+            Writes { rows: self.events, writes: self.writes }
+                .check(writes::per_event_max(row), "rows in total"),
+        );
+        self.judge_healthy_waits(row.fault, &mut deployment.healthy_waits);
+
         let dead = format!("SELECT COUNT(*) FROM {} WHERE status = 'DEAD'", row.table.retry_table());
         self.forbid(database.number(&dead).await?, "healthy events became dead letters");
         if row.has(Extra::Scheduled) {
@@ -77,6 +88,26 @@ impl Verdict {
                 "scheduled rows are no longer pending",
             );
         }
+
+        self.forbid(
+            endpoint::count_changed_ids(&deployment.endpoint.calls()),
+            "calls had another webhook-id than their event's first call",
+        );
+        self.audit_second_type(deployment).await?;
+        self.audit_main_type(deployment, &acknowledged).await
+    }
+
+    async fn audit_second_type(&mut self, deployment: &mut Deployment) -> Result<()> {
+        let copies = deployment.read_second_type().await?;
+        let findings = second_type::audit(deployment, &copies).await?;
+        self.judge(SECOND_EVENT_TYPE, findings, deployment.row.promises_second_order());
+        Ok(())
+    }
+
+    async fn audit_main_type(&mut self, deployment: &Deployment, acknowledged: &[u64]) -> Result<()> {
+        let row = deployment.row;
+        let table = row.table.name();
+        let database = &deployment.database;
 
         // The audit expects only the events of the main route.
         database.run(&format!("DELETE FROM {table} WHERE event_id LIKE '{SECOND_ID_PREFIX}%'")).await?;
@@ -91,53 +122,65 @@ impl Verdict {
         if row.table == Table::Existing {
             database.run(ALL_EVENTS).await?;
         }
-        let calls = deployment.endpoint.calls();
-        self.forbid(
-            endpoint::count_changed_ids(&calls),
-            "calls had another webhook-id than their event's first call",
-        );
+
         let copies = if row.has(Extra::Push) {
-            endpoint::copies(calls)
+            endpoint::copies(deployment.endpoint.calls(), EVENT_TYPE)
         } else {
             timeout(PROGRESS_LIMIT, deployment.destination.read())
                 .await
                 .context("timed out reading the messages")??
         };
-        audit::store(database, &copies, &acknowledged).await?;
+        audit::store(database, &copies, acknowledged).await?;
+
         let mode = row.table.mode();
-        let mut findings = if has_sql_consumer {
+        let mut findings = if has_sql_consumer(deployment) {
             audit::query_findings(database, mode).await?
         } else {
             audit::query_message_findings(database, mode).await?
         };
-        if row.promises_order() {
-            findings.out_of_order = audit::count_out_of_order(database, mode).await?;
-        }
-        let all_pushes_wait = matches!(row.fault, Fault::Deployment | Fault::EndpointOutage);
-        self.judge(
-            &findings,
-            if all_pushes_wait { WRITES_PER_WAITING_PUSH_MAX } else { WRITES_PER_EVENT_MAX },
-        );
+        findings.out_of_order = audit::count_out_of_order(database, mode).await?;
+        self.judge(EVENT_TYPE, findings, row.promises_order());
         Ok(())
     }
 
-    fn judge(&mut self, findings: &Findings, writes_max: u64) {
-        self.duplicates = findings.duplicates;
-        self.forbid(
-            findings.out_of_order,
-            "events first arrived before their predecessor, or in another partition",
-        );
-        if !(Findings { out_of_order: 0, ..findings.clone() }).is_clean() {
-            self.failures.push(format!("not every event was delivered and applied once: {findings:?}"));
+    fn judge(&mut self, event_type: &str, mut findings: Findings, is_order_promised: bool) {
+        self.duplicates += findings.duplicates;
+
+        let out_of_order = std::mem::take(&mut findings.out_of_order);
+        if is_order_promised {
+            let what = format!(
+                "{event_type} events first arrived before their predecessor, or in another partition"
+            );
+            self.forbid(out_of_order, &what);
         }
-        // The lower bound shows that the triggers work.
-        if !(self.events..=self.events * writes_max).contains(&self.writes) {
+        if !findings.is_clean() {
+            self.failures
+                .push(format!("not every {event_type} event was delivered and applied once: {findings:?}"));
+        }
+    }
+
+    fn judge_healthy_waits(&mut self, fault: Fault, waits: &mut [Duration]) {
+        waits.sort_unstable();
+        let Some(&longest) = waits.last() else { return };
+        let median = waits[waits.len() / 2];
+        self.healthy_wait_max_seconds = Some(longest.as_secs_f64());
+        self.healthy_wait_median_seconds = Some(median.as_secs_f64());
+
+        if fault.delays_topic() && longest > HEALTHY_WAIT_MAX {
             self.failures.push(format!(
-                "the relays wrote {} rows for {} events, instead of 1 to {writes_max} for each",
-                self.writes, self.events
+                "a healthy event waited {longest:.1?}, instead of at most {HEALTHY_WAIT_MAX:?}"
+            ));
+        }
+        if fault == Fault::LongMissingTopic && median > HEALTHY_MEDIAN_MAX {
+            self.failures.push(format!(
+                "the median wait of the healthy events was {median:.1?}, instead of at most {HEALTHY_MEDIAN_MAX:?}"
             ));
         }
     }
+}
+
+fn has_sql_consumer(deployment: &Deployment) -> bool {
+    deployment.has_consumer && !deployment.row.has(Extra::Push)
 }
 
 /// Waits until the endpoint has applied every committed event that is routed to it.
@@ -154,43 +197,34 @@ async fn wait_for_endpoint(deployment: &Deployment) -> Result<()> {
     Ok(())
 }
 
-/// Creates triggers that log each write of a relay in `row_write`. MySQL's own statistics omit some updates.
-pub async fn log_writes(database: &Database, table: Table) -> Result<()> {
-    const LOG: &str = "INSERT INTO row_write (event_id) VALUES (NEW.event_id)";
-    database.run("CREATE TABLE row_write (id SERIAL, event_id VARCHAR(255) NOT NULL)").await?;
-    if database.kind() == Kind::Postgres {
-        database.run(&format!("CREATE FUNCTION log_write() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN {LOG}; RETURN NULL; END'")).await?;
-    }
-    let action = database.kind().either(LOG, "EXECUTE FUNCTION log_write()");
-    let mut writes = vec![("UPDATE", table.name())];
-    if table == Table::Existing {
-        writes.extend([("INSERT", table.retry_table()), ("UPDATE", table.retry_table())]);
-    }
-    for (verb, name) in writes {
-        database
-            .run(&format!("CREATE TRIGGER {name}_{verb} AFTER {verb} ON {name} FOR EACH ROW {action}"))
-            .await?;
-    }
-    Ok(())
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
     fn each_broken_promise_is_one_failure() {
-        let failures = |writes, findings: Findings| {
-            let mut verdict = Verdict { events: 100, writes, ..Verdict::default() };
-            verdict.judge(&findings, WRITES_PER_EVENT_MAX);
+        let failures = |findings: Findings| {
+            let mut verdict = Verdict::default();
+            verdict.judge(EVENT_TYPE, findings, true);
             verdict.failures.len()
         };
         let clean = Findings::default;
 
-        assert_eq!(failures(100, Findings { duplicates: 7, ..clean() }), 0);
-        assert_eq!(failures(100, Findings { out_of_order: 1, ..clean() }), 1);
-        assert_eq!(failures(100, Findings { doubled: 1, ..clean() }), 1);
-        assert_eq!(failures(100 * WRITES_PER_EVENT_MAX + 1, clean()), 1);
-        assert_eq!(failures(0, clean()), 1);
+        assert_eq!(failures(Findings { duplicates: 7, ..clean() }), 0);
+        assert_eq!(failures(Findings { out_of_order: 1, ..clean() }), 1);
+        assert_eq!(failures(Findings { doubled: 1, ..clean() }), 1);
+    }
+
+    #[test]
+    fn a_missing_topic_limits_the_longest_and_the_median_wait_of_healthy_events() {
+        let failures = |fault, seconds: [u64; 3]| {
+            let mut verdict = Verdict::default();
+            verdict.judge_healthy_waits(fault, &mut seconds.map(Duration::from_secs));
+            verdict.failures.len()
+        };
+
+        assert_eq!(failures(Fault::LongMissingTopic, [2, 20, 0]), 0);
+        assert_eq!(failures(Fault::LongMissingTopic, [3, 0, 3]), 1);
+        assert_eq!(failures(Fault::MissingTopic, [21, 0, 0]), 1);
     }
 }

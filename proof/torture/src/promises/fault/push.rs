@@ -7,10 +7,10 @@ use consign_testkit::process::Signal;
 use consign_testkit::waiting::poll;
 use tokio::time::sleep;
 
-use super::{BACKLOG, Outage, events, wait_for_progress};
+use super::{Outage, among, event_ids, record_waiting, wait_for_progress, write_waiting_backlog};
+use crate::load::SECOND_ID_PREFIX;
 use crate::promises::deployment::{Deployment, POLL_INTERVAL, PROGRESS_LIMIT};
 use crate::promises::endpoint::{Behaviour, Call, count_unapplied};
-use crate::promises::verdict::WRITES_PER_WAITING_PUSH_MAX;
 
 /// How long a deployment refuses connections, and how long it then answers 503.
 const DEPLOYMENT_STEP: Duration = Duration::from_secs(10);
@@ -22,7 +22,7 @@ const ENDPOINT_OUTAGE: Duration = Duration::from_mins(1);
 pub async fn redeploy(deployment: &mut Deployment) -> Result<()> {
     let unanswered = hold_answers(deployment).await?;
     deployment.endpoint.stop().await;
-    deployment.load.write_at_once(BACKLOG, &mut deployment.random).await;
+    write_waiting_backlog(deployment).await?;
     sleep(DEPLOYMENT_STEP).await;
     deployment.endpoint.set(Behaviour::Unavailable);
     deployment.endpoint.listen().await?;
@@ -36,7 +36,15 @@ pub async fn fail_one_handler(deployment: &mut Deployment) -> Result<()> {
     let outage = Outage::pass(deployment, HANDLER_OUTAGE).await;
     let calls = deployment.endpoint.calls();
     recover(deployment).await?;
-    let healthy = early_events(deployment, &outage).await?;
+
+    record_waiting(deployment, SECOND_ID_PREFIX, &among(&outage.early)).await?;
+    wait_for_progress(deployment, "after the outage").await?;
+    // With a queue, SENT does not mean that the event has been pushed.
+    if !deployment.row.pushes_from_queue() {
+        outage.record_healthy_waits(deployment, "", "TRUE").await?;
+    }
+
+    let healthy = event_ids(deployment, "", &among(&outage.early)).await?;
     let held = count_unapplied(&calls, &healthy);
     ensure!(
         held == 0,
@@ -47,31 +55,17 @@ pub async fn fail_one_handler(deployment: &mut Deployment) -> Result<()> {
     Ok(())
 }
 
-/// Checks the writes to the rows that waited longest, which an average over all events would hide.
 pub async fn fail_endpoint(deployment: &mut Deployment) -> Result<()> {
     deployment.endpoint.set(Behaviour::Unavailable);
     let outage = Outage::pass(deployment, ENDPOINT_OUTAGE).await;
     recover(deployment).await?;
-    wait_for_progress(deployment, "after the outage").await?;
-    let waiting = early_events(deployment, &outage).await?;
-    // A push from a queue has a row of its own. On every path, the id of the waiting row is the `webhook-id`.
-    let calls = deployment.endpoint.calls().into_iter().filter(|call| waiting.contains(&call.event_id));
-    let row_ids: Vec<_> = calls.map(|call| call.webhook_id).collect();
-    let query = format!("SELECT COUNT(*) FROM row_write WHERE event_id IN ('{}')", row_ids.join("', '"));
-    let writes = deployment.database.number(&query).await?;
-    let rows = waiting.len() as u64;
-    ensure!(
-        (rows..=rows * WRITES_PER_WAITING_PUSH_MAX).contains(&writes),
-        "the relays wrote {writes} times to the {rows} rows from the first third of the outage, instead of 1 to \
-         {WRITES_PER_WAITING_PUSH_MAX} times to each"
-    );
-    Ok(())
+    record_waiting(deployment, "", &among(&outage.early)).await
 }
 
 /// Kills a relay between a handler's commit and its answer. The other relay must finish the work alone.
 pub async fn kill_sender(deployment: &mut Deployment) -> Result<()> {
     let (relay, unanswered) = catch_sender(deployment).await?;
-    deployment.load.write_at_once(BACKLOG, &mut deployment.random).await;
+    write_waiting_backlog(deployment).await?;
     deployment.fleet.signal(relay, Signal::KILL)?;
     deployment.fleet.ended(relay, PROGRESS_LIMIT).await.context("the relay did not exit")?;
     deployment.endpoint.set(Behaviour::Working);
@@ -140,10 +134,4 @@ async fn wait_for_call(
 ) -> Option<Call> {
     let find = async || deployment.endpoint.calls().into_iter().skip(first).find(&is_wanted);
     poll(PROGRESS_LIMIT, POLL_INTERVAL, find).await
-}
-
-/// Returns the ids of the main type's events from the first third of an outage, which include its backlog.
-async fn early_events(deployment: &Deployment, outage: &Outage) -> Result<Vec<String>> {
-    let early = events(deployment, "", &format!("number >= {} AND number < {}", outage.first, outage.third));
-    Ok(deployment.database.column(&format!("SELECT ledger.event_id FROM {early}")).await?)
 }

@@ -32,8 +32,17 @@ fn the_rows_without_pushes_cover_every_possible_pair_of_factors() {
         let flags = flags.map(|(name, is_set)| format!("{name}={is_set}"));
         [&row.main_words()[..], &flags].concat()
     };
-    // Only RocketMQ has masters, and a relay uses one RabbitMQ node at a time.
-    let impossible = ["refusing-master kafka", "refusing-master rabbitmq", "silent-node rabbitmq"];
+    // Only RocketMQ has masters, and a relay uses one RabbitMQ node at a time. The brief errors test the retries of
+    // Kafka's client, which the other clients lack.
+    let impossible = [
+        "lost-connections rabbitmq",
+        "lost-connections rocketmq",
+        "refusing-master kafka",
+        "refusing-master rabbitmq",
+        "silent-node rabbitmq",
+        "too-few-replicas rabbitmq",
+        "too-few-replicas rocketmq",
+    ];
 
     assert_eq!(missing_pairs(&rows, factors), impossible);
 }
