@@ -58,7 +58,7 @@ use cooperation::route_circuits::RouteCircuits;
 use destination::DestinationState;
 use failures::backoff::Backoff;
 use failures::recall::{RecallState, Waits};
-use failures::route_wait::{AwaitedRoute, RouteRecalls};
+use failures::route_wait::{AwaitedRoute, RouteWaits};
 use failures::stagger::Stagger;
 use failures::unreadable::Unreadable;
 use log_limiter::LogLimiter;
@@ -179,7 +179,7 @@ pub struct Relay<D> {
     sweep_due: Monotonic,
     sweep_backoff: Backoff,
     route_circuits: RouteCircuits,
-    route_recalls: RouteRecalls,
+    route_waits: RouteWaits,
     /// Decides when to stand by for a relay that has more routes.
     handover: Handover,
     /// Decides when to yield to a relay that is connected to more brokers.
@@ -239,7 +239,7 @@ impl<D: RandomSource> Relay<D> {
             sweep_due: now,
             sweep_backoff: Backoff::default(),
             route_circuits: RouteCircuits::new(now),
-            route_recalls: RouteRecalls::default(),
+            route_waits: RouteWaits::default(),
             handover: Handover::default(),
             reach: Reach::default(),
             unreadable: Unreadable::default(),

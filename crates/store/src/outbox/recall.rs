@@ -3,7 +3,7 @@
 //! | [`RecallKind`] | The events were postponed because | The recall makes due |
 //! |---|---|---|
 //! | `Surplus` | the destination was too slow for them | up to a given number |
-//! | `Probe` | the route or destination was down | one event, as a probe |
+//! | `Probe` | the destination was down | one event, as a probe |
 //! | `Recovery` | the route or destination was down | all of them, oldest first |
 //!
 //! A recall finds its events by their `last_error`. After an outage, that text ends with a suffix, the *mark*. To

@@ -60,7 +60,7 @@ pub(crate) enum Awaited {
 }
 
 /// The rows of a [`Recall`].
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Debug)]
 pub enum RecallKind {
     /// A slow destination has time for more rows: up to this number of those whose `last_error` equals
     /// [`Recall::reason`], in the order of their due times.

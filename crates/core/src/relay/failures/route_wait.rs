@@ -6,13 +6,12 @@
 //!
 //! | After | The relay wakes |
 //! |---|---|
-//! | a failed probe | one row of the route, as another candidate |
 //! | the circuit has closed | the rows of the route, except those of a key that fails while its other keys work |
 //! | a success of such a key | the rows of that key |
 //! | it has sent a waiting event with another route than the relay that postponed it | the rows of that relay's route |
 //! | its start or a reload | the rows of all routes, because the config may have been corrected |
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use crate::failure::FailureReason;
@@ -53,14 +52,31 @@ pub(crate) struct RouteWait {
     pub(crate) is_candidate: bool,
 }
 
-/// The recalls that have not started yet.
 #[derive(Debug, Default)]
-pub(crate) struct RouteRecalls(VecDeque<WantedRecall>);
+pub(crate) struct RouteWaits {
+    /// The recalls that have not started yet.
+    recalls: VecDeque<WantedRecall>,
+    /// The delays that were drawn since the last claim, by the length of the outage.
+    delays: BTreeMap<Duration, Duration>,
+}
+
+impl RouteWaits {
+    pub(crate) fn record_claim(&mut self) {
+        self.delays.clear();
+    }
+
+    /// The rows of one claim share a few delays, because the store needs one statement for each different delay.
+    fn delay(&mut self, outage: Duration, draw: &mut impl RandomSource) -> Duration {
+        // From the first of these lengths on, a postponement has its maximum.
+        let lengths = [2 * POSTPONEMENT_MIN, POSTPONEMENT_MIN];
+        let rounded = lengths.into_iter().find(|length| outage >= *length).unwrap_or_default();
+        *self.delays.entry(rounded).or_insert_with(|| postponement(rounded, draw))
+    }
+}
 
 #[derive(Debug)]
 struct WantedRecall {
     awaited: AwaitedRoute,
-    kind: RecallKind,
     /// The recall waits until this many settlements are written. It would miss a row that is not postponed yet.
     settlements: u64,
 }
@@ -85,7 +101,7 @@ impl<D: RandomSource> Relay<D> {
         let delay = match wait {
             // A young row may be healthy, if poison messages have opened the circuit.
             Some(wait) if !wait.is_candidate => {
-                postponement(rounded_down(wait.outage.min(claim.age)), &mut self.draw)
+                self.route_waits.delay(wait.outage.min(claim.age), &mut self.draw)
             }
             Some(_) | None => self.open_route_delay(now, name),
         };
@@ -106,28 +122,19 @@ impl<D: RandomSource> Relay<D> {
     }
 
     pub(crate) fn wake_route(&mut self, awaited: AwaitedRoute) {
-        self.request_route_recall(awaited, RecallKind::Recovery(EventTypes::ALL));
-    }
-
-    /// Wakes one more row, because the present candidates for the probe may all be poison messages.
-    pub(crate) fn wake_candidate(&mut self, scope: String) {
-        self.request_route_recall(AwaitedRoute::Circuit { scope }, RecallKind::Probe(EventTypes::ALL));
-    }
-
-    fn request_route_recall(&mut self, awaited: AwaitedRoute, kind: RecallKind) {
-        let RouteRecalls(wanted) = &mut self.route_recalls;
+        let wanted = &mut self.route_waits.recalls;
         if self.waits == Waits::UntilWoken {
-            wanted.retain(|earlier| earlier.awaited != awaited || earlier.kind != kind);
-            wanted.push_back(WantedRecall { awaited, kind, settlements: self.queued_settlements });
+            wanted.retain(|earlier| earlier.awaited != awaited);
+            wanted.push_back(WantedRecall { awaited, settlements: self.queued_settlements });
         }
     }
 
     /// Returns the next recall that can start.
     pub(crate) fn start_route_recall(&mut self) -> Option<Recall> {
         let written = self.written_settlements();
-        let WantedRecall { awaited, kind, .. } =
-            self.route_recalls.0.pop_front_if(|wanted| wanted.settlements <= written)?;
-        Some(Recall { awaited: Awaited::Route(awaited), kind })
+        let WantedRecall { awaited, .. } =
+            self.route_waits.recalls.pop_front_if(|wanted| wanted.settlements <= written)?;
+        Some(Recall { awaited: Awaited::Route(awaited), kind: RecallKind::Recovery(EventTypes::ALL) })
     }
 
     /// Repeats a recall that has found many `rows` while its circuit is closed, because one recall has a limit.
@@ -139,10 +146,4 @@ impl<D: RandomSource> Relay<D> {
             self.wake_route(awaited.clone());
         }
     }
-}
-
-/// Leaves few different lengths, because the store needs one statement for each different delay.
-const fn rounded_down(length: Duration) -> Duration {
-    let step = POSTPONEMENT_MIN.as_secs();
-    Duration::from_secs(length.as_secs() / step * step)
 }

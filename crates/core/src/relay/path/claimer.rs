@@ -111,6 +111,7 @@ impl<D: RandomSource> Relay<D> {
         for destination in self.destinations.values_mut() {
             destination.policy.record_claim(self.claim_limit.began, &claimed);
         }
+        self.route_waits.record_claim();
         self.claim_limit.record_rows(&claimed, self.settings.batch_bytes);
         self.claim_backoff.record_success();
         let rows = claimed.claims.len() + claimed.malformed.len();

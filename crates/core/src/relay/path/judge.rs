@@ -96,11 +96,7 @@ impl<D: RandomSource> Relay<D> {
                 Transition::Retry { delay: FIRST_RETRY, why }
             }
             Verdict::Poison | Verdict::Undecided => Transition::Retry { delay, why },
-            Verdict::Systemic => {
-                let scope = self.route_circuits.circuit(&self.routes, name, &pending.event).scope.clone();
-                self.wake_candidate(scope);
-                Transition::Retry { delay: self.open_route_delay(now, name), why }
-            }
+            Verdict::Systemic => Transition::Retry { delay: self.open_route_delay(now, name), why },
         }
     }
 

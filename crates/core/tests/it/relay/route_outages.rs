@@ -66,7 +66,7 @@ fn rows_of_different_ages_share_few_delays_and_so_few_statements() {
     harness.claimed((0..500).map(|number| row(number.to_string(), "a").age(millis(100 * number))));
 
     let delays: BTreeSet<_> = harness.settle_all().iter().map(|(_, to)| release_delay(to)).collect();
-    assert!((10..=50).contains(&delays.len()), "{delays:?}");
+    assert!((3..=5).contains(&delays.len()), "{delays:?}");
 }
 
 #[test]
