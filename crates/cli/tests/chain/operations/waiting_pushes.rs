@@ -171,6 +171,9 @@ async fn the_dashboard_lists_a_push_consumer_with_its_waiting_pushes() {
         let handler = Handler::start().await;
         let deployment = deploy(Database::Sqlite, origin, &handler).await;
         let program = postpone_pushes(&deployment, origin).await;
+        // The page counts failures, and a requested wait is none.
+        let failed = "last_error = 'the handler failed with status 500'";
+        deployment.run(&format!("UPDATE outbox_event SET {failed} WHERE status = 'NEW'")).await;
         let client = Client::of(&program).await;
 
         client.until("/", "figure 2 billing 0").await;
