@@ -14,7 +14,9 @@ use consign_core::ports::StoreError;
 use consign_core::problem::Problem;
 use consign_core::transaction::marker::MarkerStore;
 use consign_store::diagnostic::counted;
-use consign_store::internal::{Totals, check_not_hidden, future_cutoff_findings, inbox_status, is_missing};
+use consign_store::internal::{
+    Totals, check_not_hidden, future_cutoff_findings, inbox_status, is_missing, probe_markers,
+};
 use consign_store::mapping::Identifier;
 use consign_store::status::{HeldDeliveries, InboxStatus};
 use serde::Serialize;
@@ -137,12 +139,9 @@ pub struct TransactionRow {
 
 impl Status {
     /// Reads the inbox, the brokers, and all outboxes or `only` one. A count that times out becomes a note.
-    pub async fn read(config: &Config, store: &Store, only: Option<&str>) -> anyhow::Result<Self> {
-        Box::pin(Self::read_with(config, store, only, Totals::Count)).await
-    }
-
-    /// Like [`Self::read`]. `Totals::Skip` omits the expensive counts of sent events and markers.
-    pub(crate) async fn read_with(
+    ///
+    /// Only `Totals::Count` reads the sent events and the markers. The verdict does not depend on them.
+    pub async fn read_with(
         config: &Config,
         store: &Store,
         only: Option<&str>,
@@ -195,7 +194,7 @@ async fn read_service(
     let problems =
         notes.unless_failed("the problems of running processes", read_problems(config, store).await);
     let mut problems: Vec<Finding> = problems.iter().map(Problem::finding).collect();
-    if config.needs_markers() && (inbox.markers.is_some() || totals == Totals::Skip) {
+    if config.needs_markers() {
         let cutoffs = future_cutoff_findings(&store.home, &marker_names(config)).await;
         let cutoffs = cutoffs.or_else(|error| if is_missing(&error) { Ok(Vec::new()) } else { Err(error) });
         problems.extend(notes.unless_failed("the cut-offs of marker purges", cutoffs));
@@ -241,16 +240,27 @@ async fn read_inbox(
     totals: Totals,
     notes: &mut Notes,
 ) -> anyhow::Result<InboxStatus> {
-    let inbox = inbox_status(&store.inbox(config)?, totals).await?;
-    notes.timed_out("inbox", &inbox.gave_up);
-    for (table, is_uncounted) in [
-        (config.inbox.table.as_str(), inbox.markers.is_none() && totals == Totals::Count),
-        ("consign_conflict", inbox.conflicts.is_none()),
-        ("consign_dead_delivery", inbox.dead_deliveries.is_none()),
-        ("consign_parked_delivery", inbox.parked.is_none()),
+    let tables = store.inbox(config)?;
+    let mut lacks_markers = false;
+    if config.consumes() {
+        match probe_markers(&tables).await {
+            // The probe reads no row, so the table is locked, and consumers wait too.
+            Err(StoreError::Contended(_)) => notes.timed_out("inbox", &["markers"]),
+            exists => lacks_markers = !exists?,
+        }
+    }
+
+    let inbox = inbox_status(&tables, totals).await?;
+    notes.counts_timed_out("inbox", &inbox.gave_up);
+
+    let lacks = |count: Option<u64>, name| count.is_none() && !inbox.gave_up.contains(&name);
+    for (table, is_absent_or_hidden) in [
+        (config.inbox.table.as_str(), lacks_markers),
+        ("consign_conflict", lacks(inbox.conflicts, "conflicts")),
+        ("consign_dead_delivery", lacks(inbox.dead_deliveries, "dead_deliveries")),
+        ("consign_parked_delivery", lacks(inbox.parked, "parked_deliveries")),
     ] {
-        // No query timed out (`gave_up`), so a table without a count is either absent or hidden from this account.
-        if config.consumes() && is_uncounted && inbox.gave_up.is_empty() {
+        if config.consumes() && is_absent_or_hidden {
             let lookup = check_not_hidden(&store.home, Identifier::table(table)?).await;
             if lookup.is_ok() && config.own_consumers().next().is_some() {
                 notes.problems.push(RuntimeProblem::absent_table(table));

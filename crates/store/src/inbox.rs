@@ -178,6 +178,12 @@ pub async fn inbox_status(inbox: &Inbox, totals: Totals) -> Result<InboxStatus, 
     record::status(inbox.store(), inbox.mapping(), totals).await
 }
 
+/// Returns whether the catalog lists the marker table. Fails if that table cannot be read.
+pub async fn probe_markers(inbox: &Inbox) -> Result<bool, StoreError> {
+    let mapping = inbox.mapping().clone();
+    inbox.store().read(move |session| record::probe_markers(session, mapping).boxed()).await
+}
+
 impl<D: Backend> InboxStore for Inbox<D> {
     type Transaction = Transaction<D>;
 

@@ -6,6 +6,7 @@ use consign_config::ConfigArguments;
 use consign_config::internal::open_store_for_outboxes;
 use consign_operations::internal::Status;
 use consign_operations::output::{self, Exit};
+use consign_store::internal::Totals;
 use tokio::time::MissedTickBehavior;
 
 mod glance;
@@ -42,11 +43,13 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
         return Ok(Exit::Usage);
     }
     let store = open_store_for_outboxes(&config).await?;
+    let totals = if arguments.json || arguments.details { Totals::Count } else { Totals::Skip };
+
     let mut ticks = tokio::time::interval(EVERY);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         ticks.tick().await;
-        let status = Status::read(&config, &store, only).await;
+        let status = Box::pin(Status::read_with(&config, &store, only, totals)).await;
         let exit = status.as_ref().map_or(Exit::Failed, Status::exit);
         match status {
             // A `Value` sorts the keys.

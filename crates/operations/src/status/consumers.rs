@@ -86,23 +86,25 @@ pub(super) async fn separate_pushes(
     let mut rows: Vec<PushRow> = names.map(|consumer| PushRow { consumer, ..PushRow::default() }).collect();
     let mut own_notes = Notes::default();
     for (status, event_count, push_count) in STATUSES {
-        if totals == Totals::Skip && matches!(status, "SENT" | "DISCARDED") {
+        let name = status.to_lowercase();
+        if totals == Totals::Skip && Totals::includes(&name) {
             continue;
         }
         let found = match push::count(config, &store.outbox(outbox)?, status).await {
             Err(StoreError::Contended(_)) => {
-                let subject = format!("{} counts pushes as {}", subject(outbox), status.to_lowercase());
-                own_notes.timed_out(&subject, &["their number"]);
-                continue;
+                own_notes.counts_timed_out(&format!("{} and its pushes", subject(outbox)), &[name.as_str()]);
+                None
             }
-            found => found?,
+            found => Some(found?),
         };
+
         for row in &mut rows {
-            *push_count(row) = found.pushes.get(&row.consumer).copied();
+            *push_count(row) = found.as_ref().and_then(|found| found.pushes.get(&row.consumer).copied());
         }
         let own = outboxes.rows.iter_mut().find(|row| row.name == outbox.name);
         if let Some(counts) = own.and_then(|row| row.counts.as_mut()) {
-            *event_count(counts) = Some(found.events);
+            // The earlier count includes the pushes, so it cannot stay after a timeout.
+            *event_count(counts) = found.map(|found| found.events);
         }
     }
     notes.append_for_outbox(&outbox.name, own_notes);

@@ -5,6 +5,7 @@
 
 use std::fmt::Display;
 
+use consign_store::internal::Totals;
 use serde::{Serialize, Serializer};
 
 use crate::problems::RuntimeProblem;
@@ -67,6 +68,19 @@ impl Notes {
     pub(super) fn timed_out(&mut self, subject: &str, numbers: &[&str]) {
         if !numbers.is_empty() {
             self.fail(format!("{subject}: the query timed out for {}", numbers.join(", ")));
+        }
+    }
+
+    /// Like [`Self::timed_out`], but a total gets only a note, because a large history is no fault.
+    pub(super) fn counts_timed_out(&mut self, subject: &str, counts: &[&str]) {
+        let (totals, required): (Vec<&str>, Vec<&str>) =
+            counts.iter().copied().partition(|count| Totals::includes(count));
+        self.timed_out(subject, &required);
+        if !totals.is_empty() {
+            self.inform(format!(
+                "{subject}: these totals are unknown, because counting timed out: {}",
+                totals.join(", ")
+            ));
         }
     }
 

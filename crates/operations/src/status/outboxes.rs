@@ -276,7 +276,7 @@ async fn read_one(
         effects: read_open_calls(config, store, outbox, &mut notes).await?,
         waiting_events: waiting::events(config, store, outbox, explanations, &mut notes).await?,
     };
-    notes.timed_out(&subject, &status.gave_up);
+    notes.counts_timed_out(&subject, &status.gave_up);
     match store.order_status(config, outbox).await {
         Ok(None) => {}
         Ok(Some(order)) => {

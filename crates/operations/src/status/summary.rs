@@ -77,11 +77,11 @@ fn total(rows: &[OutboxRow]) -> OutboxRow {
     let counts = OutboxCounts {
         new: sum(|it| it.new),
         sending: sum(|it| it.sending),
-        sent: sum(|it| it.sent),
+        sent: readable().map(|it| it.sent).sum(),
         dead: sum(|it| it.dead),
-        discarded: sum(|it| it.discarded),
+        discarded: readable().map(|it| it.discarded).sum(),
         expired: sum(|it| it.expired),
-        fenced: sum(|it| it.fenced),
+        fenced: readable().map(|it| it.fenced).sum(),
         oldest_pending_seconds: readable().filter_map(|it| it.oldest_pending_seconds).reduce(f64::max),
         only_in_source: readable().map(|it| it.only_in_source).sum(),
         ..OutboxCounts::default()

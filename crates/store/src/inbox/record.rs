@@ -23,7 +23,7 @@ use crate::outbox::settling::count;
 use crate::outbox::status::{Counter, Totals};
 use crate::sql::{
     CONFLICT_COUNT, CONFLICT_RECORD, DEAD_DELIVERY_COUNT, DEAD_DELIVERY_FIND, DEAD_DELIVERY_RECORD,
-    EVENT_PAYLOAD, INBOX_OPEN, MARKER_COUNT, PARKED_COUNT,
+    EVENT_PAYLOAD, INBOX_OPEN, MARKER_COUNT, MARKER_PROBE, PARKED_COUNT,
 };
 use crate::statement::rendered::Sql;
 use crate::table::introspection::TableShape;
@@ -200,6 +200,18 @@ pub(super) async fn count_unresolved(session: &mut Session<'_>) -> Result<Vec<Op
     Ok(open.collect::<Result<_, sqlx::Error>>()?)
 }
 
+pub(super) async fn probe_markers(
+    session: &mut Session<'_>,
+    mapping: MarkerMapping,
+) -> Result<bool, UnitError> {
+    let exists = catalog::exists(session, mapping.table()).await?;
+    if exists {
+        let probe = Sql::new(session.dialect(), MARKER_PROBE, mapping.names(), &TableShape::default());
+        query(&probe).fetch_all(session).await?;
+    }
+    Ok(exists)
+}
+
 /// Counts markers and records. A count is `None` if its table does not exist or its query timed out.
 pub(super) fn status<'a>(
     database: &'a Database,
@@ -224,7 +236,7 @@ pub(super) fn status<'a>(
             ),
             ("parked_deliveries", own("consign_parked_delivery"), own_text(PARKED_COUNT), &mut status.parked),
         ] {
-            if name == "markers" && totals == Totals::Skip {
+            if totals == Totals::Skip && Totals::includes(name) {
                 continue;
             }
             let exists =

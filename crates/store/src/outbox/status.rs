@@ -54,6 +54,13 @@ pub enum Totals {
     Skip,
 }
 
+impl Totals {
+    /// Returns whether the count with this name, as in `gave_up`, is one of the totals.
+    pub fn includes(count: &str) -> bool {
+        matches!(count, "sent" | "discarded" | "fenced" | "markers")
+    }
+}
+
 /// Whether other outboxes write to the same attempt log.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum LogSharing {

@@ -59,15 +59,15 @@ fn verdict(Assessment { verdict, problems }: &Assessment) -> String {
 }
 
 fn outbox_table(outboxes: &OutboxesStatus) -> String {
-    let mut table = Table::new(["OUTBOX", "WAITING", "OLDEST", "SENT", "DEAD"]);
+    let mut table = Table::new(["OUTBOX", "WAITING", "OLDEST", "DEAD"]);
     for row in &outboxes.rows {
         let name = shortened(&row.name, NAME_MAX);
         let Some(counts) = &row.counts else {
-            table.row([name.as_str(), "-", "-", "-", "-"]);
+            table.row([name.as_str(), "-", "-", "-"]);
             continue;
         };
         let oldest = counts.oldest_pending_seconds.map_or_else(|| "-".into(), |age| format!("{age:.0} s"));
-        table.row([name, number(counts.waiting()), oldest, number(counts.sent), number(counts.dead)]);
+        table.row([name, number(counts.waiting()), oldest, number(counts.dead)]);
     }
     render(&table)
 }
