@@ -121,9 +121,7 @@ impl Failure {
         let (cause, retry_after) = match unknown {
             UnknownReason::Inconclusive(answer) => (answer.clone(), None),
             UnknownReason::Answered { retry_after, .. } => (unknown.to_string(), *retry_after),
-            UnknownReason::ConfirmTimedOut => {
-                ("the provider did not answer before the deadline".into(), None)
-            }
+            UnknownReason::ConfirmTimedOut => ("no response arrived before the deadline".into(), None),
             UnknownReason::ConnectionLost(_) | UnknownReason::ChannelClosed(_) | UnknownReason::Abandoned => {
                 (unknown.to_string(), None)
             }
