@@ -40,8 +40,8 @@ pub use topology::{Applied, Group, Topic, Topology, TopologyError, Transactions,
 pub use transaction::{RocketMqHalves, RocketMqLedger, RocketMqOrphan};
 
 /// Advice for a client that cannot connect to any proxy.
-const CONNECT_ADVICE: &str = "start the proxy, or correct url and the certificates; if the topic or the group is missing, run consign \
-                      topology apply; to publish without a proxy, remove url and set name_servers";
+const CONNECT_ADVICE: &str = "start the proxy, or correct url and the certificates; if the topic or the group is missing, run `consign \
+                      topology apply`; to publish without a proxy, remove url and set name_servers";
 
 /// The topic whose route is queried only to see whether a server answers. It need not exist.
 const PROBE_TOPIC: &str = "consign-probe";

@@ -128,7 +128,7 @@ impl Problem {
                 format!(
                     "a configured queue is not bound or subscribed, and may miss events that count as sent: {detail}"
                 ),
-                "run consign topology apply and replay the missed events, or remove the queue from the config",
+                "run `consign topology apply` and replay the missed events, or remove the queue from the config",
             ),
             ProblemKind::BlockedGroup => Finding::error(
                 kind.code(),

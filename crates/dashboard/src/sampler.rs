@@ -486,7 +486,7 @@ impl Query {
         match self {
             Self::OldestPending(_, outbox) => {
                 let bad_schema = matches!(answer, Err(QueryError::BadSchema));
-                let why = "its table is missing or incompatible; run consign doctor";
+                let why = "its table is missing or incompatible; run `consign doctor`";
                 health.report(&format!("outbox {outbox}"), bad_schema.then_some(why));
                 !bad_schema
             }
@@ -500,7 +500,9 @@ impl Query {
                 {
                     // A queue's first two numbers are its messages and its consumers.
                     let problem = match numbers {
-                        [None, ..] if refused.contains(queue) => Some("is inaccessible; run consign status"),
+                        [None, ..] if refused.contains(queue) => {
+                            Some("is inaccessible; run `consign status`")
+                        }
                         [None, ..] => Some("does not exist"),
                         [_, Some(readers), ..] if *readers < 1.0 => Some("has no consumer"),
                         _ => None,

@@ -173,7 +173,7 @@ async fn run(dashboard: &Dashboard, home: &Database, checks: Vec<String>) -> any
                 tracing::warn!(
                     check,
                     counts = counters(&counts),
-                    "the check found discrepancies: run consign reconcile to list them"
+                    "the check found discrepancies: run `consign reconcile` to list them"
                 );
             }
             Err(error) => tracing::warn!(check, error, "the check failed"),

@@ -149,7 +149,7 @@ fn check_poison_protection(queue: &Queue) -> Option<Finding> {
             "an external consumer reads it, so consign cannot dead-letter a message that keeps failing: the \
              broker may drop that message or redeliver it forever",
             format!(
-                "set {}; if the queue exists, delete it when it is empty and run consign topology apply, or \
+                "set {}; if the queue exists, delete it when it is empty and run `consign topology apply`, or \
                  configure that in a policy and set declared_elsewhere = true on the queue",
                 keys.join(" and ")
             ),

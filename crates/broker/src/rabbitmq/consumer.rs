@@ -186,7 +186,7 @@ impl RabbitMqSource {
             Err(error) => {
                 let fix = match &error {
                     ChannelError::Closed { code: 404, .. } => {
-                        "; run consign topology apply, or let the queue's owner create it"
+                        "; run `consign topology apply`, or let the queue's owner create it"
                     }
                     ChannelError::Closed { code: 403, .. } => {
                         "; grant this user read access to the queue with rabbitmqctl set_permissions"

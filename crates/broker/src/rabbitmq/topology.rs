@@ -247,8 +247,8 @@ impl Topology {
                     "exchange-missing",
                     format!("exchange {name:?}"),
                     "a queue in the topology refers to it, but it does not exist on the broker",
-                    "add it to the destination's other_exchange, with a durable queue that is bound to it, and run consign topology \
-                     apply; or let its owner create it",
+                    "add it to the destination's other_exchange, with a durable queue that is bound to it, and run `consign topology \
+                     apply`; or let its owner create it",
                 ));
             }
         }
@@ -351,7 +351,7 @@ fn unreachable_broker(connect: &ConnectOptions, error: &TopologyError, fix: &str
 
 /// The fix for a missing external queue or exchange.
 const MISSING_EXTERNAL_FIX: &str =
-    "ask its owner to create it, or remove declared_elsewhere = true and run consign topology apply";
+    "ask its owner to create it, or remove declared_elsewhere = true and run `consign topology apply`";
 /// The fix for a queue that is exclusive to another connection.
 const EXCLUSIVE_QUEUE_FIX: &str = "ask its owner to declare it without exclusive, or use a queue of your own";
 
@@ -383,7 +383,7 @@ fn compared_finding(object_type: &str, name: &str, external: bool, compared: Com
             "give it another name",
         ),
         Compared::Missing => {
-            Finding::error(missing, subject, "does not exist on the broker", "run consign topology apply")
+            Finding::error(missing, subject, "does not exist on the broker", "run `consign topology apply`")
         }
         Compared::Differs(difference) => difference.finding(differs, subject),
         Compared::Refused { code: NOT_FOUND, text } => Finding::error(

@@ -91,7 +91,7 @@ pub enum TopologyError {
     /// A topic or group exists with different settings. All missing objects were still created.
     #[error(
         "{subject} on broker {broker} has a different {argument}: the topology has {wanted}, the broker has \
-         {found}; run consign topology check to see the fix"
+         {found}; run `consign topology check` to see the fix"
     )]
     Differs {
         /// The object, such as `topic "points"` or `group "points"`.

@@ -164,6 +164,7 @@ async fn run_parts(
     };
     let store = opened.store.clone();
     store.warn_of_exposure();
+    consign_dashboard::internal::share_connections(dashboard, &store);
     before_start(&store).await;
     let has_relays = opened.outbox.is_some();
     if has_relays {
@@ -237,13 +238,13 @@ fn check_role(config: &Config, role: Role) -> anyhow::Result<()> {
         tracing::warn!("{text}: also run `consign relay` with this config, or use `consign run`");
     }
     if role == Role::Consumers && config.consumers.is_empty() {
-        bail!("the config declares no consumer: add a [[consumer]], or run consign relay");
+        bail!("the config declares no consumer: add a [[consumer]], or run `consign relay`");
     }
     let only_consumes = role == Role::Consumers || role == Role::Both && !config.produces();
     if only_consumes && config.own_consumers().next().is_none() {
         bail!(
             "there is nothing to consume: every consumer has external = true, so your service reads its queue; to \
-             publish events, add a [[route]] and run consign relay"
+             publish events, add a [[route]] and run `consign relay`"
         );
     }
     if let (Role::Consumers, Some(outbox)) = (role, config.push_outbox()) {

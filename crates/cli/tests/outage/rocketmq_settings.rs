@@ -117,6 +117,6 @@ async fn a_missing_proxy_sync_group_is_an_error_until_it_is_created() {
 
     deployment.rocketmq_admin().delete_topic(TOPIC).await.unwrap();
     deployment.rocketmq_admin().delete_group(&format!("CID_{TOPIC}")).await.unwrap();
-    assert_contains(&apart, &[APART, "run consign topology apply"]);
+    assert_contains(&apart, &[APART, "run `consign topology apply`"]);
     assert!(!mended.contains(APART), "{mended}");
 }

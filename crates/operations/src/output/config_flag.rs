@@ -19,7 +19,7 @@ pub fn set_config_flag(file: &str, commands: Vec<String>) {
     FLAG.get_or_init(|| ConfigFlag { option: shell_option("--config", file), commands });
 }
 
-/// Adds the flag to each command that starts `text`, or follows a backtick or the word "run".
+/// Adds the flag to each command that starts `text`, or follows a backtick. Advice must therefore quote its commands.
 pub fn with_config_flag(text: &str) -> String {
     FLAG.get().map_or_else(|| text.to_owned(), |flag| flag.add_to_text(text))
 }
@@ -27,11 +27,6 @@ pub fn with_config_flag(text: &str) -> String {
 impl ConfigFlag {
     fn add_to_text(&self, text: &str) -> String {
         let parts = text.split_inclusive('`');
-        parts.map(|part| self.add_to_command(part).unwrap_or_else(|| self.add_to_prose(part))).collect()
-    }
-
-    fn add_to_prose(&self, prose: &str) -> String {
-        let parts = prose.split_inclusive("run ");
         parts.map(|part| self.add_to_command(part).unwrap_or_else(|| part.to_owned())).collect()
     }
 
@@ -61,7 +56,8 @@ mod tests {
         for expected in [
             "consign trace --config a -- '-run consign run'",
             "see `consign trace --config a 7` or `consign run --config a`",
-            "missing: run consign topology apply --config a and replay",
+            "missing: run `consign topology apply --config a` and replay",
+            "the handler answered: cannot run consign trace",
             "consign runs it; see `consign help run`",
             "`consign run --config b`",
         ] {

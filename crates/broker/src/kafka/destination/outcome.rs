@@ -50,7 +50,7 @@ pub(super) fn classify(code: Code) -> (Subject, &'static str) {
             (Subject::Record, "clients may not write to this topic; correct the route's key")
         }
         Code::UnknownTopic | Code::UnknownTopicOrPartition | Code::UnknownTopicId => {
-            (Subject::MissingTopic, "the topic does not exist; run consign topology apply")
+            (Subject::MissingTopic, "the topic does not exist; run `consign topology apply`")
         }
         Code::NotEnoughReplicas | Code::NotEnoughReplicasAfterAppend | Code::ISRInsufficient => {
             (Subject::Partition, "fewer replicas are in sync than min.insync.replicas requires")

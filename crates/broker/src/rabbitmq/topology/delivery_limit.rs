@@ -38,7 +38,7 @@ pub(super) fn version_mismatch(
                  stops, and drops it unless there is a dead-letter exchange"
             ),
             "stop its publishers, let a consumer drain it without restarting, delete it when it is empty, \
-             and run consign topology apply",
+             and run `consign topology apply`",
         ));
     }
     if found == "none" && queue.delivery_limit.is_some_and(|limit| limit < 0) {
@@ -50,7 +50,7 @@ pub(super) fn version_mismatch(
                  broker removes a message after {DEFAULT_FROM_4} requeues, unless a policy says otherwise"
             ),
             "set delivery-limit = -1 in a policy and set declared_elsewhere = true in the config, or delete it when it is \
-             empty and run consign topology apply",
+             empty and run `consign topology apply`",
         ));
     }
     None

@@ -46,7 +46,7 @@ pub(super) fn fix(argument: &str, found: &str) -> String {
     match (argument, found) {
         // Never advise matching a non-durable object: it is lost when the broker restarts.
         ("durable", "false") => format!(
-            "delete it when it is empty and run consign topology apply, because it does not survive a \
+            "delete it when it is empty and run `consign topology apply`, because it does not survive a \
              broker restart; {OR_EXTERNAL}"
         ),
         ("durable", _) => format!("write durable = {found}; {OR_EXTERNAL}"),
@@ -68,7 +68,7 @@ pub(super) fn fix(argument: &str, found: &str) -> String {
 
 /// Completes a fix that changes a queue's declaration, which is immutable while the queue exists.
 pub(super) fn with_redeclare(change: &str) -> String {
-    format!("{change}; if the queue exists, delete it when it is empty and run consign topology apply")
+    format!("{change}; if the queue exists, delete it when it is empty and run `consign topology apply`")
 }
 
 /// Returns the line of TOML that sets a queue argument to `found`.

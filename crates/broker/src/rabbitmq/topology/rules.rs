@@ -93,7 +93,7 @@ fn judge_exchange(exchange: &Exchange, topology: &Topology, findings: &mut Vec<F
             "exchange-not-durable",
             subject.clone(),
             "it is lost when the broker restarts, after which every publish to it closes the channel",
-            "set durable = true; if the exchange exists, delete it and run consign topology apply, which \
+            "set durable = true; if the exchange exists, delete it and run `consign topology apply`, which \
              recreates it and binds the topology's queues",
         ));
     }

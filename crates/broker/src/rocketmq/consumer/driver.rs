@@ -329,7 +329,7 @@ impl Driver {
                  may subscribe to the topic and the group"
             }
             (true, Some(false)) => {
-                "the group is missing or not ordered on the broker: run consign topology apply, or follow \
+                "the group is missing or not ordered on the broker: run `consign topology apply`, or follow \
                  the advice of consign topology check if the group exists"
             }
             (false, Some(true)) => {

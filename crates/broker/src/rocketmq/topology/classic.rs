@@ -136,7 +136,7 @@ fn judge_route(topic: &str, route: &PublishRoute, placement: &KeyPlacement) -> O
             "topic-closed",
             subject,
             format!("has no writable master on {}, so events wait in the outbox", closed.join(" and ")),
-            "start the master, allow writes to it and run consign topology apply; or correct the topic's brokers",
+            "start the master, allow writes to it and run `consign topology apply`; or correct the topic's brokers",
         ));
     }
     placement.check_listed(topic, route)

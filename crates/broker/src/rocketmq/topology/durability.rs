@@ -40,7 +40,7 @@ pub(super) fn judge(broker: &str, settings: &BrokerSettings, runtime: BrokerRunt
             subject,
             "autoCreateSubscriptionGroup is on: a mistyped group name is not reported, but created as an \
              unordered group with 16 retries",
-            "run consign topology apply, which creates the configured groups and the group that proxies \
+            "run `consign topology apply`, which creates the configured groups and the group that proxies \
              need, then set autoCreateSubscriptionGroup=false",
         ));
     }

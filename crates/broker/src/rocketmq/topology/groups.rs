@@ -31,7 +31,7 @@ pub(super) fn compare(
             "does not exist on the broker"
         };
         let is_external = external_groups.contains(&group.name);
-        let fix = if is_external { MISSING_EXTERNAL_FIX } else { "run consign topology apply" };
+        let fix = if is_external { MISSING_EXTERNAL_FIX } else { "run `consign topology apply`" };
         return vec![Finding::error("group-missing", subject, text, fix)];
     };
     let mut findings = Vec::new();
@@ -261,7 +261,7 @@ mod tests {
         };
 
         assert_eq!(fix("points"), MISSING_EXTERNAL_FIX);
-        assert_eq!(fix("mail"), "run consign topology apply");
+        assert_eq!(fix("mail"), "run `consign topology apply`");
     }
 
     /// An unordered group consumes a FIFO topic out of order (apache/rocketmq#8154, #7999).

@@ -45,7 +45,7 @@ fn judge(broker: &str, settings: &BrokerSettings, groups: &BTreeMap<String, Grou
                  mode need it to share their client lists, so consumers on different proxies cannot see \
                  each other"
             ),
-            "run consign topology apply, then restart the proxies",
+            "run `consign topology apply`, then restart the proxies",
         )
     })
 }

@@ -95,7 +95,7 @@ pub(super) async fn check(group: &Group, admin: &Admin, broker: &Broker) -> Resu
                  messages sent before its first receive may never be delivered to it",
                 queues.len()
             ),
-            "run consign topology apply before sending messages: it sets the start offset",
+            "run `consign topology apply` before sending messages: it sets the start offset",
         ));
     }
     Ok(findings)

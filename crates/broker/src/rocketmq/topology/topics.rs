@@ -15,7 +15,7 @@ pub(super) fn compare(topic: &Topic, broker: &Broker, found: Option<&TopicConfig
             "topic-missing",
             subject,
             "does not exist on the broker",
-            "run consign topology apply",
+            "run `consign topology apply`",
         )];
     };
     let mut findings = Vec::new();
@@ -111,7 +111,7 @@ pub(super) async fn check_routes(
                 "topic-not-routed",
                 format!("topic {name:?}"),
                 "the name server has no route for it, so clients cannot find it",
-                "run consign topology apply; a new topic takes a moment to appear on the name server",
+                "run `consign topology apply`; a new topic takes a moment to appear on the name server",
             ));
         }
     }

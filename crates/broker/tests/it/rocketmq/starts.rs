@@ -124,7 +124,7 @@ async fn a_new_group_starts_at_the_end_although_its_setup_was_interrupted() {
     topology.apply(admin).await.unwrap();
 
     assert_eq!(fixture.behind(&options.group, &fixture.topic).await, 0);
-    assert_eq!(fix.as_deref(), Some("run consign topology apply"));
+    assert_eq!(fix.as_deref(), Some("run `consign topology apply`"));
     assert!(find_fix(&topology, admin, "group-as-configured").await.is_some());
     admin.delete_group(&options.group).await.unwrap();
 }

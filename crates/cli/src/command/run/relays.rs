@@ -299,7 +299,7 @@ async fn check_until_usable(
                 let reason = if is_unavailable {
                     "cannot start while its database is unavailable"
                 } else {
-                    "cannot start; run consign doctor"
+                    "cannot start; run `consign doctor`"
                 };
                 monitoring::report_start(dashboard, name, Some(reason));
                 if is_unavailable {

@@ -4,13 +4,13 @@ use super::advice::{ALL, BEFORE_43, FROM_4, advice, follow_all};
 use super::topology::{DEAD, DEAD_QUEUE, RELIABLE, classic, exchange, queues, tasks, unlimited};
 use super::{V3, V4, V43};
 
-const RECREATE: &str = "delete it when it is empty and run consign topology apply";
+const RECREATE: &str = "delete it when it is empty and run `consign topology apply`";
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs RabbitMQ (--full)"]
 async fn fixes_create_missing_objects() {
-    const APPLY: &str = "run consign topology apply";
-    const TAKE_OVER: &str = "remove declared_elsewhere = true and run consign topology apply";
+    const APPLY: &str = "run `consign topology apply`";
+    const TAKE_OVER: &str = "remove declared_elsewhere = true and run `consign topology apply`";
     let to_dead = format!("dead_letter_exchange = 'NAME-dead', {RELIABLE}");
     follow_all(&[
         advice("queue-missing", ALL, unlimited("")).fix(APPLY, unlimited("")),

@@ -131,7 +131,7 @@ async fn the_fix_replaces_a_queue_that_drops_requeued_messages() {
     let after = check_topology(&deployment, PLAIN);
 
     let fix = before.fixes("delivery-limit-drops")[0];
-    assert!(fix.contains("delete it when it is empty, and run consign topology apply"), "{fix}");
+    assert!(fix.contains("delete it when it is empty, and run `consign topology apply`"), "{fix}");
     assert_eq!(after.codes(), Vec::<&str>::new());
     delete_object(&deployment, "NAME-tasks").await;
 }
@@ -149,7 +149,7 @@ async fn a_rejected_topology_is_applied_after_the_fix() {
     let reserved = r#"queue = [{ name = "amq.NAME", delivery_limit = -1 }]"#;
     for &server in rabbitmq_variables() {
         for (wrong, says, right) in [
-            (others, "remove declared_elsewhere = true and run consign topology apply", PLAIN.to_owned()),
+            (others, "remove declared_elsewhere = true and run `consign topology apply`", PLAIN.to_owned()),
             (
                 elsewhere,
                 "add the exchange to the destination's other_exchange",

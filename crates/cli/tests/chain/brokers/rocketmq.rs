@@ -110,7 +110,7 @@ async fn topics_and_groups_are_made_as_the_fix_says() {
 
     for code in ["topic-missing", "topic-not-routed", "group-missing"] {
         let fixes = before.fixes(code);
-        assert!(fixes[0].starts_with("run consign topology apply"), "{code}: {:#?}", before.problems);
+        assert!(fixes[0].starts_with("run `consign topology apply`"), "{code}: {:#?}", before.problems);
     }
 }
 

@@ -15,7 +15,7 @@ async fn a_process_without_its_rabbitmq_topology_works_after_the_fix() {
     let logged = async || {
         let log = process.log();
         log.contains("add the binding or correct the route, then run `consign topology apply`")
-            && log.contains("run consign topology apply, or let the queue's owner create it")
+            && log.contains("run `consign topology apply`, or let the queue's owner create it")
     };
     deployment.eventually(WAIT_LIMIT, "the relay and the consumer log the fix", logged).await;
     run_command(&["topology", "apply"], &config).assert_success();
@@ -26,7 +26,7 @@ async fn a_process_without_its_rabbitmq_topology_works_after_the_fix() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL, RabbitMQ and RocketMQ (--full)"]
 async fn a_process_without_its_rocketmq_topology_works_after_the_fix() {
-    const FIX: &str = "if the topic or the group is missing, run consign topology apply";
+    const FIX: &str = "if the topic or the group is missing, run `consign topology apply`";
     let on_start =
         |table: &mut toml::Table| drop(section_mut(table, "setup").insert("on_start".into(), false.into()));
     let deployment = Deployment::rocketmq_example(on_start).await;

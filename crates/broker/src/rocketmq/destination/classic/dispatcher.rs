@@ -121,7 +121,7 @@ impl Dispatcher {
                 self.enqueue(queue, event);
             } else {
                 self.cluster.expire(&event.topic);
-                let reason = format!("topic {} has no writable queue: run consign doctor", event.topic);
+                let reason = format!("topic {} has no writable queue: run `consign doctor`", event.topic);
                 self.holds.report(event, postponed(&reason));
             }
         }

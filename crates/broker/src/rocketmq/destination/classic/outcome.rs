@@ -124,7 +124,7 @@ pub(super) fn outcome(
 
 pub(super) fn missing_topic(topic: &str) -> Outcome {
     let text = format!(
-        "the name server has no route for topic {topic}: correct the name, or run consign topology apply"
+        "the name server has no route for topic {topic}: correct the name, or run `consign topology apply`"
     );
     unroutable(TOPIC_NOT_EXIST, text)
 }
