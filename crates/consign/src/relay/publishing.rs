@@ -68,6 +68,8 @@ impl<D: Destination + 'static> Publishing<D> {
     pub(super) fn add(&mut self, id: PublishId, mode: PublishMode, publish: Publish) {
         failpoint::pass("publish.before_first_byte");
         let destination = &publish.route.destination;
+        tracing::debug!(event_id = %publish.event.id, event_type = publish.event.event_type, %destination, "publishing");
+
         let deadline = publish.deadline;
         let fits = |batch: &&mut Batch| {
             batch.deadline == deadline && batch.mode == mode && batch.destination == *destination
