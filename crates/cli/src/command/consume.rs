@@ -2,6 +2,7 @@
 
 use std::path::PathBuf;
 
+use consign_config::Config;
 use consign_operations::output::Exit;
 
 use crate::command::run::{self, Role};
@@ -51,4 +52,10 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
         return dry_run::run(&run.config.load()?, &file, &message, json).await;
     }
     run::run(run, Role::Consumers).await
+}
+
+/// Returns the consumer that the user means, if the relay pushes its events without a queue.
+fn direct_consumer<'a>(config: &'a Config, name: Option<&str>) -> Option<&'a str> {
+    let mut names = config.direct_consumers().map(|(direct, _)| direct);
+    names.find(|direct| name.map_or(config.consumers.is_empty(), |name| name == *direct))
 }

@@ -32,6 +32,11 @@ struct Line {
 }
 
 pub async fn run(config: &Config, json: bool) -> anyhow::Result<Exit> {
+    if let Some(pushed) = super::direct_consumer(config, None) {
+        anyhow::bail!(
+            "consumer {pushed:?} reads no queue, because the relay pushes its events: check it with `consign doctor`"
+        );
+    }
     if config.consumers.is_empty() {
         anyhow::bail!("the config declares no consumer: add a [[consumer]]");
     }

@@ -65,8 +65,19 @@ fn select_consumer<'a>(config: &'a Config, name: Option<&str>) -> Option<&'a Con
         None => config.consumers.first().filter(|_| config.consumers.len() == 1),
     };
     if found.is_none() {
+        if let Some(pushed) = super::direct_consumer(config, name) {
+            output::print_error(format_args!(
+                "consumer {pushed:?} gets its events as pushes, which have no dry run: insert an event into a test \
+                 database, and run `consign run --until-idle`"
+            ));
+            return None;
+        }
+
         let list = names.join(", ");
         match name {
+            Some(name) if names.is_empty() => {
+                output::print_error(format_args!("there is no consumer {name:?} that reads a queue"));
+            }
             Some(name) => {
                 output::print_error(format_args!(
                     "there is no consumer {name:?}: use --consumer with one of {list}"
