@@ -120,6 +120,17 @@ pub fn subscribed_keys<'d>(destination: &'d DestinationConfig, queue: &str) -> V
     keys
 }
 
+/// Returns true if no message with this key, which may have placeholders, can reach the destination's queue. The message
+/// is published to the same broker, or to another of its type. Servers can forward messages, so their configs prove nothing.
+pub fn rules_out_delivery(
+    destination: &DestinationConfig,
+    is_same_broker: bool,
+    key: &str,
+    queue: &str,
+) -> bool {
+    destination.previewer().rules_out_delivery(is_same_broker, key, queue)
+}
+
 /// Loads a config for a command that uses only its databases. The secrets of other servers may be missing.
 pub fn load_for_databases(arguments: &ConfigArguments) -> Result<Config, ConfigError> {
     let environment = Environment::of_process();
@@ -146,6 +157,11 @@ pub fn delivery_delay(destination: &DestinationConfig) -> Option<Duration> {
 /// Returns where the service behind a consumer records its messages, if the config says so.
 pub fn applied<'c>(config: &'c Config, consumer: &str) -> Option<&'c Applied> {
     config.settings().applied.get(consumer)
+}
+
+/// Returns the consumer's `keeps_records`. With `push_to`, that describes the handler.
+pub fn keeps_records(config: &Config, consumer: &str) -> bool {
+    !config.settings().without_records.contains(consumer)
 }
 
 /// Returns the `name` and the `former_name` of each renamed consumer.

@@ -355,6 +355,12 @@ impl Verification {
         self.spans_mut().filter(|span| !span.had_records).for_each(|span| span.reopen_unmatched(now));
     }
 
+    /// Makes the next rounds look up the unmatched events again. Call it if lookups can now find more records, as
+    /// with a new index.
+    pub fn reopen_unmatched(&mut self, now: Duration) {
+        self.spans_mut().for_each(|span| span.reopen_unmatched(now));
+    }
+
     /// Discards the evidence against waiting events. Call it if the consumer's database could not be read, because the
     /// consumer may have been unable to write to it.
     pub fn interrupt(&mut self) {

@@ -5,8 +5,9 @@
 //! id, key or aggregate ─► rows of the outboxes ─► attempts ─► for each consumer: its key and content ─► its database ─► its queue
 //! ```
 //!
-//! `search`, `by_id` and `keys` find the events. `judge`, `applied`, `marker_age`, `provider` and `push` interpret the
-//! query results, and [`report`] formats them. `readable` converts their times for display, and `verdict` sums them up.
+//! `search`, `by_id` and `keys` find the events. `judge`, `applied`, `marker_age`, `provider`, `push` and `handler`
+//! interpret the query results, and [`report`] formats them. `readable` converts their times for display, and `verdict`
+//! sums them up.
 //!
 //! A report has *facts*, each with the strength of its evidence, and *gaps*, which say what is unknown and why. A
 //! `Sender` is an outbox, and a `Receiver` is a consumer of a queue.
@@ -14,6 +15,7 @@
 use std::time::{Duration, Instant, SystemTime};
 
 use consign_config::Config;
+use consign_config::internal::keeps_records;
 use consign_core::delivery::Position;
 use consign_core::event::{Event, EventId};
 use consign_core::internal::REPROCESSED_HEADER;
@@ -29,9 +31,11 @@ use crate::external::DeadQueue;
 use crate::places::outbox_header;
 use crate::places::{Answer, Places, QueueInfo, Receiver, Sender, query, query_within};
 use crate::reach::{self, Reach};
+use crate::reconcile::records::KEEPS_NO_RECORDS;
 
 mod applied;
 mod by_id;
+mod handler;
 pub(crate) mod judge;
 mod keys;
 mod marker_age;
@@ -286,6 +290,13 @@ async fn trace_consumer(
     };
     let mut report = Report::default();
     let mut lines = Lines::of(journey.event_id, &mut report);
+    if receiver.consumer.is_external()
+        && !keeps_records(&receiver.config, receiver.consumer.consumer.name())
+        && journey.copies != Copies::None
+    {
+        lines.fact((Handoff::Effect, to.name), Evidence::Unknown, None, KEEPS_NO_RECORDS);
+        return (report, None);
+    }
     // The consumer records events in a table of its own, and writes no markers.
     if let Some(table) = AppliedTable::of(places, receiver).filter(|_| journey.copies != Copies::None) {
         if table.report(&mut lines, sender, event).await {

@@ -2,8 +2,9 @@
 //!
 //! Re-export an item here if another of our crates needs it, but applications should not depend on it.
 
+pub use crate::driver::database::with_own_permits;
 pub use crate::driver::failure::is_missing;
-pub use crate::driver::identity::ServerIdentity;
+pub use crate::driver::identity::{ServerIdentity, is_read_only};
 pub use crate::driver::server_pool::{LoginKey, Servers};
 pub use crate::driver::version::outdated_servers;
 pub use crate::inbox::content::content_findings;
@@ -12,7 +13,7 @@ pub use crate::inbox::names::{ParkedBacklog, parked_for_others, sample_markers};
 pub use crate::inbox::purge::{find_old_marker, limit_purges, purge_markers_with_pauses, purge_scope_digest};
 pub use crate::inbox::push_cutoff::PushCutoff;
 pub use crate::inbox::skip::{ErrorFilter, Matches, Skipped, skip_parked};
-pub use crate::inbox::trace::{KeyRecords, is_provisional, read_key};
+pub use crate::inbox::trace::{KeyRecords, REPLACED, is_provisional, read_key};
 pub use crate::inbox::unfilled::unfilled_column_findings;
 pub use crate::inbox::{inbox_status, probe_markers};
 pub use crate::operators::audit::{audit_subject, note_all};
@@ -24,6 +25,7 @@ pub use crate::operators::source::contradictions::{
     Contradiction, ContradictionKind, contradiction_findings, find_contradictions,
 };
 pub use crate::operators::source::pending::PendingSetting;
+pub use crate::operators::source::recurring_source_findings;
 pub use crate::operators::source::sequence::{exact_sequence, sequence_finding};
 pub use crate::operators::source::spellings::{
     PENDING_VALUES, SENT_VALUES, TRUTHS, is_boolean, is_version, truth,
@@ -36,15 +38,16 @@ pub use crate::outbox::ordered::scheduled::{ScheduledBlocker, find_scheduled_blo
 pub use crate::outbox::push::select_stored_pushes;
 pub use crate::outbox::recall::Recaller;
 pub use crate::outbox::resend::{read_as_published, read_sequences};
+pub use crate::outbox::retention::{Expired, PurgePage, run_purge_step};
 pub use crate::outbox::sent_index::{SentIndex, SentRow};
 pub use crate::outbox::source::copy_facts::set_makes_calls;
 pub use crate::outbox::source::filter::{RowFilter, row_filters};
 pub use crate::outbox::source::latest::{LatestEvents, LatestRow, latest_events};
 pub use crate::outbox::source::listing::source_statements;
-pub use crate::outbox::source::state::count_due_rows;
+pub use crate::outbox::source::state::{count_due_rows, has_unsearched_rows};
 pub use crate::outbox::source::survey::filtered_value_counts;
 pub use crate::outbox::source::trace::has_ignored_row;
 pub use crate::outbox::source::{foreign_marks, take_marking_failure, waiting_rows};
-pub use crate::outbox::status::{Totals, find_unreadable_rows, unsent_status};
+pub use crate::outbox::status::{Totals, find_unreadable_rows, needs_correction, unsent_status};
 pub use crate::schema::with_exact_payload;
 pub use crate::table::introspection::catalog::check_not_hidden;

@@ -22,26 +22,26 @@ use crate::outbox::ordered::aggregate_index;
 use crate::outbox::prepared::PADDING_COLUMN;
 use crate::outbox::source::{self, SourceTable};
 use crate::sql::{
-    self, ADD_COMPARISON_COLUMN, CREATE_CONSIGN_ATTEMPT, CREATE_CONSIGN_AUDIT, CREATE_CONSIGN_CONFLICT,
+    self, CREATE_CONSIGN_ATTEMPT, CREATE_CONSIGN_AUDIT, CREATE_CONSIGN_CONFLICT,
     CREATE_CONSIGN_DEAD_DELIVERY, CREATE_CONSIGN_DISCREPANCY, CREATE_CONSIGN_HISTORY,
     CREATE_CONSIGN_IDEMPOTENCY, CREATE_CONSIGN_PARKED_DELIVERY, CREATE_CONSIGN_PARTITION,
     CREATE_CONSIGN_PAUSE, CREATE_CONSIGN_PROCESS, CREATE_CONSIGN_PROGRESS, CREATE_CONSIGN_RECONCILE,
-    CREATE_CONSIGN_RELAY, CREATE_CONSIGN_TRANSACTION, CREATE_CONSIGN_TROUBLE, CREATE_CONSUMED_OPERATION,
-    CREATE_OUTBOX_EVENT, EXTEND_CONSIGN_ATTEMPT, EXTEND_CONSIGN_CONFLICT, EXTEND_CONSIGN_DEAD_DELIVERY,
-    EXTEND_CONSUMED_OPERATION, EXTEND_OUTBOX_EVENT, File,
+    CREATE_CONSIGN_RELAY, CREATE_CONSIGN_TRANSACTION, CREATE_CONSIGN_TROUBLE, CREATE_OUTBOX_EVENT,
+    EXTEND_CONSIGN_ATTEMPT, EXTEND_CONSIGN_CONFLICT, EXTEND_CONSIGN_DEAD_DELIVERY, EXTEND_OUTBOX_EVENT, File,
 };
 use crate::statement::flag::{Flag, enabled_flags};
 use crate::table::introspection::catalog::{self, own_columns};
 use crate::table::introspection::{DELAY_COLUMN, TableShape};
 use crate::table::mapping::{
-    ComparisonColumn, Identifier, MARKER_OPTIONAL, MarkerMapping, Names, OUTBOX_OPTIONAL, OUTBOX_REQUIRED,
-    OutboxMapping,
+    ComparisonColumn, Identifier, MarkerMapping, Names, OUTBOX_OPTIONAL, OUTBOX_REQUIRED, OutboxMapping,
 };
 
+mod markers;
 mod notes;
 pub(crate) mod script;
 pub(crate) mod steps;
 
+use markers::{missing_comparison, missing_markers};
 use steps::Features;
 pub use steps::{Migration, Rebuilds, Step};
 
@@ -90,6 +90,7 @@ struct Tables {
     has_source_table: bool,
     source: Option<SourceTable>,
     markers: Option<MarkerMapping>,
+    push_index: bool,
     comparison: Vec<ComparisonColumn>,
     payload: PayloadColumn,
     text_payload: bool,
@@ -167,6 +168,14 @@ impl<D: Backend> Schema<D> {
     #[must_use]
     pub fn with_markers(mut self, mapping: MarkerMapping) -> Self {
         self.tables.markers = Some(mapping);
+        self
+    }
+
+    /// Gives a new marker table the push index, with which the verification finds the markers of a push handler.
+    /// Existing tables are not affected.
+    #[must_use]
+    pub fn with_push_index(mut self) -> Self {
+        self.tables.push_index = true;
         self
     }
 
@@ -320,7 +329,7 @@ impl Tables {
             }
         }
         if let Some(mapping) = &self.markers {
-            statements.extend(missing_markers(session, mapping).await?);
+            statements.extend(missing_markers(session, mapping, self.push_index).await?);
             statements.extend(missing_comparison(session, mapping, &self.comparison).await?);
             let conflict = (CONFLICT_ADDED.as_slice(), CREATE_CONSIGN_CONFLICT, EXTEND_CONSIGN_CONFLICT);
             statements.extend(create_or_extend(session, "consign_conflict", conflict).await?);
@@ -389,7 +398,7 @@ impl Tables {
     ) -> Result<Vec<String>, UnitError> {
         let dialect = session.dialect();
         let server = session.features().await?;
-        let names = with_index_names(server, mapping);
+        let names = with_index_names(server, mapping.names(), mapping.table());
         let Some(shape) = catalog::shape(session, OutboxMapping::TABLE, mapping.names()).await? else {
             let flags = [
                 (Flag::LONGBLOB, self.payload == PayloadColumn::LongBlob || self.has_source_table),
@@ -485,62 +494,20 @@ impl Tables {
 }
 
 /// Derives index names from the table name, where index names must be unique within the database.
-fn with_index_names(server: Features, mapping: &OutboxMapping) -> Names {
-    let mut names = mapping.names().clone();
-    let table = mapping.table().local().replace(['.', '-'], "_");
-    for (index, suffix) in [("idx_pending", "pending"), ("idx_aggregate", "aggregate")] {
+fn with_index_names(server: Features, names: &Names, table: &Identifier) -> Names {
+    let mut names = names.clone();
+    let has_default_name = [OutboxMapping::TABLE, MarkerMapping::TABLE].contains(&table.local());
+    let table = table.local().replace(['.', '-'], "_");
+    for (index, suffix) in [("idx_pending", "pending"), ("idx_aggregate", "aggregate"), ("idx_push", "push")]
+    {
         if server.global_index_names
-            && mapping.table().local() != OutboxMapping::TABLE
+            && !has_default_name
             && let Ok(name) = Identifier::column(&format!("{table}_{suffix}"))
         {
             names.insert(index, name);
         }
     }
     names
-}
-
-/// Returns the statement that creates the marker table or adds its optional columns; `None` if it is
-/// complete.
-async fn missing_markers(
-    session: &mut Session<'_>,
-    mapping: &MarkerMapping,
-) -> Result<Option<String>, UnitError> {
-    let dialect = session.dialect();
-    let names = mapping.names();
-    let Some(shape) = catalog::shape(session, MarkerMapping::TABLE, names).await? else {
-        return Ok(Some(render(dialect, CREATE_CONSUMED_OPERATION, names, &BTreeSet::new())));
-    };
-    require_columns(mapping.table(), &shape.missing(&["consumer_name", "business_key"]))?;
-    let complete = shape.missing(&MARKER_OPTIONAL).is_empty();
-    Ok((!complete).then(|| render(dialect, EXTEND_CONSUMED_OPERATION, names, &shape.present())))
-}
-
-/// Returns a statement for each comparison column that the marker table lacks.
-async fn missing_comparison(
-    session: &mut Session<'_>,
-    mapping: &MarkerMapping,
-    columns: &[ComparisonColumn],
-) -> Result<Vec<String>, UnitError> {
-    let shape = catalog::shape(session, MarkerMapping::TABLE, mapping.names()).await?;
-    let dialect = session.dialect();
-    let others = shape.iter().flat_map(|shape| shape.others.values());
-    let wanted: Vec<_> = columns.iter().map(|column| &column.name).collect();
-    catalog::check_names(dialect, mapping.table(), &wanted, others)?;
-    let exists = |name: &str| {
-        shape.as_ref().is_some_and(|shape| shape.others.contains_key(&name.to_ascii_lowercase()))
-    };
-    let lacking = columns.iter().filter(|column| !exists(column.name.as_str()));
-    let statements = lacking.map(|column| {
-        let mut names = mapping.names().clone();
-        names.insert("comparison_column", column.name.clone());
-        render(
-            dialect,
-            ADD_COMPARISON_COLUMN,
-            &names,
-            &BTreeSet::from([column.type_flag().name().to_owned()]),
-        )
-    });
-    Ok(statements.collect())
 }
 
 /// Returns the statement that creates one of consign's own tables, or adds those of the columns `added` that it
@@ -576,17 +543,6 @@ async fn missing_table(
     let table = Identifier::table(table).expect("the constant is a valid table name");
     let exists = catalog::exists(session, &table).await?;
     Ok((!exists).then(|| session.own(file).sql()))
-}
-
-fn require_columns(table: &Identifier, lacking: &[&str]) -> Result<(), StoreError> {
-    if lacking.is_empty() {
-        return Ok(());
-    }
-    Err(StoreError::Schema(format!(
-        "{table} exists and lacks {}: map these columns to the table's own in the config, or name another \
-         table",
-        lacking.join(", ")
-    )))
 }
 
 fn render(dialect: Dialect, file: File, names: &Names, present: &BTreeSet<String>) -> String {

@@ -144,13 +144,42 @@ fn only_a_new_outbox_gets_the_order_index_and_flags_can_omit_it() {
 }
 
 #[test]
+fn only_a_new_marker_table_gets_the_push_index_and_a_flag_can_omit_it() {
+    for (dialect, index) in
+        [("postgres", "INDEX ON \"consumed_operation\""), ("mysql", "idx_push"), ("sqlite", "idx_push")]
+    {
+        assert!(print_script(&[dialect]).contains(index), "{dialect}");
+        assert!(!print_script(&[dialect, "--no-push-index"]).contains(index), "{dialect}");
+        assert!(!print_script(&[dialect, "--from", "3"]).contains(index), "{dialect}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn each_marker_table_in_a_sqlite_file_gets_its_own_push_index_if_a_handler_writes_to_it() {
+    let deployment = Deployment::on_sqlite(Broker::Embedded);
+
+    for (table, keeps_records) in [("consumed_operation", true), ("second", true), ("unused", false)] {
+        deployment.write_config(&format!(
+            "store.url = '{}'\ninbox.table = '{table}'\n\
+             consumer = [{{ name = 'app', push_to = 'http://localhost/', keeps_records = {keeps_records} }}]",
+            deployment.store_url()
+        ));
+        run_command(&["migrate"], &deployment.config).assert_success();
+    }
+
+    let indexed = "SELECT tbl_name FROM sqlite_master WHERE type = 'index' AND name LIKE '%push' ORDER BY 1";
+    assert_eq!(deployment.lines(indexed).await, ["consumed_operation", "second"]);
+}
+
+#[test]
 fn the_script_names_its_version_and_rejects_an_unknown_one() {
-    assert!(print_script(&["postgres"]).starts_with("-- consign schema version 5 for postgres\n"));
+    assert!(print_script(&["postgres"]).starts_with("-- consign schema version 6 for postgres\n"));
     assert!(print_script(&["postgres", "--from", "3"]).contains("consign_copy"));
     assert_eq!(print_script(&["postgres", "--from", "4"]), "");
+    assert_eq!(print_script(&["postgres", "--from", "5"]), "");
     for (flags, text) in [
         (["postgres", "--from", "2"], "use 0 for a new database, or 3"),
-        (["mysql", "--from", "6"], "no schema version 6"),
+        (["mysql", "--from", "7"], "no schema version 7"),
         (["mysql", "--schema", "own"], "applies only to --dialect postgres"),
         (["sqlite", "--ordered", "--exclusive"], "does not apply to SQLite"),
     ] {

@@ -27,7 +27,8 @@ pub struct AppliedTable {
     pub condition: Option<String>,
 }
 
-/// Validates `applied` and `processing_seconds` of every consumer, and returns each `applied` by consumer name.
+/// Validates `applied`, `keeps_records` and `processing_seconds` of every consumer, and returns each `applied` by
+/// consumer name.
 pub fn read_applied(checker: &mut Checker<'_>, raw: &Raw) -> BTreeMap<String, Applied> {
     let databases: Vec<&str> = raw.database.keys().map(String::as_str).collect();
     let mut all = BTreeMap::new();
@@ -37,12 +38,22 @@ pub fn read_applied(checker: &mut Checker<'_>, raw: &Raw) -> BTreeMap<String, Ap
             consumer.processing_seconds,
             0..=86_400,
         );
-        let Some(applied) = &consumer.applied else { continue };
-        let section = format!("consumer[{index}].applied");
         if !consumer.external && consumer.push_to.is_none() {
             let text = "applies only with external = true or push_to, because consign writes this consumer's \
                         markers: remove it";
-            checker.reject(&section, text);
+            for (key, is_set) in
+                [("applied", consumer.applied.is_some()), ("keeps_records", !consumer.keeps_records)]
+            {
+                if is_set {
+                    checker.reject(&format!("consumer[{index}].{key}"), text);
+                }
+            }
+        }
+
+        let Some(applied) = &consumer.applied else { continue };
+        let section = format!("consumer[{index}].applied");
+        if !consumer.keeps_records {
+            checker.reject(&section, "names records, but keeps_records is false: remove one of the two keys");
         }
         if let Some(name) = &applied.database {
             checker.known(

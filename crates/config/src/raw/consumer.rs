@@ -40,14 +40,14 @@ sections! {
         pub unwrap_json: bool,
         /// `true` means that your service reads the queue and writes the markers, and consign never reads it.
         /// The only other keys are `name`, `source`, `queue`, `group`, `events`, `key`, `bind`, `fingerprint`,
-        /// `applied` and the `compare` keys, which serve `trace` and `reconcile`. The queue may be a stream, and cannot
-        /// be shared with a consumer that consign runs.
+        /// `applied`, `keeps_records` and the `compare` keys, which serve `trace` and `reconcile`. The queue may be a
+        /// stream, and cannot be shared with a consumer that consign runs.
         pub external: bool,
         /// The URL of your service's endpoint, or the name of an HTTP destination. It needs no route. A message
         /// from `source` goes through the first outbox in the `[store]` database, and `message_bytes_max` is then at
         /// most 1048576, which is also its default. Without `source`, the only other keys are `name`, `events`,
-        /// `signing_files`, `success_status`, `concurrency`, `ordered`, `applied`, `attempts_max` and
-        /// `retry_delay_seconds`.
+        /// `signing_files`, `success_status`, `concurrency`, `ordered`, `applied`, `keeps_records`, `attempts_max`
+        /// and `retry_delay_seconds`.
         pub push_to: Option<String>,
         /// With a URL in `push_to`: files with the keys that sign each request, as for an HTTP destination.
         pub signing_files: Vec<String>,
@@ -62,6 +62,9 @@ sections! {
         /// With `external` or `push_to`: [where your service records](#applied) the messages that it has applied.
         /// Default: the marker table in the `[store]` database.
         pub applied: Option<RawApplied>,
+        /// With `external` or `push_to`: `false` declares that the receiver keeps no records that consign can read, as
+        /// with a partner's webhook. It then shows as "not verified" without a warning, and its losses go unnoticed.
+        pub keeps_records: bool = true,
         /// How long a consumer of any kind may need to write its record after it has taken a message, up to 86400.
         /// [Continuous verification](../reference/verification.md#missing-or-waiting) waits that long for it.
         pub processing_seconds: u64 = 0,

@@ -199,6 +199,8 @@ fn a_wrong_applied_is_rejected_at_its_key() {
             "key = '{event_id}'\nstatements = 'none'\napplied = { table = 't', key = '{id}' }",
             "applied: applies only",
         ),
+        ("key = '{event_id}'\nstatements = 'none'\nkeeps_records = false", "keeps_records: applies only"),
+        ("external = true\nkeeps_records = false\napplied.table = 't'", "applied: names records, but"),
         ("external = true\napplied = {}", "applied: names no records"),
         ("external = true\napplied.database = 'erp'", "applied.database: "),
         ("external = true\napplied.table = 't'", "applied.key: "),

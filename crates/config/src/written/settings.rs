@@ -28,6 +28,8 @@ pub struct Settings {
     pub verify_seconds: u64,
     /// The `processing_seconds` of each consumer.
     pub processing_seconds: BTreeMap<String, u64>,
+    /// The consumers that have `keeps_records = false`.
+    pub without_records: BTreeSet<String>,
     /// The `parked_max` of each consumer.
     pub parked_max: BTreeMap<String, u32>,
     /// Whether an `[[outbox]]` entry has `each`.
@@ -85,6 +87,12 @@ impl Settings {
                 .consumer
                 .iter()
                 .filter_map(|it| Some((it.name.clone()?, it.processing_seconds)))
+                .collect(),
+            without_records: raw
+                .consumer
+                .iter()
+                .filter(|it| !it.keeps_records)
+                .filter_map(|it| it.name.clone())
                 .collect(),
             parked_max: raw
                 .consumer

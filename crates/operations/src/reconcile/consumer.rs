@@ -83,7 +83,7 @@ async fn check_queue(
             // `foreign` has found the missing events. A marker without an event is extra only if the service seems
             // to use no other key than the config's.
             let scope = Scope { missing: false, extra: compared.derives_all_keys, since: recipient.since };
-            let mut outcome = effects::check(run, recipient, receiver, scope, folder).await?;
+            let mut outcome = effects::check(run, recipient, receiver, scope, folder, unverified).await?;
             outcome.add_findings(compared.outcome);
             outcome
         } else {
@@ -96,6 +96,7 @@ async fn check_queue(
             receiver,
             Scope { missing: true, extra: true, since: recipient.since },
             folder,
+            unverified,
         )
         .await?
     };

@@ -336,6 +336,7 @@ impl Consumer {
     async fn begin<'a>(&'a mut self, turn: &'a mut Turn, settings: Settings) -> Option<Running<'a>> {
         let stored = &mut turn.stored;
         stored.is_foreign = self.recipient.is_foreign();
+        stored.processing_time = self.recipient.processing_time();
         let records = match self.open_records().await {
             Ok(records) => records,
             Err(reason) => {
@@ -345,6 +346,10 @@ impl Consumer {
             }
         };
         let records = &*self.records.insert(records);
+        // The pushes that could not be searched for may have markers.
+        if stored.needed_index.is_some() && records.needed_index().is_none() {
+            stored.verification.reopen_unmatched(turn.entry.now);
+        }
         // An external consumer with neither `applied` nor `events` may not write markers at all.
         let is_undeclared = self.recipient.applied().is_none()
             && self
@@ -356,11 +361,8 @@ impl Consumer {
             stored.verification = Verification::default();
         }
         let progress = read_progress(&mut self.queue, &self.recipient, stored).await?;
-        let settings = Settings {
-            is_foreign: stored.is_foreign,
-            processing_time: self.recipient.processing_time(),
-            ..settings
-        };
+        let settings =
+            Settings { is_foreign: stored.is_foreign, processing_time: stored.processing_time, ..settings };
         let round =
             Round::begin(std::mem::take(&mut stored.verification), settings, turn.entry.now, progress);
         Some(Running { turn, recipient: self.recipient.clone(), records, round, awaits_first_record })
@@ -403,7 +405,9 @@ async fn read_progress(
     }
     match queue.read(recipient).await {
         Ok(progress) => {
-            stored.has_seen_queue |= progress != Progress::Unknown;
+            // A successful read gives no progress only during a pause.
+            stored.is_paused = progress == Progress::Unknown;
+            stored.has_seen_queue |= !stored.is_paused;
             Some(progress)
         }
         Err(QueueError::Missing(name)) if stored.has_seen_queue || has_results(&stored.verification) => {
@@ -498,7 +502,9 @@ fn explain_unmatched(records: &Records, stored: &mut Stored) {
     // Until a first event has matched, waiting events may also have records that this config cannot find.
     let has_unmatched = summary.unmatched > 0 || !summary.has_matched && summary.waiting > 0;
     stored.has_unmarked_pushes = is_push && index.is_none() && summary.unmatched > 0;
-    match index.filter(|_| has_unmatched) {
+    let index = index.filter(|_| has_unmatched);
+    stored.needed_index = index.filter(|_| is_push).map(str::to_owned);
+    match index {
         Some(statement) if is_push => stored.record_problem(format!(
             "the handler has too many markers to search without an index: run {statement}"
         )),

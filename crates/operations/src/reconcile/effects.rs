@@ -6,8 +6,8 @@
 //! 2. Merge the two sides, and write each key on which they disagree to a file of candidates.
 //! 3. Look up each candidate again, and report those that still disagree.
 //!
-//! An entry's `Weight` says whether a missing counterpart is reported (`Due`), counted as skipped (`Undecided`)
-//! or ignored (`Excused`, `Unsent`). They are ordered `Unsent < Excused < Undecided < Due`.
+//! An entry's `Weight` says whether a missing counterpart is reported (`Due`), counted as skipped (`Undecided`,
+//! `Undated`) or ignored (`Excused`, `Unsent`), from strict to lenient.
 //!
 //! A [`Sender`] is an outbox. `receiver` and `recipient` are the same consumer: the first has its inbox and parses
 //! events as it would, and the second is for [`SupersededFilter`], which drops the events that Kafka's log
@@ -29,7 +29,7 @@ use consign_store::walk::{Cell, OutboxRow, Rows, TypedRow, plain_number};
 use tokio::time::Instant;
 
 use super::folder::Folder;
-use super::outcome::{Basis, Discrepancy, Kind, Origin, Outcome, Place};
+use super::outcome::{Basis, Discrepancy, Kind, Origin, Outcome, Place, Unverified};
 use super::recipient::{Expectation, expects_by_time};
 use super::records::Recipient;
 use super::sorted::{Entry, Sorted, Weight};
@@ -63,6 +63,7 @@ pub async fn check(
     receiver: &Receiver,
     scope: Scope,
     folder: &Folder,
+    unverified: &mut Unverified,
 ) -> anyhow::Result<Outcome> {
     let name = &receiver.name;
     // Markers may lack an event if it was a transaction message, or is in an unreadable config's outbox.
@@ -86,7 +87,7 @@ pub async fn check(
     // The application owns a source table, and may delete sent rows at any time.
     let has_source_table = senders.iter().any(|(_, sender)| sender.outbox.append_only.is_some());
     let scope = Scope { extra: scope.extra && !has_source_table, ..scope };
-    let mut outcome = compare(left, right, scope, folder).await?;
+    let mut outcome = compare(left, right, scope, folder, unverified).await?;
     consign_failpoint::pass("reconcile.after_compare");
     recheck(run, recipient, receiver, folder, &mut outcome).await?;
     Ok(outcome)
@@ -180,7 +181,7 @@ fn event_scan(
             Reach::Misses => return None,
             _ if !walked.is_sent => Weight::Unsent,
             _ if by_time == Expectation::No => Weight::Excused,
-            _ if by_time == Expectation::Unknown => Weight::Undecided,
+            _ if by_time == Expectation::Unknown => Weight::Undated,
             Reach::Gets => Weight::Due,
             // A consumer that lists its event types is assumed to receive them.
             Reach::Unknown if !receiver.consumer.events.is_empty() => Weight::Due,
@@ -228,6 +229,7 @@ async fn compare(
     mut markers: Sorted,
     scope: Scope,
     folder: &Folder,
+    unverified: &mut Unverified,
 ) -> anyhow::Result<Outcome> {
     let mut outcome = Outcome::default();
     let mut candidates = folder.draft("suspects")?;
@@ -236,7 +238,10 @@ async fn compare(
         outcome.counts.right += u64::from(marker.is_some());
         let mut is_undecided = false;
         let mut candidate = |kind, Entry { key, value, weight, origin, .. }| {
-            is_undecided |= weight == Weight::Undecided;
+            is_undecided |= matches!(weight, Weight::Undecided | Weight::Undated);
+            if weight == Weight::Undated {
+                unverified.add_undated();
+            }
             if weight == Weight::Due {
                 candidates.add(&Discrepancy {
                     kind,
@@ -415,13 +420,17 @@ fn verdict(
     operation: &Result<Operation, String>,
     found: &TracedDelivery,
 ) -> Option<Verdict> {
-    let is_decided =
-        |record: &TracedRecord| matches!(record.resolution.as_deref(), Some("kept" | "discarded"));
+    let is_decided = |record: &TracedRecord| {
+        matches!(record.resolution.as_deref(), Some("kept" | "reprocessed" | "discarded"))
+    };
     let see = |command: &str, record: &TracedRecord| {
         record.id.map(|id| format!("; see `consign {command}{id}`")).unwrap_or_default()
     };
     Some(match state_of(found, operation.as_ref().ok(), event_id) {
-        ConsumerState::Applied | ConsumerState::Duplicate(_) | ConsumerState::Stale => return None,
+        ConsumerState::Applied
+        | ConsumerState::Replaced
+        | ConsumerState::Duplicate(_)
+        | ConsumerState::Stale => return None,
         ConsumerState::PartlyApplied => (Kind::Different, None, format!("the key was {PARTLY_APPLIED}")),
         ConsumerState::Conflict(Some(record)) | ConsumerState::Dead(record) if is_decided(record) => {
             return None;

@@ -31,6 +31,7 @@ use tokio::time::Instant;
 use super::continuous::losses::Reported;
 use super::folder::Folder;
 use super::outcome::{Basis, Discrepancy, Kind, Origin, Outcome, Place, Unverified};
+use super::recipient::expects_by_time;
 use super::records::{EVENTS_MAX, Expectation, Recipient, Record, Records};
 use super::sorted::{Entry, Sorted, Weight};
 use super::superseded::SupersededFilter;
@@ -118,6 +119,10 @@ pub async fn check(
             Weight::Due if is_declared && !coverage.shows_clean_up() => {
                 batch.push((event, Basis::BeforeRecords));
             }
+            Weight::Undated => {
+                outcome.counts.unjudged += 1;
+                unverified.add_undated();
+            }
             Weight::Due | Weight::Undecided => outcome.counts.unjudged += 1,
         }
         if batch.len() == EVENTS_MAX {
@@ -160,7 +165,7 @@ async fn drop_found_by_id(
 #[derive(Serialize, Deserialize)]
 struct Candidate {
     message_id: String,
-    /// Whether the absence may be reported (`Due`), is only counted (`Undecided`), or is ignored.
+    /// Whether the absence may be reported (`Due`), is only counted (`Undecided`, `Undated`), or is ignored.
     weight: Weight,
     event: LookedUp,
 }
@@ -312,6 +317,9 @@ impl LookupScan {
             let event = walked.event;
             let weight_max = match recipient.expects(sender, &event) {
                 Expectation::Yes => Weight::Due,
+                Expectation::Unknown if expects_by_time(recipient.since, &event) == Expectation::Unknown => {
+                    Weight::Undated
+                }
                 Expectation::No | Expectation::Unknown => Weight::Undecided,
             };
             Entry {

@@ -249,6 +249,15 @@ impl Unverified {
         }
     }
 
+    /// Records that an event without a record was skipped, because it may precede the start of the check.
+    pub(super) fn add_undated(&mut self) {
+        self.add_reason(
+            "events without a creation time were skipped, even newly lost ones, because the check cannot compare them \
+             with the time of --accept or [reconcile] since: give the outbox a created_at column"
+                .into(),
+        );
+    }
+
     pub(super) fn add_unmatched(&mut self, event_id: String, event_type: String) {
         self.unmatched += 1;
         if self.unmatched_events.len() < NAMED_MAX as usize {

@@ -42,7 +42,8 @@ pub async fn check(
         let handler = handler.clone();
         let sender = sender.clone();
         segments.push(segment(run, outbox_index, move |event| {
-            handler.expects(&sender, event) == Expectation::Yes
+            // A push without a creation time is `Unknown`, but its status needs no date.
+            handler.expects(&sender, event) != Expectation::No
         })?);
     }
     let mut outcome = Outcome::default();

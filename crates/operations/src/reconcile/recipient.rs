@@ -12,7 +12,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use consign_config::Config;
-use consign_config::internal::{Applied, applied, is_compacted, processing_time};
+use consign_config::internal::{Applied, applied, is_compacted, keeps_records, processing_time};
 use consign_core::declared::{Bindings, KEY_CHARACTERS_MAX, MessageFormat};
 use consign_core::delivery::Message;
 use consign_core::effect::key_of;
@@ -231,9 +231,14 @@ impl Recipient {
         processing_time(self.config(), self.consumer())
     }
 
-    /// Returns whether the records are markers, and not the rows of a table of the user.
-    pub(super) fn has_markers(&self) -> bool {
-        self.applied().is_none_or(|applied| applied.table.is_none())
+    /// Returns false if the config declares that the user's service keeps no records.
+    pub fn keeps_records(&self) -> bool {
+        !self.is_foreign() || keeps_records(self.config(), self.consumer())
+    }
+
+    /// Returns whether the recipient has records that are markers, and not the rows of a table of the user.
+    pub fn has_markers(&self) -> bool {
+        self.keeps_records() && self.applied().is_none_or(|applied| applied.table.is_none())
     }
 
     /// Returns the id under which the recipient gets the event. For a handler, that is the header `webhook-id`.

@@ -12,7 +12,7 @@
 //! `recipient.receiver()` is `Some` for a consumer of a queue, and `None` for a push handler. A recipient is
 //! *foreign* if the user's service writes its records. A [`Sender`] is an outbox.
 
-use std::collections::HashSet;
+use std::collections::HashMap;
 use std::fmt;
 use std::sync::Arc;
 
@@ -36,6 +36,11 @@ use crate::trace::judge::{ConsumerState, state_of};
 pub(crate) const EVENTS_MAX: usize = 500;
 /// A push handler with fewer markers needs no index on their event ids.
 const UNINDEXED_MARKERS_MAX: u32 = 2000;
+/// Why a recipient with `keeps_records = false` is not verified.
+pub(crate) const KEEPS_NO_RECORDS: &str = "the receiver keeps no records (keeps_records = false)";
+
+/// The key of a marker, by its event id.
+type KeysByEventId = HashMap<String, String>;
 
 /// Why a recipient's events cannot be verified.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -55,14 +60,14 @@ pub(crate) struct Records {
     rows: Rows,
     /// Finds records by key. The `detail` of each result is the record's event id.
     by_key: KeyLookup,
-    /// `None` if the records have no event id.
+    /// `None` if the records have no event id. The `detail` of each result is the record's key.
     by_event_id: Option<KeyLookup>,
     /// Whether there was no record at all when the table was opened or refreshed.
     was_empty: bool,
     /// The scan that replaces an index on the event ids. See [`Self::with_small_table`].
     small_table: Option<Arc<TableWalk>>,
     /// The event ids in `small_table`, which are read at most once. `None` if there are too many.
-    small_table_ids: OnceCell<Option<HashSet<String>>>,
+    small_table_ids: OnceCell<Option<KeysByEventId>>,
 }
 
 impl NotVerified {
@@ -94,6 +99,9 @@ impl Recipient {
     /// Reads the definition of the recipient's table, and checks that it can be searched. Open it again to notice a
     /// new index.
     pub async fn open(&self) -> Result<Records, NotVerified> {
+        if !self.keeps_records() {
+            return Err(NotVerified { reason: KEEPS_NO_RECORDS.into(), is_failure: false });
+        }
         let records = query_within(lookup::timeout(), self.open_table()).await.map_err(|error| {
             let remedy = if self.is_foreign() {
                 "check the consumer's `applied`, and that the account has SELECT on that table"
@@ -124,8 +132,7 @@ impl Recipient {
         let was_empty = by_key.is_empty().await?;
         let mut by_event_id = None;
         if by_key.has_detail() {
-            let rows = Rows { columns: rows.columns[1..].to_vec(), ..rows.clone() };
-            by_event_id = Some(KeyLookup::open(&database, &rows).await?);
+            by_event_id = Some(KeyLookup::open(&database, &with_event_id_first(&rows)).await?);
         }
         Ok(Records {
             recipient: self.clone(),
@@ -182,13 +189,12 @@ impl Records {
         self.by_event_id.as_ref()?.missing_index()
     }
 
-    /// Returns the scan of the markers' event ids, if they cannot be looked up by an index.
+    /// Returns the scan of the markers' event ids and keys, if they cannot be looked up by an index.
     pub(super) async fn unindexed_event_ids(&self) -> anyhow::Result<Option<TableWalk>> {
         if self.missing_event_id_index().is_none() {
             return Ok(None);
         }
-        let rows = Rows { columns: self.rows.columns[1..].to_vec(), ..self.rows.clone() };
-        Ok(Some(self.database.walk(rows).await?))
+        Ok(Some(self.database.walk(with_event_id_first(&self.rows)).await?))
     }
 
     /// Lets a push handler's markers be found by event id without an index, as long as they are few.
@@ -196,6 +202,10 @@ impl Records {
         if self.recipient.receiver().is_none() {
             // A table that cannot be scanned needs the index.
             self.small_table = self.unindexed_event_ids().await.ok().flatten().map(Arc::new);
+        }
+        // `needed_index` must know the table's size, even if no lookup follows. A lookup reports any error.
+        if let Some(table) = &self.small_table {
+            self.small_table_ids = OnceCell::new_with(read_all_ids(table).await.ok());
         }
         self
     }
@@ -360,28 +370,38 @@ impl Records {
         searches: Vec<&mut Search<'_>>,
         stored_as: impl Fn(&str) -> Option<String>,
     ) -> anyhow::Result<()> {
-        if let Some(table) = self.small_table.as_ref().filter(|_| !searches.is_empty()) {
-            let ids = self.small_table_ids.get_or_try_init(|| read_all_ids(table)).await?;
-            for search in searches {
-                let Some(id) = stored_as(&search.message_id) else { continue };
-                if ids.as_ref().is_some_and(|ids| ids.contains(&id)) {
-                    search.record = Record::AppliedUnderOtherKey;
-                }
-            }
-            return Ok(());
-        }
-        let Some(lookup) = self.by_event_id.as_ref().filter(|lookup| lookup.missing_index().is_none()) else {
-            return Ok(());
-        };
         let (ids, searches): (Vec<_>, Vec<_>) =
             searches.into_iter().filter_map(|search| Some((stored_as(&search.message_id)?, search))).unzip();
         let ids: Vec<&str> = ids.iter().map(String::as_str).collect();
-        let rows = lookup.find(&ids).await?;
-        for (search, _) in searches.into_iter().zip(rows).filter(|(_, row)| row.is_some()) {
+        let keys = self.keys_of_event_ids(&ids).await?;
+        for (search, _) in searches.into_iter().zip(keys).filter(|(_, key)| key.is_some()) {
             search.record = Record::AppliedUnderOtherKey;
         }
         Ok(())
     }
+
+    /// Returns the key of a marker with each of these event ids, in order. It finds none while an
+    /// [index is needed](Self::needed_index).
+    pub async fn keys_of_event_ids(&self, ids: &[&str]) -> Result<Vec<Option<String>>, StoreError> {
+        if let Some(table) = self.small_table.as_ref().filter(|_| !ids.is_empty()) {
+            let keys = self.small_table_ids.get_or_try_init(|| read_all_ids(table)).await?;
+            return Ok(ids.iter().map(|id| keys.as_ref()?.get(*id).cloned()).collect());
+        }
+        let Some(lookup) = self.by_event_id.as_ref().filter(|lookup| lookup.missing_index().is_none()) else {
+            return Ok(vec![None; ids.len()]);
+        };
+        Ok(lookup.find(ids).await?.into_iter().map(|row| Some(row?.detail.unwrap_or_default())).collect())
+    }
+
+    /// Returns whether one of these keys has a record.
+    pub async fn has_any(&self, keys: &[&str]) -> Result<bool, StoreError> {
+        Ok(self.by_key.find(keys).await?.iter().any(Option::is_some))
+    }
+}
+
+/// Swaps the two columns of the markers.
+fn with_event_id_first(markers: &Rows) -> Rows {
+    Rows { columns: markers.columns.iter().rev().cloned().collect(), ..markers.clone() }
 }
 
 /// The state of one event during a lookup.
@@ -401,9 +421,12 @@ fn not_found_yet<'s, 'e>(searches: &'s mut [Search<'e>]) -> Vec<&'s mut Search<'
 }
 
 /// Returns `None` if the table has too many markers.
-async fn read_all_ids(table: &TableWalk) -> Result<Option<HashSet<String>>, StoreError> {
+async fn read_all_ids(table: &TableWalk) -> Result<Option<KeysByEventId>, StoreError> {
     let page = table.page(&Position::new(), UNINDEXED_MARKERS_MAX).await?;
-    let ids = page.kept.into_iter().flat_map(|row| row.cells).flatten();
+    let ids = page
+        .kept
+        .into_iter()
+        .filter_map(|mut row| Some((row.cells[0].take()?, row.cells[1].take().unwrap_or_default())));
     Ok((page.rows < UNINDEXED_MARKERS_MAX).then(|| ids.collect()))
 }
 
@@ -471,9 +494,10 @@ async fn find_deliveries(
             | ConsumerState::Conflict(_)
             | ConsumerState::Parked
             | ConsumerState::Dead(_) => Record::Failed,
-            ConsumerState::Duplicate(_) | ConsumerState::OtherComparison(_) | ConsumerState::Stale => {
-                Record::Accounted
-            }
+            ConsumerState::Duplicate(_)
+            | ConsumerState::Replaced
+            | ConsumerState::OtherComparison(_)
+            | ConsumerState::Stale => Record::Accounted,
         };
     }
     Ok(())

@@ -21,7 +21,7 @@ use super::outcome::Origin;
 pub const PIECES_MAX: u32 = 200;
 
 /// Format version of the work folder. A run cannot resume from a different version.
-pub const FORMAT: u32 = 4;
+pub const FORMAT: u32 = 5;
 
 /// The key and value of one row.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
@@ -44,6 +44,8 @@ pub enum Weight {
     Unsent,
     /// Ignore it: the counterpart may have been purged, or is outside this check.
     Excused,
+    /// Count it as skipped, and call the check not verified: the event has no time to compare with the check's start.
+    Undated,
     /// Count it as skipped: the counterpart may still appear.
     #[serde(rename = "Doubtful")]
     Undecided,

@@ -15,7 +15,7 @@ use consign_core::guard::Verdict;
 use consign_core::operation::Operation;
 use consign_core::value::Timestamp;
 use consign_store::diagnostic::counted;
-use consign_store::internal::{ScheduledBlocker, is_provisional};
+use consign_store::internal::{REPLACED, ScheduledBlocker, is_provisional};
 use consign_store::trace::{TracedAttempt, TracedDelivery, TracedEvent, TracedRecord};
 
 use super::Contents;
@@ -103,6 +103,8 @@ pub struct Addressee<'a> {
 #[derive(Debug, PartialEq, Eq)]
 pub enum ConsumerState<'a> {
     Applied,
+    /// The event's content was applied. An operator has then reprocessed a conflict, which deleted the marker.
+    Replaced,
     /// A failed handler committed part of its work, with a provisional marker.
     PartlyApplied,
     /// Another event applied the same content. Holds that event's id, if the marker stores it.
@@ -317,6 +319,10 @@ pub fn effect(
         ConsumerState::Applied => {
             lines.fact(stage, Evidence::Proved, at, format!("{key} was applied by this event{shown}"));
         }
+        ConsumerState::Replaced => {
+            let text = format!("{key} was applied, before an operator reprocessed a conflict with it{shown}");
+            lines.fact(stage, Evidence::Proved, None, text);
+        }
         ConsumerState::PartlyApplied => {
             lines.fact(stage, Evidence::Missing, at, format!("{key} was {PARTLY_APPLIED}"));
         }
@@ -325,7 +331,7 @@ pub fn effect(
             let text = format!("a duplicate of {first}, which applied {key} with the same content{shown}");
             lines.fact(stage, Evidence::Proved, at, text);
         }
-        ConsumerState::Conflict(record) if found.marker.is_none() => {
+        ConsumerState::Conflict(record) if found.marker.is_none() && resolution_of(found).is_none() => {
             let text = format!("a conflict: another operation was applied with the version of {key}");
             report_with_resolution(lines, stage, record, &text, "conflicts show");
         }
@@ -352,13 +358,8 @@ pub fn effect(
         }
         ConsumerState::Dead(record) => {
             let reason = record.reason.as_deref().unwrap_or_default();
-            report_with_resolution(
-                lines,
-                stage,
-                Some(record),
-                &format!("the message was dead-lettered: {reason}"),
-                "dead show delivery:",
-            );
+            let text = format!("the message was dead-lettered: {reason}");
+            report_with_resolution(lines, stage, Some(record), &text, "dead show delivery:");
         }
         ConsumerState::Stale => {
             let guard = operation.and_then(|operation| operation.guard.as_ref());
@@ -404,6 +405,7 @@ pub fn state_of<'a>(
     operation: Option<&Operation>,
     event_id: &str,
 ) -> ConsumerState<'a> {
+    let is_replaced = resolution_of(found) == Some(REPLACED);
     if let (Some(marker), Some(operation)) = (&found.marker, operation) {
         if is_provisional(marker.fingerprint.as_deref()) {
             return ConsumerState::PartlyApplied;
@@ -412,9 +414,14 @@ pub fn state_of<'a>(
         return match operation.same_as(marker) {
             Ok(true) if by == Some(event_id) => ConsumerState::Applied,
             Ok(true) => ConsumerState::Duplicate(by),
+            Ok(false) if is_replaced => ConsumerState::Replaced,
             Ok(false) => ConsumerState::Conflict(found.conflict.as_ref()),
             Err(unknown) => ConsumerState::OtherComparison(unknown.0),
         };
+    }
+    // A key has no marker while its reprocessed message waits. A repair must not send its other events again.
+    if is_replaced {
+        return ConsumerState::Replaced;
     }
     if found.parked.is_some() {
         return ConsumerState::Parked;
@@ -425,11 +432,17 @@ pub fn state_of<'a>(
     let guard = operation.and_then(|operation| operation.guard.as_ref());
     let verdict = guard.map(|guard| guard.judge(found.progress.as_ref()));
     if verdict != Some(Verdict::Stale) {
-        return ConsumerState::Nowhere;
+        return resolution_of(found)
+            .map_or(ConsumerState::Nowhere, |_| ConsumerState::Conflict(found.conflict.as_ref()));
     }
     // A reused version leaves a conflict without a marker.
     let conflict = found.conflict.as_ref().filter(|record| record.resolution.is_none());
     conflict.map_or(ConsumerState::Stale, |record| ConsumerState::Conflict(Some(record)))
+}
+
+/// Returns the resolution of the message's conflict.
+fn resolution_of(found: &TracedDelivery) -> Option<&str> {
+    found.conflict.as_ref()?.resolution.as_deref()
 }
 
 /// Reports a conflict or dead letter, with its resolution or the command that shows it.

@@ -11,7 +11,7 @@ use consign_store::effect::EffectRecords;
 use super::Contents;
 use super::report::{Evidence, Handoff, Lines, Reason};
 use crate::effects::Open;
-use crate::places::{Answer, Sender};
+use crate::places::{self, Answer, Sender};
 use crate::push;
 
 /// Maximum number of characters shown of a response body.
@@ -38,10 +38,12 @@ pub fn report(
     if let Some(result) = records.results.get(id) {
         // The routes may have changed since the call.
         let called = result.destination.as_str();
-        let here = (Handoff::Effect, called);
         // The destination is a push handler if it belongs to a consumer without a queue (a *direct* consumer), or
         // if consumers push to it and no route leads there.
-        let is_direct = config.direct_consumer(called).is_some();
+        let consumer = config.direct_consumer(called).map(|it| places::name(sender.neighbour.as_ref(), it));
+        let is_direct = consumer.is_some();
+        // The verdict takes the last fact of each place, so this one must share its place with the handler's record.
+        let here = (Handoff::Effect, consumer.as_deref().unwrap_or(called));
         let is_handler = is_direct || !config.sole_pushers(called).is_empty();
         let answer = &result.answer;
         let (evidence, how) = match (answer.verdict, answer.learnt_by) {

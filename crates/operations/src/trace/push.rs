@@ -2,25 +2,22 @@
 //!
 //! With a queue ([`report`]), the consumer stores each message as a *push*, an outbox event that a relay delivers
 //! to the HTTP handler. The consumer's marker proves only that step. Without a queue ([`report_direct`]), the event
-//! itself is the push. In both cases, only the handler's own marker proves that the message was applied.
+//! itself is the push. In both cases, only the handler's own record proves that the message was applied.
 
+use consign_core::effect::key_of;
 use consign_core::event::EventId;
 use consign_core::internal::push_id;
 use consign_core::operation::Operation;
 use consign_core::ports::StoreError;
 use consign_store::Outbox;
 use consign_store::effect::ResultRecord;
-use consign_store::internal::KeyRecords;
 use consign_store::trace::TracedDelivery;
 
+use super::handler::{HandlerRecord, find_record};
 use super::judge::{ConsumerState, Journey, PARTLY_APPLIED, state_of};
 use super::marker_age::{self, EventAge};
 use super::report::{Evidence, Handoff, Lines, Reason};
 use crate::places::{self, Places, Receiver, Sender, query};
-
-/// Describes an accepted push whose marker was not seen. The text follows the key.
-const ONLY_ACCEPTED: &str = "was accepted, but the handler's marker was not seen; if the handler uses its own key or \
-                             database, trace that key or check that database";
 
 /// Reports the push `id`. Returns false, and reports nothing, if the consumer has not stored the message.
 pub async fn report(
@@ -37,7 +34,7 @@ pub async fn report(
         return false;
     };
     let duplicate = match state_of(found, Some(operation), journey.event_id) {
-        ConsumerState::Applied => String::new(),
+        ConsumerState::Applied | ConsumerState::Replaced => String::new(),
         ConsumerState::Duplicate(first) => {
             format!("a duplicate of {}: ", first.unwrap_or("an unknown event"))
         }
@@ -47,39 +44,35 @@ pub async fn report(
     let key = &operation.key;
     let stored = format!("{duplicate}{key} was stored as event {id}, which a relay pushes to {destination}");
     lines.fact(here, Evidence::Recorded, found.applied_at.as_ref(), stored);
-    // The handler deduplicates by its business key or by the push's id.
-    let mut handler_has_marker = false;
-    for handlers_key in [key.as_str(), id] {
-        match handler.key(handlers_key).await {
-            Ok(records) if records.is_partial => {
-                let at = records.traced.applied_at.as_ref();
-                lines.fact(here, Evidence::Missing, at, format!("{handlers_key} was {PARTLY_APPLIED}"));
-                return true;
-            }
-            // The marker of another push with this key proves nothing about this push.
-            Ok(KeyRecords { traced, .. }) => {
-                handler_has_marker |=
-                    traced.applied && (handlers_key == id || traced.event_id.is_none_or(|by| by == id));
-            }
-            Err(failure) => {
-                lines.unknown(here, failure.reason, &failure.text);
-                break;
-            }
-        }
-    }
+
     let state = match &sender.store {
         Ok(outbox) => query(read_state(outbox, id)).await,
         Err(failure) => Err(failure.clone()),
     };
+    let webhook_id = match &state {
+        Ok(Some(push)) => push.webhook_id.clone(),
+        Ok(None) | Err(_) => key_of(&EventId::stored(id)),
+    };
+    let if_accepted = match Box::pin(find_record(places, handler, &webhook_id, key)).await {
+        Ok(HandlerRecord::Applied { proof, .. }) => {
+            (Evidence::Proved, format!("was applied: the handler accepted the push, and has {proof}"))
+        }
+        Ok(HandlerRecord::Partial { key, at }) => {
+            lines.fact(here, Evidence::Missing, at.as_ref(), format!("{key} was {PARTLY_APPLIED}"));
+            return true;
+        }
+        Ok(HandlerRecord::NotSeen(why)) => (Evidence::Inferred, format!("was accepted, but {why}")),
+        Err(failure) => {
+            lines.unknown(here, failure.reason, &failure.text);
+            (Evidence::Inferred, "was accepted".into())
+        }
+    };
+
     match state {
-        Ok(Some(Push { status, sent_at, error })) => {
+        Ok(Some(Push { status, sent_at, error, .. })) => {
             let error = error.map(|error| format!(": {error}")).unwrap_or_default();
             let (evidence, text) = match status.as_str() {
-                "SENT" if handler_has_marker => (
-                    Evidence::Proved,
-                    "was applied: the handler accepted the push, and has its marker".into(),
-                ),
-                "SENT" => (Evidence::Inferred, ONLY_ACCEPTED.into()),
+                "SENT" => if_accepted,
                 "DISCARDED" => (Evidence::Recorded, "is not applied: an operator discarded the push".into()),
                 "DEAD" => (
                     Evidence::Missing,
@@ -113,21 +106,18 @@ pub async fn report_direct(
     };
     let here = (Handoff::Effect, handler.name.as_str());
     let id = push_id(&sender.outbox.name, &call.key);
-    match handler.key(&id).await {
-        Ok(KeyRecords { traced, is_partial }) => {
-            let at = traced.applied_at.as_ref();
-            if is_partial {
-                lines.fact(here, Evidence::Missing, at, format!("{id} was {PARTLY_APPLIED}"));
-            } else if !traced.applied {
-                lines.fact(here, Evidence::Inferred, None, format!("{id} {ONLY_ACCEPTED}"));
-            } else if !marker_age::report_if_older(lines, &handler.name, &handler.inbox, at, age).await {
-                lines.fact(
-                    here,
-                    Evidence::Proved,
-                    at,
-                    format!("{id} was applied: the handler has its marker"),
-                );
+    match Box::pin(find_record(places, handler, &id, &call.event_id)).await {
+        Ok(HandlerRecord::Applied { proof, at }) => {
+            if !marker_age::report_if_older(lines, &handler.name, &handler.inbox, at.as_ref(), age).await {
+                let text = format!("{id} was applied: the handler has {proof}");
+                lines.fact(here, Evidence::Proved, at.as_ref(), text);
             }
+        }
+        Ok(HandlerRecord::Partial { key, at }) => {
+            lines.fact(here, Evidence::Missing, at.as_ref(), format!("{key} was {PARTLY_APPLIED}"));
+        }
+        Ok(HandlerRecord::NotSeen(why)) => {
+            lines.fact(here, Evidence::Inferred, None, format!("{id} was accepted, but {why}"));
         }
         // This kind of consumer works without a marker table in the outbox's database.
         Err(failure) if failure.reason == Reason::BadSchema => {
@@ -139,6 +129,7 @@ pub async fn report_direct(
 }
 
 struct Push {
+    webhook_id: String,
     status: String,
     sent_at: Option<String>,
     error: Option<String>,
@@ -146,13 +137,16 @@ struct Push {
 
 async fn read_state(outbox: &Outbox, id: &str) -> Result<Option<Push>, StoreError> {
     let stored = EventId::stored(id);
-    if let Some(row) = outbox.trace(&stored).await? {
+    let row = outbox.trace(&stored).await?;
+    let records = outbox.effects(std::slice::from_ref(&stored)).await?;
+    let webhook_id = records.key(&stored);
+    if let Some(row) = row {
         let error = row.last_error.filter(|error| !error.is_empty());
-        return Ok(Some(Push { status: row.status, sent_at: row.sent_at, error }));
+        return Ok(Some(Push { webhook_id, status: row.status, sent_at: row.sent_at, error }));
     }
     // The handler's answer outlives a deleted row.
-    let records = outbox.effects(&[stored]).await?;
     Ok(records.done(id).map(|result| Push {
+        webhook_id,
         status: "SENT".into(),
         sent_at: Some(result.answered_at.clone()),
         error: None,

@@ -25,6 +25,10 @@ use crate::table::introspection::catalog::own_columns_unless_hidden;
 /// Maximum number of conflicts reported for one business key.
 const CONFLICTS_MAX: usize = 100;
 
+/// The resolution that a trace gives a reprocessed conflict, as seen from the message whose marker it has replaced.
+/// No table stores it.
+pub const REPLACED: &str = "replaced";
+
 /// One of consign's own tables, with the query that looks up a consumer's rows by a list of keys.
 type LookupTable = (&'static str, File);
 
@@ -37,7 +41,24 @@ const PROGRESS: LookupTable = ("consign_progress", PROGRESS_FIND);
 struct Conflict {
     content_digest: String,
     event_id: Option<String>,
+    /// The event and the compared values of the marker that the message met.
+    existing_event_id: Option<String>,
+    existing: String,
     record: TracedRecord,
+}
+
+impl Conflict {
+    fn is_resolved_as(&self, resolution: &str) -> bool {
+        self.record.resolution.as_deref() == Some(resolution)
+    }
+
+    /// Returns whether the marker that the message met was that of `operation`.
+    fn has_met(&self, operation: &Operation) -> bool {
+        // The text may be truncated, or from an earlier comparison. The id then decides, unless it was reused.
+        let unique_id = self.existing_event_id.as_deref().filter(|id| self.event_id.as_deref() != Some(id));
+        self.existing == operation.comparison.text()
+            || operation.event_id.as_ref().is_some_and(|id| Some(id.as_str()) == unique_id)
+    }
 }
 
 /// What a consumer has recorded for a business key.
@@ -105,11 +126,7 @@ impl<D: Backend> Inbox<D> {
             marker: operation.and_then(|_| markers.next()?),
             applied_at: None,
             dated,
-            conflict: operation.and_then(|operation| {
-                let mut with_same_key = conflicts.get(&operation.key)?.iter();
-                let content = comparison_digest(&operation.comparison);
-                with_same_key.find(|found| found.content_digest == content).map(|found| found.record.clone())
-            }),
+            conflict: operation.and_then(|operation| conflict_of(operation, conflicts.get(&operation.key)?)),
             dead: identity.find_closest(&dead).cloned(),
             parked: identity.find_closest(&parked).cloned(),
             progress: operation
@@ -126,6 +143,20 @@ impl<D: Backend> Inbox<D> {
     /// Returns the marker and the conflicts that a consumer has for a business key.
     pub async fn trace_key(&self, consumer: &str, key: &str) -> Result<TracedKey, StoreError> {
         Ok(read_key(self, consumer, key).await?.traced)
+    }
+}
+
+/// Selects [`TracedDelivery::conflict`] from the conflicts of the operation's key. Reprocessing deletes a marker, so
+/// only the conflict still shows that the earlier message was applied.
+fn conflict_of(operation: &Operation, conflicts: &[Conflict]) -> Option<TracedRecord> {
+    let content = comparison_digest(&operation.comparison);
+    let own = conflicts.iter().find(|it| it.content_digest == content);
+    let replacing = conflicts.iter().find(|it| it.is_resolved_as("reprocessed") && it.has_met(operation));
+    match replacing {
+        Some(other) if own.is_none_or(|own| own.is_resolved_as("kept")) => {
+            Some(TracedRecord { resolution: Some(REPLACED.into()), ..other.record.clone() })
+        }
+        Some(_) | None => own.map(|own| own.record.clone()),
     }
 }
 
@@ -212,6 +243,8 @@ fn read_conflict(row: &Row) -> Result<Conflict, sqlx::Error> {
     Ok(Conflict {
         content_digest: row.get("content_digest")?,
         event_id: row.get("event_id")?,
+        existing_event_id: row.get("existing_event_id")?,
+        existing: row.get("existing")?,
         record: read_record(row)?,
     })
 }

@@ -206,11 +206,14 @@ fn index_on_key(database: &Database, names: &Names, key: &Column) -> NewIndex {
     let name =
         format!("idx_{}_{}", table.local(), key.name).replace(|it: char| !it.is_ascii_alphanumeric(), "_");
     let column = names["business_key"].quoted(dialect.quote);
+    // Without the consumer's name in the index, SQLite prefers the primary key, and reads all of its markers.
+    let consumer = names.get("consumer_name").filter(|_| dialect.locks_all);
+    let consumer = consumer.map(|name| format!(", {}", name.quoted(dialect.quote))).unwrap_or_default();
     NewIndex {
         table: table.clone(),
         name: name[..name.len().min(dialect.name_bytes_max)].to_owned(),
         is_unique: false,
-        definition: format!("({column}{})", (dialect.scanning.index_prefix)(key)),
+        definition: format!("({column}{}{consumer})", (dialect.scanning.index_prefix)(key)),
     }
 }
 

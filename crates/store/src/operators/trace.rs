@@ -76,7 +76,8 @@ pub struct TracedDelivery {
     pub applied_at: Option<String>,
     /// Whether the marker table has the column `applied_at`.
     pub dated: bool,
-    /// The message's conflict record.
+    /// The message's conflict record. If the message was applied, and an operator has then reprocessed another one
+    /// with its key, this is the other's conflict, with the resolution `replaced`.
     pub conflict: Option<TracedRecord>,
     /// The message's dead letter.
     pub dead: Option<TracedRecord>,

@@ -18,7 +18,7 @@ use crate::statement::flag::{Flag, enabled_flags};
 use crate::table::mapping::{Identifier, Names, OUTBOX_OPTIONAL, OUTBOX_REQUIRED};
 
 /// The version of the tables that this release creates. Version 0 is a database without them.
-pub const SCHEMA_VERSION: u32 = 5;
+pub const SCHEMA_VERSION: u32 = 6;
 
 /// Each table, with the version that added it. A driver that does not need a table has no file for it.
 const TABLES: [(u32, &str, File); 25] = [
@@ -59,12 +59,19 @@ pub struct Script {
     schema: Option<Identifier>,
     ordered: bool,
     exclusive: bool,
+    push_index: bool,
 }
 
 impl Script {
     /// Selects the driver `"mysql"`, `"postgres"` or `"sqlite"`. Returns `None` if it is not compiled in.
     pub fn for_driver(name: &str) -> Option<Self> {
-        Some(Self { dialect: dialect_named(name)?, schema: None, ordered: false, exclusive: false })
+        Some(Self {
+            dialect: dialect_named(name)?,
+            schema: None,
+            ordered: false,
+            exclusive: false,
+            push_index: false,
+        })
     }
 
     /// Creates this schema, and names it before each table.
@@ -83,6 +90,12 @@ impl Script {
     #[must_use]
     pub fn with_exclusive(self) -> Self {
         Self { exclusive: true, ..self }
+    }
+
+    /// Gives a new marker table the push index, with which the verification finds the markers of a push handler.
+    #[must_use]
+    pub fn with_push_index(self) -> Self {
+        Self { push_index: true, ..self }
     }
 
     /// Returns the statements for a database of version `from`. None of them begins or ends a transaction, or
@@ -119,6 +132,7 @@ impl Script {
         let flags = enabled_flags([
             (Flag::ORDERED, self.ordered),
             (Flag::ORDER_INDEX, self.exclusive),
+            (Flag::PUSH_INDEX, self.push_index),
             (Flag::TEXT_PAYLOAD, text_payload),
         ])
         .collect();
@@ -126,7 +140,8 @@ impl Script {
     }
 
     /// Returns the changes to the tables that exist in version `from`. Version 5 changed only the order index of a new
-    /// outbox. No upgrade builds that index, because that takes long on a large table, and only exclusive mode needs it.
+    /// outbox, and version 6 added only the push index of a new marker table. No upgrade builds these indexes, because
+    /// that would block a large table for long, and not every config needs them.
     fn upgrades(&self, from: u32) -> Vec<String> {
         let mut scripts = Vec::new();
         // The outbox gains consign's own columns. `present` lists what version `from` already has, and the

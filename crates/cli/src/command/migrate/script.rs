@@ -8,6 +8,7 @@ use consign_store::{SCHEMA_VERSION, Script};
 
 #[derive(Debug, clap::Args)]
 #[group(id = "script")]
+#[expect(clippy::struct_excessive_bools, reason = "each is a flag")]
 pub struct Arguments {
     /// With --print: print all tables for this database, without a config, a connection or transaction statements.
     #[arg(long, requires = "print", conflicts_with = "copy_trigger", value_parser = ["postgres", "mysql", "mariadb", "sqlite"])]
@@ -28,6 +29,9 @@ pub struct Arguments {
     /// With --dialect: omit the order index, which only exclusive mode needs.
     #[arg(long, requires = "dialect", conflicts_with_all = ["from", "exclusive"])]
     no_order_index: bool,
+    /// With --dialect: omit the push index of the marker table, which only the verification of pushes needs.
+    #[arg(long, requires = "dialect", conflicts_with = "from")]
+    no_push_index: bool,
 }
 
 pub fn print(dialect: &str, arguments: &Arguments) -> anyhow::Result<Exit> {
@@ -49,6 +53,7 @@ pub fn print(dialect: &str, arguments: &Arguments) -> anyhow::Result<Exit> {
         script = script.with_exclusive();
     }
     let script = if arguments.ordered { script.with_order() } else { script };
+    let script = if arguments.no_push_index { script } else { script.with_push_index() };
     let from = arguments.from.unwrap_or_default();
     let statements = match script.statements(from) {
         Err(StoreError::Data(why)) => {

@@ -79,9 +79,8 @@ pub fn print(
             // `unjudged` includes the unmatched events, which were reported above.
             Ok(outcome) if outcome.counts.unjudged > unmatched => output::print_note(format_args!(
                 "{name}: keys skipped: {}. They are newer than {} (see --grace), changed during the run, precede \
-                 the records that the consumer keeps, or the config does not say whether it receives their events. \
-                 After --accept or with [reconcile] since, this check also skips events that have no creation time, \
-                 even newly lost ones: run `consign status` to see new losses, and give the outbox a created_at column",
+                 the records that the consumer keeps, have no creation time, or the config does not say whether it \
+                 receives their events",
                 outcome.counts.unjudged - unmatched,
                 age::shown(grace)
             )),

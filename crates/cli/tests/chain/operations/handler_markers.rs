@@ -47,6 +47,7 @@ async fn the_marker_of_a_push_handler_is_traced_by_its_key_and_may_be_partial() 
     };
     deployment.run(&mark("'sale:1'")).await;
 
+    assert_eq!(effects_proved(), 1);
     let parts = ["billing:pushed", "sale:1 was applied by the push", "Billed"];
     run_trace(&["sale:1"], config).assert_stdout(0, &parts);
     run_command(&RECONCILE, config).assert_success();

@@ -14,6 +14,7 @@ use futures_util::{StreamExt, stream};
 
 use super::{Store, marker_mapping, outbox_mapping, relay_options};
 use crate::Config;
+use crate::internal::{applied, keeps_records};
 
 /// `None` for the database in `[store]`, or the name of an outbox that has its own database.
 type DatabaseName = Option<String>;
@@ -83,6 +84,7 @@ impl Store {
         let mut schemas = Vec::new();
         if config.needs_markers() {
             let schema = Schema::new(self.home.clone()).with_markers(marker_mapping(&config.inbox)?);
+            let schema = if has_handler_markers(config) { schema.with_push_index() } else { schema };
             schemas.push(schema.with_comparison(comparison_columns(config)?));
         }
         if config.api.is_some() {
@@ -191,6 +193,13 @@ fn merge(
         }
     }
     migrations
+}
+
+/// Returns whether a push handler writes its markers to the database of `[store]`.
+fn has_handler_markers(config: &Config) -> bool {
+    let of_queues = config.push_consumers().map(|it| it.consumer.name());
+    let mut names = of_queues.chain(config.direct_consumers().map(|(name, _)| name));
+    names.any(|name| keeps_records(config, name) && applied(config, name).is_none())
 }
 
 /// Returns the distinct columns used by the consumers' current and earlier comparisons.

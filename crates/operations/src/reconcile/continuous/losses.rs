@@ -19,7 +19,7 @@ use tokio::time::Instant;
 use super::outbox::{Clock, ConsumerView, OutboxReader};
 use super::stored::Stored;
 use crate::reconcile::outcome::{Basis, Checked, Discrepancy, Outcome, Unverified};
-use crate::reconcile::records::{EVENTS_MAX, Recipient};
+use crate::reconcile::records::{EVENTS_MAX, KEEPS_NO_RECORDS, Recipient};
 use crate::reconcile::repair::REPAIRS_MAX;
 use crate::reconcile::{Reconciler, effects, foreign};
 
@@ -39,6 +39,9 @@ impl Reported {
     }
 
     pub async fn read(home: &Database, recipient: &Recipient) -> anyhow::Result<Self> {
+        if !recipient.keeps_records() {
+            return Ok(Self::new(Stored::default(), Duration::ZERO));
+        }
         let error = match Stored::read(home, &recipient.name).await {
             Ok((entry, stored)) => return Ok(Self::new(stored, entry.now)),
             Err(error) => error,
@@ -141,6 +144,10 @@ async fn list_reported(run: &Reconciler<'_>, home: &Database, check: &str) -> an
     let mut outcome = Outcome::default();
     let mut unverified = Unverified::default();
     for recipient in run.recipients.iter().filter(|recipient| recipient.check == check) {
+        if !recipient.keeps_records() {
+            unverified.add_reason(KEEPS_NO_RECORDS.into());
+            continue;
+        }
         let (entry, stored) = Stored::read(home, &recipient.name).await?;
         let report = stored.report(&recipient.name, entry.now);
         let reported = Reported::new(stored, entry.now);

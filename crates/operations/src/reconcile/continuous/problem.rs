@@ -10,7 +10,7 @@ use consign_core::internal::{printed_time, shell_option};
 
 use super::report::VerificationReport;
 
-/// Events are late after this wait, so that `status` warns before the alert `ConsumerStuck` fires.
+/// Events are late if they wait this much longer than expected.
 const LATE: Duration = Duration::from_mins(5);
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -33,7 +33,7 @@ pub enum VerificationProblemKind {
     Late,
     /// An external consumer has applied the keys of events with other values. No table records these conflicts.
     Conflicts,
-    /// A handler has accepted pushes, and has no marker with their ids.
+    /// A handler has accepted pushes, and no marker with their ids exists, or can be found without an index.
     UnmarkedPushes,
     /// A config change or a clean-up has dropped events before their verdict.
     Unchecked,
@@ -48,6 +48,8 @@ pub enum VerificationProblemKind {
 pub(super) enum Cause {
     /// `verify_seconds` is 0.
     TurnedOff,
+    /// The consumer has `keeps_records = false`.
+    NoRecords,
     /// The config or the tables allow no verification, or no process runs it.
     Setup,
     /// A query failed, or another service's config cannot be read.
@@ -67,7 +69,8 @@ impl VerificationReport {
         use VerificationProblemKind as Kind;
 
         let name = self.consumer.strip_suffix(":pushed").unwrap_or(&self.consumer);
-        let full_check = format!("consign reconcile {}", shell_option("--check", name));
+        // The events may be only a minute old, so the default grace period would skip them.
+        let full_check = format!("consign reconcile {} --grace 0s", shell_option("--check", name));
         let accept = format!("consign reconcile {}", shell_option("--accept", name));
         let mut problems = Vec::new();
         let mut add = |kind, text, command: Option<&str>| {
@@ -95,15 +98,22 @@ impl VerificationReport {
         }
         if self.is_external && self.failed > 0 {
             let text = format!("{} in conflict: the same key was applied with other values", self.failed);
-            add(Kind::Conflicts, text, Some(&format!("{full_check} --grace 0s")));
+            add(Kind::Conflicts, text, Some(&full_check));
         }
         if self.has_unmarked_pushes && self.unmatched > 0 {
             let text = format!(
                 "accepted pushes without a marker: {}. They may be duplicates. Check that the handler commits to this \
-                 database; `{accept}` ends this warning",
+                 database, or set keeps_records = false if it writes no markers; `{accept}` ends this warning",
                 self.unmatched
             );
-            add(Kind::UnmarkedPushes, text, Some(&format!("{full_check} --grace 0s --json")));
+            add(Kind::UnmarkedPushes, text, Some(&format!("{full_check} --json")));
+        }
+        if let Some(statement) = &self.needed_index {
+            let text = format!(
+                "lost pushes would go unnoticed, because the handler has too many markers to search without an \
+                 index: in the handler's database, run {statement}"
+            );
+            add(Kind::UnmarkedPushes, text, None);
         }
         if self.is_external && self.unmatched > 0 && self.cause != Some(Cause::Setup) {
             let advice = self
@@ -118,8 +128,8 @@ impl VerificationReport {
         }
         if self.dropped() > 0 {
             let text = format!(
-                "{} unchecked, because the config changed or outbox rows were deleted. After a full check, `{accept}` \
-                 ends this warning",
+                "{} unchecked, because the config changed or outbox rows were deleted. After a full check of the \
+                 remaining rows, `{accept}` ends this warning",
                 self.dropped()
             );
             add(Kind::Unchecked, text, Some(&full_check));
@@ -130,6 +140,7 @@ impl VerificationReport {
             Some(Cause::Setup) => add(Kind::NotVerified, reason, None),
             Some(
                 Cause::TurnedOff
+                | Cause::NoRecords
                 | Cause::QueueMissing
                 | Cause::Idle
                 | Cause::NoneSelected(_)
@@ -140,13 +151,34 @@ impl VerificationReport {
         problems
     }
 
-    /// Returns since when the oldest event has waited, if that is longer than [`LATE`].
+    /// Returns the number of waiting events if the oldest is late, and otherwise 0.
+    pub fn late_events(&self) -> u64 {
+        self.late_since().map_or(0, |_| self.waiting)
+    }
+
+    /// Returns whether an external consumer has nothing to read. `lags` has the lag of each partition, and whether the
+    /// group has committed an offset there.
+    ///
+    /// A Kafka transaction ends with a marker, which has an offset. Many clients commit only the offsets of records, and
+    /// so stay one behind. That offset may also be a record, so the verification must show that no event is outstanding.
+    pub fn is_caught_up(&self, mut lags: impl Iterator<Item = (u64, bool)>) -> bool {
+        let is_verified = matches!(self.cause, None | Some(Cause::Idle | Cause::NoneSelected(_)));
+        self.is_external
+            && is_verified
+            && self.waiting + self.missing + self.overdue == 0
+            && lags.all(|(lag, is_committed)| lag == 0 || lag == 1 && is_committed)
+    }
+
+    /// Returns since when the oldest event has waited, if it is [`LATE`].
     fn late_since(&self) -> Option<Duration> {
         // `checked_until` also stops at a loss, or while the verification cannot run. It then shows no waiting
         // time.
         let only_waits = self.missing_since.is_none() && matches!(self.cause, None | Some(Cause::NoMatch));
-        self.checked_until
-            .filter(|until| self.waiting > 0 && only_waits && Some(*until + LATE) < self.checked_at)
+        self.checked_until.filter(|until| {
+            self.waiting > 0
+                && only_waits
+                && Some((*until + LATE).saturating_add(self.expected_wait)) < self.checked_at
+        })
     }
 
     /// Returns the number of events that can no longer be judged, after a config change or the deletion of their
@@ -165,6 +197,39 @@ mod tests {
         let report = VerificationReport { is_external: true, unmatched: 3, ..VerificationReport::default() };
 
         assert!(matches!(&report.problems()[..], [note] if note.text.contains("`events`")));
+    }
+
+    #[test]
+    fn one_offset_is_tolerated_only_while_the_verification_awaits_no_event() {
+        let verified = || VerificationReport { is_external: true, ..VerificationReport::default() };
+        assert!(verified().is_caught_up([(1, true), (0, false)].into_iter()));
+
+        for (report, lag) in [
+            (verified(), (2, true)),
+            (verified(), (1, false)),
+            (VerificationReport { waiting: 1, ..verified() }, (1, true)),
+            (VerificationReport { overdue: 1, ..verified() }, (1, true)),
+            (VerificationReport { cause: Some(Cause::TurnedOff), ..verified() }, (1, true)),
+            (VerificationReport { is_external: false, ..verified() }, (1, true)),
+        ] {
+            assert!(!report.is_caught_up([lag].into_iter()), "{report:?} {lag:?}");
+        }
+    }
+
+    #[test]
+    fn events_are_not_late_during_a_pause_or_the_declared_processing_time() {
+        let late = [Duration::ZERO, Duration::from_mins(10), Duration::MAX].map(|expected_wait| {
+            let report = VerificationReport {
+                waiting: 3,
+                checked_until: Some(Duration::ZERO),
+                checked_at: Some(Duration::from_mins(12)),
+                expected_wait,
+                ..VerificationReport::default()
+            };
+            report.late_events()
+        });
+
+        assert_eq!(late, [3, 0, 0]);
     }
 
     #[test]

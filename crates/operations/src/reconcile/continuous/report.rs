@@ -8,7 +8,7 @@ use std::fmt;
 use std::time::Duration;
 
 use consign_config::Config;
-use consign_config::internal::verification_interval;
+use consign_config::internal::{keeps_records, verification_interval};
 use consign_core::internal::printed_time;
 use consign_core::internal::verification::Summary;
 use consign_core::ports::StoreError;
@@ -19,6 +19,7 @@ use super::problem::Cause;
 use super::queue::QueueError;
 use super::stored::Stored;
 use crate::places;
+use crate::reconcile::records::KEEPS_NO_RECORDS;
 
 /// A state is out of date after this many intervals without a round, and at the earliest after a minute.
 const MISSED_ROUNDS_MAX: u32 = 5;
@@ -74,12 +75,18 @@ pub struct VerificationReport {
     /// Like `verified_until`, but also for an idle consumer, and for one that has only losses.
     #[serde(serialize_with = "as_rfc3339")]
     pub checked_until: Option<Duration>,
+    /// How long the consumer may take by its config. It is unlimited during a pause.
+    #[serde(skip)]
+    pub(super) expected_wait: Duration,
     /// The kind of `reason`.
     #[serde(skip)]
     pub(super) cause: Option<Cause>,
     /// Whether the unmatched events are pushes whose ids are in no marker.
     #[serde(skip)]
     pub(super) has_unmarked_pushes: bool,
+    /// The statement that creates the push index, if pushes stay unchecked without it.
+    #[serde(skip)]
+    pub(super) needed_index: Option<String>,
 }
 
 /// The most urgent fact about a consumer.
@@ -117,13 +124,24 @@ fn blank_reports(config: &Config) -> Vec<VerificationReport> {
     let no_outbox = (!services.iter().any(|(_, config)| config.publishes()))
         .then(|| "its producers are unknown: name the config of each under [database.NAME]".to_owned());
     for (neighbour, config) in services {
+        let foreign = |consumer: &str, mut report: VerificationReport| {
+            if !keeps_records(config, consumer) {
+                report.cause = Some(Cause::NoRecords);
+                report.reason = Some(KEEPS_NO_RECORDS.into());
+            }
+            report
+        };
         for consumer in &config.consumers {
-            let name = places::name(neighbour, consumer.consumer.name());
+            let own_name = consumer.consumer.name();
+            let name = places::name(neighbour, own_name);
             let is_external = consumer.is_external();
-            all.push(VerificationReport { is_external, ..blank(name.clone(), no_outbox.clone()) });
-            all.extend(consumer.push_to().map(|_| blank(format!("{name}:pushed"), None)));
+            let of_queue = VerificationReport { is_external, ..blank(name.clone(), no_outbox.clone()) };
+            all.push(if is_external { foreign(own_name, of_queue) } else { of_queue });
+            all.extend(consumer.push_to().map(|_| foreign(own_name, blank(format!("{name}:pushed"), None))));
         }
-        all.extend(config.direct_consumers().map(|(name, _)| blank(places::name(neighbour, name), None)));
+        for (name, _) in config.direct_consumers() {
+            all.push(foreign(name, blank(places::name(neighbour, name), None)));
+        }
     }
     if verification_interval(config).is_none() {
         for report in &mut all {
@@ -170,7 +188,9 @@ impl VerificationReport {
             Some(Cause::NoneSelected(sent)) => return format!("0 of {sent} selected"),
             Some(Cause::Idle) => Some("no recent event"),
             Some(Cause::TurnedOff) => Some("turned off"),
-            Some(Cause::Setup | Cause::Failure | Cause::QueueMissing) => Some("not verified"),
+            Some(Cause::NoRecords | Cause::Setup | Cause::Failure | Cause::QueueMissing) => {
+                Some("not verified")
+            }
             Some(Cause::NoMatch) | None => None,
         };
         let mut parts = self.lost_counts();
@@ -289,8 +309,10 @@ impl Stored {
             is_external: false,
             missing_queue: self.missing_queue.clone(),
             checked_until: summary.verified_until.filter(|_| shows_progress),
+            expected_wait: if self.is_paused { Duration::MAX } else { self.processing_time },
             cause,
             has_unmarked_pushes: self.has_unmarked_pushes,
+            needed_index: self.needed_index.clone(),
         }
     }
 }

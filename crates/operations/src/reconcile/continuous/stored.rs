@@ -48,10 +48,16 @@ pub struct Stored {
     pub outboxes: Vec<String>,
     /// Whether the broker has reported on the consumer's queue.
     pub has_seen_queue: bool,
+    /// Whether events waited in the last round while an operator had paused the consumer.
+    pub is_paused: bool,
+    /// The consumer's `processing_seconds`.
+    pub processing_time: Duration,
     /// The name of the consumer's queue, if it has vanished.
     pub missing_queue: Option<String>,
     /// Whether the unmatched events are pushes of which no marker has the id.
     pub has_unmarked_pushes: bool,
+    /// The statement that creates the push index, if pushes stay unchecked without it.
+    pub needed_index: Option<String>,
     /// The [starting points](super::baseline) that no round has used yet. The key is the name of the outbox's
     /// *ledger*, its part of `verification`.
     pub baselines: BTreeMap<String, Baseline>,
@@ -93,6 +99,7 @@ impl Stored {
         self.interval = interval;
         self.problem = None;
         self.has_failed = false;
+        self.is_paused = false;
         self.advice = None;
     }
 

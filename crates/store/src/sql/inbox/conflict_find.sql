@@ -4,6 +4,8 @@
 SELECT "business_key" AS business_key,
     "content_digest" AS content_digest,
     "event_id" AS event_id,
+    "existing_event_id" AS existing_event_id,
+    "existing" AS existing,
     @printed("last_seen_at") AS last_seen_at,
     "resolution" AS resolution
 -- ? id: , "id" AS id

@@ -4,9 +4,11 @@ use super::super::on_sqlite;
 use super::super::reconcile::{lines, reconcile};
 use super::{after_rounds, pay, purge_queue, until, use_external_consumer};
 use crate::harness::child::drain;
+use crate::harness::command::until_listed;
 use crate::harness::{Child, Deployment, WAIT_LIMIT};
 
 on_sqlite! {
+    the_check_that_status_prints_finds_the_losses_during_a_config_change
     losses_before_the_first_row_are_unchecked_and_are_reported_once_events_is_added
     losses_before_the_first_marker_are_counted_once_it_exists
     a_renamed_consumer_keeps_its_lost_and_waiting_events
@@ -17,6 +19,24 @@ const EVENTS: &str = r#"events = ["OrderPaid"]"#;
 const APPLIED: &str = r#"applied = { table = "processed", key = "{message_id}" }"#;
 const MARK_FIRST: &str =
     "INSERT INTO consumed_operation (consumer_name, business_key) VALUES ('points-award', 'e-1')";
+
+async fn the_check_that_status_prints_finds_the_losses_during_a_config_change(deployment: Deployment) {
+    use_external_consumer(&deployment).await;
+    let relay = Child::start("relay", &deployment.config, &[]);
+    super::until_idle(&deployment).await;
+    pay(&deployment, 1..=3).await;
+    until(&deployment, |line| line["waiting"] == 2).await;
+    drain(relay).await;
+
+    purge_queue(&deployment).await;
+    deployment.replace_in_config(EVENTS, r#"events = ["OrderPaid", "OrderShipped"]"#);
+    let relay = Child::start("relay", &deployment.config, &[]);
+
+    let warning = until_listed(&deployment.config, "events-unverified").await;
+    let flags = warning["command"].as_str().unwrap().strip_prefix("consign reconcile ").unwrap();
+    assert_eq!(reconcile(&deployment, flags, 3)["checks"][0]["missing"], 2);
+    drain(relay).await;
+}
 
 async fn losses_before_the_first_row_are_unchecked_and_are_reported_once_events_is_added(
     deployment: Deployment,

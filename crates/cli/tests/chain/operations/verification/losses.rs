@@ -91,6 +91,9 @@ async fn a_start_date_leaves_rows_without_a_time_unjudged_in_the_full_check(depl
 
     assert_eq!(counts(&external["checks"][0]), [2, 1, 0, 0, 0, 1], "only e-1 has a record");
     assert_eq!(counts(&own["checks"][0]), [2, 0, 0, 0, 0, 2], "neither event has a marker");
+    for report in [external, own] {
+        assert!(report["checks"][0]["not_verified"].to_string().contains("creation time"), "{report}");
+    }
 }
 
 async fn an_accepted_loss_leaves_rows_without_a_time_unjudged_in_the_full_check(deployment: Deployment) {
@@ -106,8 +109,15 @@ async fn an_accepted_loss_leaves_rows_without_a_time_unjudged_in_the_full_check(
     let report = reconcile(&deployment, "--grace 0s", 0);
 
     assert_eq!(counts(&report["checks"][0]), [3, 1, 0, 0, 0, 2], "e-2 and e-3 have no record");
-    run_command(&["reconcile", "--grace", "0s"], &deployment.config)
-        .assert_stderr(0, &["keys skipped: 2", "--accept", "created_at"]);
+    let text = run_command(&["reconcile", "--grace", "0s"], &deployment.config);
+    text.assert_stdout(0, &["not verified", "--accept", "created_at"]);
+    text.assert_stderr(0, &["keys skipped: 2"]);
+
+    deployment.run("INSERT INTO processed VALUES ('e-2'), ('e-3')").await;
+    assert!(
+        reconcile(&deployment, "--grace 0s", 0)["checks"][0]["not_verified"].is_null(),
+        "nothing is skipped"
+    );
 }
 
 async fn a_business_row_without_an_event_in_a_source_table_is_missing(deployment: Deployment) {
