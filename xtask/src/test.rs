@@ -249,6 +249,10 @@ impl Run {
             if is_needed("sqlite3") {
                 host::program("sqlite3", &["sqlite3"])?;
             }
+            if is_needed("promtool") && std::env::var_os(alerts::VARIABLE).is_none() {
+                let promtool = alerts::fetch_promtool(site)?;
+                servers.variables.insert(alerts::VARIABLE.into(), promtool.display().to_string());
+            }
             if is_needed("Chromium") {
                 install_chromium()?;
             }

@@ -19,7 +19,11 @@ use crate::web::Client;
 mod changes;
 mod claims;
 mod first_start;
+#[cfg(feature = "kafka")]
+mod healthy;
 mod losses;
+mod push_records;
+mod reprocessed;
 mod upgrade;
 
 on_both! {
