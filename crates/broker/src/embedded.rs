@@ -11,7 +11,7 @@
 mod administration;
 pub(crate) mod destination;
 mod file;
-mod search;
+pub(crate) mod search;
 mod source;
 mod statement;
 mod writer;

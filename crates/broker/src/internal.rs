@@ -10,7 +10,9 @@ pub use crate::aws::administration::try_login as try_aws_login;
 #[cfg(feature = "aws")]
 pub use crate::aws::destination::preview as preview_aws;
 #[cfg(feature = "embedded")]
-pub use crate::embedded::destination::preview as preview_embedded;
+pub use crate::embedded::{
+    destination::preview as preview_embedded, search::read_bindings as read_embedded_bindings,
+};
 #[cfg(feature = "http")]
 pub use crate::http::request::preview as preview_http;
 #[cfg(feature = "kafka")]

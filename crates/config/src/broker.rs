@@ -471,6 +471,11 @@ pub(crate) trait Preview: Sync {
         Vec::new()
     }
 
+    /// See [`crate::internal::rules_out_delivery`].
+    fn rules_out_delivery(&self, _is_same_broker: bool, _key: &str, _queue: &str) -> bool {
+        false
+    }
+
     /// See [`crate::internal::can_derive_ids`].
     fn can_derive_ids(&self) -> bool {
         false

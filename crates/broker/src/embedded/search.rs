@@ -1,4 +1,4 @@
-//! Searches the queue file for a message, read-only.
+//! Searches the queue file for a message or its bindings, read-only.
 
 use std::path::Path;
 
@@ -30,8 +30,7 @@ pub struct Look {
 /// The file cannot be read or is not a queue file.
 pub async fn look_for(path: &Path, queue: &str, message_id: &str) -> Result<Look, QueueError> {
     let search = async {
-        let options = SqliteConnectOptions::new().filename(path).read_only(true).disable_statement_logging();
-        let mut connection = options.connect().await?;
+        let mut connection = read_only_options(path).connect().await?;
         let select = sqlx::query(statement::SEARCH).bind(queue).bind(message_id).bind(EXAMINED_MAX);
         let row = select.fetch_one(&mut connection).await?;
         let number = |index: usize| row.try_get::<i64, _>(index).map(i64::unsigned_abs);
@@ -42,4 +41,19 @@ pub async fn look_for(path: &Path, queue: &str, message_id: &str) -> Result<Look
         Ok(search)
     };
     search.await.map_err(|error| unavailable_error(path, &error))
+}
+
+/// Returns the topics that any program has bound to a queue of the file.
+pub async fn read_bindings(path: &Path) -> Result<Vec<String>, QueueError> {
+    let reading = async {
+        let mut connection = read_only_options(path).connect().await?;
+        let topics = sqlx::query_scalar(statement::BINDINGS).fetch_all(&mut connection).await?;
+        connection.close().await?;
+        Ok(topics)
+    };
+    reading.await.map_err(|error| unavailable_error(path, &error))
+}
+
+fn read_only_options(path: &Path) -> SqliteConnectOptions {
+    SqliteConnectOptions::new().filename(path).read_only(true).disable_statement_logging()
 }

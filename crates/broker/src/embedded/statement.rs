@@ -16,3 +16,4 @@ pub(super) const RETRY: &str = include_str!("sql/retry.sql");
 pub(super) const RELEASE: &str = include_str!("sql/release.sql");
 pub(super) const COUNTS: &str = include_str!("sql/counts.sql");
 pub(super) const SEARCH: &str = include_str!("sql/search.sql");
+pub(super) const BINDINGS: &str = include_str!("sql/bindings.sql");

@@ -9,6 +9,7 @@ use crate::envelope::check_short_string;
 
 pub mod keys;
 pub mod open;
+mod routes;
 
 /// The settings of an embedded destination, which keeps its queues in a local file.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 
 use consign_core::finding::{Finding, Severity};
+use consign_core::route::Rule;
 
 use crate::broker::TargetProbe;
 use crate::{At, Config};
@@ -72,18 +73,21 @@ async fn find_missing_targets(at: At<'_>) -> anyhow::Result<Vec<Finding>> {
     Ok(findings)
 }
 
-/// Returns the route keys that follow from the config alone, each with the severity of a missing target.
-fn known_keys(At { config, name }: At<'_>) -> BTreeMap<String, Severity> {
+/// Returns the destination's routes whose keys must lead to a queue or topic.
+pub(crate) fn rules_that_need_a_target(At { config, name }: At<'_>) -> impl Iterator<Item = &Rule> {
     let mut sources = config.outboxes.iter().filter_map(|outbox| outbox.append_only.as_ref());
-    let mut keys = BTreeMap::new();
     // A row's own key replaces the route's.
-    if sources.any(|table| table.route_key.is_some() || table.expression("route_key").is_some()) {
-        return keys;
-    }
-    let rules = config.routes.rules().iter();
-    for rule in
-        rules.filter(|rule| rule.destination == *name && !config.routes.has_optional_subscribers(rule))
-    {
+    let rows_have_keys =
+        sources.any(|table| table.route_key.is_some() || table.expression("route_key").is_some());
+    config.routes.rules().iter().filter(move |rule| {
+        !rows_have_keys && rule.destination == *name && !config.routes.has_optional_subscribers(rule)
+    })
+}
+
+/// Returns the route keys that follow from the config alone, each with the severity of a missing target.
+fn known_keys(at: At<'_>) -> BTreeMap<String, Severity> {
+    let mut keys = BTreeMap::new();
+    for rule in rules_that_need_a_target(at) {
         let template = rule.key.to_string();
         let key = template.replace("{event_type}", &rule.event_type);
         if !template.contains('{') {

@@ -7,7 +7,7 @@
 
 use std::collections::BTreeSet;
 
-use consign_config::internal::subscribed_keys;
+use consign_config::internal::{rules_out_delivery, subscribed_keys};
 use consign_config::parts::Store;
 use consign_config::{Config, ConsumerConfig, DestinationConfig, Reach};
 use consign_core::event::EventId;
@@ -140,9 +140,10 @@ impl Subscriber<'_> {
             "route-diverts-events",
             format!("route {:?}", rule.event_type),
             format!(
-                "{loser} gets no events of type {event_type:?}: this route sends them to destination {:?} instead, \
-                 and only the first matching route applies",
-                rule.destination
+                "{loser} gets no events of type {event_type:?}: this route sends them to destination {:?} with the \
+                 key {:?} instead, and only the first matching route applies",
+                rule.destination,
+                route_key(rule, event_type)
             ),
             "to reach both receivers, remove this route, and add a second queue with the same binding and a consumer, \
              which calls an HTTP destination with push_to. If the queue does not need these events, list only the \
@@ -175,12 +176,26 @@ impl Subscriber<'_> {
     /// Returns true only if the configs prove that the rule's events miss the queue.
     fn is_bypassed_by(&self, rule: &Rule, event_type: &str) -> bool {
         let broker = self.broker();
+        let key = route_key(rule, event_type);
+        let target = self.producer.destinations.get(&rule.destination);
+
+        if let Some(target) = target.filter(|target| target.kind() == broker.kind()) {
+            // Two services may have different addresses for one broker.
+            let is_same_broker = if std::ptr::eq(self.producer, self.owner) {
+                target.address() == broker.address()
+            } else {
+                self.is_source(rule)
+            };
+            if rules_out_delivery(broker, is_same_broker, &key, self.queue) {
+                return true;
+            }
+        }
+
         if self.is_source(rule) {
-            let key = route_key(rule, event_type);
             return !key.contains('{') && broker.reach(&key, event_type, self.queue) == Reach::Misses;
         }
         // Another exchange or topic of the same broker may also lead to the queue.
-        self.producer.destinations.get(&rule.destination).is_some_and(|target| {
+        target.is_some_and(|target| {
             let has_same_address = target.address().is_some() && target.address() == broker.address();
             target.kind() != broker.kind() && !has_same_address
         })

@@ -236,6 +236,52 @@ async fn a_former_name_cannot_be_the_name_of_another_consumer() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_route_to_another_key_or_file_of_the_embedded_queue_diverts_an_exact_binding() {
+    let shop = empty_shop(Database::Sqlite).await;
+    shop.replace_in_config("['OrderPaid']", "['InvoiceIssued']");
+    shop.append_config("[destination.other]\ntype = 'embedded'\npath = 'other.db'");
+    shop.append_config("[destination.same]\ntype = 'embedded'\npath = 'queue.db'");
+    let original = shop.read_config();
+
+    for (destination, key, count) in [
+        ("other", "{event_type}", 1),
+        ("same", "{event_type}", 0),
+        ("same", "invoices", 1),
+        ("main", "invoices", 1),
+        ("main", "invoices.{aggregate_id}", 1),
+        ("main", "{aggregate_type}Issued", 0),
+    ] {
+        let route = format!(
+            "[[route]]\nevent_type = 'Invoice*'\ndestination = '{destination}'\nkey = '{key}'\n{ROUTE}"
+        );
+        shop.write_config(&original.replace(ROUTE, &route));
+        assert_eq!(warnings(&shop), vec!["route-diverts-events"; count], "{destination} {key}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn doctor_reports_a_route_key_that_matches_no_binding_in_the_queue_file() {
+    let shop = empty_shop(Database::Sqlite).await;
+    let original = shop.read_config();
+    // Another service has its own queue in the file.
+    set_up(&shop.copy_config("audit.toml", |text| {
+        text.replace("orders", "audit").replace("'OrderPaid'", "'audit.*'")
+    }));
+
+    for (keys, is_reported) in [
+        ("key = 'OrderPayd'", true),
+        ("key = 'OrderPaid'", false),
+        ("key = 'OrderPayd'\nsubscribers = 'optional'", false),
+        ("key = 'adit.{event_type}'", true),
+        ("key = 'audit.all.{event_type}'", false),
+        ("", false),
+    ] {
+        shop.write_config(&original.replace(ROUTE, &format!("{ROUTE}{keys}\n")));
+        assert_eq!(doctor_finding(&shop.config, "route-target-missing").is_some(), is_reported, "{keys}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_route_is_reported_only_if_a_queue_expects_its_type() {
     let provider = super::pushes::Handler::start().await;
     let shop = shop(Database::Sqlite).await;

@@ -9,10 +9,10 @@ use consign_broker::admin::{BrokerAdmin, Inspector};
 use consign_broker::embedded;
 use consign_broker::internal::{WireMessage, preview_embedded};
 use consign_core::event::Event;
-use consign_core::finding::Finding;
+use consign_core::finding::{Finding, Severity};
 use consign_store::sqlite::place;
 
-use super::EmbeddedConfig;
+use super::{EmbeddedConfig, routes};
 use crate::broker::{At, BrokerConfig, Counter, Preview, Reach, Work};
 
 impl EmbeddedConfig {
@@ -25,6 +25,10 @@ impl EmbeddedConfig {
 impl Preview for EmbeddedConfig {
     fn preview(&self, at: At<'_>, event: &Event, key: &str) -> Result<WireMessage, String> {
         Ok(preview_embedded(&at.sender(), event, key))
+    }
+
+    fn rules_out_delivery(&self, is_same_broker: bool, key: &str, queue: &str) -> bool {
+        !is_same_broker || !self.subscribed_keys(queue).iter().any(|binding| routes::may_match(binding, key))
     }
 
     fn subscribed_keys(&self, queue: &str) -> Vec<&str> {
@@ -82,6 +86,9 @@ impl BrokerConfig for EmbeddedConfig {
     fn check<'a>(&'a self, at: At<'a>) -> Work<'a, Vec<Finding>> {
         Box::pin(async move {
             let mut findings = self.to_administration().check_topology(at.name).await?;
+            if findings.iter().all(|finding| finding.severity == Severity::Fine) {
+                findings.extend(routes::find_unbound(self, at).await?);
+            }
             findings.extend(place::finding(&self.path));
             Ok(findings)
         })
@@ -106,7 +113,7 @@ pub async fn open_queues(config: &EmbeddedConfig) -> Result<embedded::Queue, emb
 }
 
 /// Matches like the embedded queue: exactly, or by the prefix before a trailing `*`.
-fn is_prefix_match(topic: &str, key: &str) -> bool {
+pub(super) fn is_prefix_match(topic: &str, key: &str) -> bool {
     topic == key || topic.strip_suffix('*').is_some_and(|prefix| key.starts_with(prefix))
 }
 
