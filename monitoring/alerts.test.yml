@@ -646,3 +646,64 @@ tests:
           - { labels: '{alertname="EventsNotApplied",consumer="own:pushed",severity="page"}', value: 1 }
           - { labels: '{alertname="EventsNotApplied",consumer="unmarked",severity="page"}', value: 1 }
           - { labels: '{alertname="EventsNotApplied",consumer="became-own",severity="page"}', value: 1 }
+
+  - name: skipped records are progress, and failed records are not
+    interval: 1m
+    input_series:
+      - { series: 'consign_build_info{job="shop"}', values: "1x30" }
+      - { series: 'consign_queue_messages{job="shop",consumer="skips"}', values: "5x30" }
+      - { series: 'consign_queue_offset{job="shop",consumer="skips"}', values: "0+99x30" }
+      - { series: 'consign_deliveries_total{job="shop",consumer="skips",result="parked"}', values: "0x30" }
+      - { series: 'consign_queue_messages{job="shop",consumer="fails"}', values: "5x30" }
+      - { series: 'consign_queue_offset{job="shop",consumer="fails"}', values: "0+99x30" }
+      - { series: 'consign_deliveries_total{job="shop",consumer="fails",result="parked"}', values: "0+9x30" }
+      - { series: 'consign_queue_messages{job="shop",consumer="hangs"}', values: "5x30" }
+      - { series: 'consign_queue_offset{job="shop",consumer="hangs"}', values: "7x30" }
+      - { series: 'consign_deliveries_total{job="shop",consumer="hangs",result="parked"}', values: "0x30" }
+    promql_expr_test:
+      - expr: group by (alertname, consumer, severity) (ALERTS{alertstate="firing"})
+        eval_time: 30m
+        exp_samples:
+          - { labels: '{alertname="ConsumerStuck",consumer="fails",severity="page"}', value: 1 }
+          - { labels: '{alertname="ConsumerStuck",consumer="hangs",severity="page"}', value: 1 }
+
+  - name: a transaction marker at the end of a topic raises no alert, and an unread event does
+    interval: 1m
+    input_series:
+      - { series: 'consign_build_info{job="shop"}', values: "1x30" }
+      - { series: 'consign_consumer_external{job="shop",consumer="marker"}', values: "1x30" }
+      - { series: 'consign_queue_messages{job="shop",consumer="marker"}', values: "1x30" }
+      - { series: 'consign_queue_partitions{job="shop",consumer="marker",state="late"}', values: "1x30" }
+      - { series: 'consign_queue_caught_up{job="shop",consumer="marker"}', values: "1x30" }
+      - { series: 'consign_consumer_external{job="shop",consumer="event"}', values: "1x30" }
+      - { series: 'consign_queue_messages{job="shop",consumer="event"}', values: "1x30" }
+      - { series: 'consign_queue_partitions{job="shop",consumer="event",state="late"}', values: "1x30" }
+      - { series: 'consign_queue_caught_up{job="shop",consumer="event"}', values: "0x30" }
+    promql_expr_test:
+      - expr: group by (alertname, consumer, severity) (ALERTS{alertstate="firing"})
+        eval_time: 30m
+        exp_samples:
+          - { labels: '{alertname="ConsumerStuck",consumer="event",severity="ticket"}', value: 1 }
+          - { labels: '{alertname="PartitionLate",consumer="event",severity="ticket"}', value: 1 }
+
+  - name: late events open a ticket unless their consumer makes progress or is paused
+    interval: 1m
+    input_series:
+      - { series: 'consign_build_info{job="shop"}', values: "1x30" }
+      - { series: 'consign_late_events{job="shop",consumer="hangs"}', values: "0x5 9x24" }
+      - { series: 'consign_queue_messages{job="shop",consumer="hangs"}', values: "0x30" }
+      - { series: 'consign_late_events{job="shop",consumer="slow"}', values: "0x5 9x24" }
+      - { series: 'consign_matched_events{job="shop",consumer="slow"}', values: "0+1x30" }
+      - { series: 'consign_late_events{job="shop",consumer="rewound"}', values: "0x5 9x24" }
+      - { series: 'consign_deliveries_total{job="shop",consumer="rewound",result="duplicate"}', values: "0+9x30" }
+      - { series: 'consign_late_events{job="shop",consumer="skips"}', values: "0x5 9x24" }
+      - { series: 'consign_queue_offset{job="shop",consumer="skips"}', values: "0+9x30" }
+      - { series: 'consign_late_events{job="shop",consumer="drains"}', values: "0x5 9x24" }
+      - { series: 'consign_queue_messages{job="shop",consumer="drains"}', values: "900-9x30" }
+      - { series: 'consign_late_events{job="shop",consumer="paused"}', values: "0x5 9x24" }
+      - { series: 'consign_consumer_paused_seconds{job="shop",consumer="paused"}', values: "1+60x30" }
+    promql_expr_test:
+      - expr: group by (alertname, consumer, severity) (ALERTS{alertstate="firing"})
+        eval_time: 8m
+        exp_samples:
+          - { labels: '{alertname="ConsumerStuck",consumer="hangs",severity="ticket"}', value: 1 }

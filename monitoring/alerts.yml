@@ -127,13 +127,18 @@ groups:
           summary: "{{ $labels.job }}: {{ or $labels.destination $labels.consumer }} has been paused for more than an hour"
           runbook: docs/operations/runbooks.md#stillpaused
 
-      # As in NoRelay, the second half covers consumers whose processes have all exited.
+      # As in NoRelay, the second half covers consumers whose processes have all exited. A Kafka record that is skipped
+      # only moves the offset. So does a failed record, which is no progress.
       - alert: ConsumerStuck
         expr: |
           (
             max by (job, consumer) (consign_queue_messages) > 0
             unless on (job, consumer)
               sum by (job, consumer) (rate(consign_deliveries_total{result=~"applied|duplicate|stale|conflict"}[10m])) > 0
+            unless on (job, consumer) (
+              changes(consign_queue_offset[10m]) > 0
+              unless on (job, consumer) rate(consign_deliveries_total[10m]) > 0
+            )
             unless on (job, consumer) consign_consumer_paused_seconds > 0
             unless on (job, consumer) consign:external_consumer
           ) or (
@@ -154,6 +159,7 @@ groups:
         expr: |
           max by (job, consumer) (consign_queue_messages) > 0
           and on (job, consumer) consign:external_consumer
+          unless on (job, consumer) consign_queue_caught_up == 1
           unless on (job, consumer) changes(consign_queue_offset[10m]) > 0
           unless on (job, consumer) delta(consign_queue_messages[10m]) < 0
           unless on (job, consumer) delta(consign_matched_events[10m]) > 0
@@ -162,6 +168,21 @@ groups:
         labels: { severity: ticket, external: "true" }
         annotations:
           summary: "{{ $labels.job }}: consumer {{ $labels.consumer }} is making no progress"
+          runbook: docs/operations/runbooks.md#consumerstuck
+
+      # The verification also knows the events that the broker no longer counts, such as those that a hanging reader holds.
+      - alert: ConsumerStuck
+        expr: |
+          max by (job, consumer) (consign_late_events) > 0
+          unless on (job, consumer) delta(consign_matched_events[5m]) > 0
+          unless on (job, consumer) rate(consign_deliveries_total{result=~"applied|duplicate|stale|conflict"}[5m]) > 0
+          unless on (job, consumer) changes(consign_queue_offset[5m]) > 0
+          unless on (job, consumer) delta(consign_queue_messages[5m]) < 0
+          unless on (job, consumer) consign_consumer_paused_seconds > 0
+        for: 2m
+        labels: { severity: ticket, kind: late }
+        annotations:
+          summary: "{{ $labels.job }}: sent events wait for consumer {{ $labels.consumer }}, which is making no progress ({{ $value }})"
           runbook: docs/operations/runbooks.md#consumerstuck
 
       # For a consumer that consign runs, Stalled also pages.
@@ -199,7 +220,9 @@ groups:
           runbook: docs/operations/runbooks.md#operatoractionneeded
 
       - alert: PartitionLate
-        expr: max by (job, consumer) (consign_queue_partitions{state="late"}) > 0
+        expr: |
+          max by (job, consumer) (consign_queue_partitions{state="late"}) > 0
+          unless on (job, consumer) consign_queue_caught_up == 1
         for: 15m
         labels: { severity: ticket }
         annotations:

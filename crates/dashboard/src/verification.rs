@@ -6,7 +6,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use consign::metrics::catalog::{CONSUMER_EXTERNAL, MATCHED, QUEUE_MISSING, UNAPPLIED, VERIFIED};
+use consign::metrics::catalog::{
+    CONSUMER_EXTERNAL, LATE_EVENTS, MATCHED, QUEUE_MISSING, UNAPPLIED, VERIFIED,
+};
 use consign_config::internal::{has_shards, verification_interval};
 use consign_operations::internal::{VerificationProblemKind, VerificationReport, Verifier};
 use tokio::time::{Instant, sleep, sleep_until};
@@ -101,6 +103,7 @@ fn export(dashboard: &Dashboard, reports: &[VerificationReport]) {
         let time = checked.or(is_failing.then_some(Duration::ZERO));
         registry.gauge(VERIFIED, &[consumer]).set(time.map(|time| real(time.as_secs())));
         registry.gauge(MATCHED, &[consumer]).set(checked.map(|_| real(report.matched)));
+        registry.gauge(LATE_EVENTS, &[consumer]).set(checked.map(|_| real(report.late_events())));
         for (kind, events) in
             [("missing", report.missing), ("overdue", report.overdue), ("unmatched", report.unmatched)]
         {

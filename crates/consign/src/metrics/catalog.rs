@@ -32,11 +32,13 @@ catalog! {
     DEAD_QUEUE_MESSAGES = "consign_dead_queue_messages" "Messages in the dead-letter queue to which the broker moves the consumer's messages.";
     QUEUE_CONSUMERS = "consign_queue_consumers" "Consumers connected to the queue, across all processes.";
     QUEUE_PARTITIONS = "consign_queue_partitions" "Partitions in which the consumer's group is late, or has lost records.";
-    QUEUE_OFFSET = "consign_queue_offset" "Sum of the offsets that the group of an external consumer has committed.";
+    QUEUE_OFFSET = "consign_queue_offset" "Sum of the offsets that the consumer's group has committed.";
+    QUEUE_CAUGHT_UP = "consign_queue_caught_up" "1 if an external consumer is at most a transaction marker behind, and no event awaits verification, else 0.";
     QUEUE_MISSING = "consign_queue_missing" "1 if the broker shows no queue or topic for the consumer, else 0.";
     CONSUMER_EXTERNAL = "consign_consumer_external" "1 if the consumer has external = true, else 0.";
     MATCHED = "consign_matched_events" "Sent events for which continuous verification has found the consumer's record.";
     UNAPPLIED = "consign_unapplied_events" "Sent events that the consumer has passed and has no record of, by kind.";
+    LATE_EVENTS = "consign_late_events" "Sent events that wait for the consumer, if the oldest is over five minutes late, else 0.";
     VERIFIED = "consign_verified_timestamp_seconds" "Unix time up to which the events that were sent to the consumer are checked.";
     DISCREPANCIES = "consign_reconcile_discrepancies" "Discrepancies found by the last complete run of a reconciliation check.";
     RECONCILED = "consign_reconcile_finished_timestamp_seconds" "Unix time at which the last complete run of a reconciliation check ended; 0 before the first.";

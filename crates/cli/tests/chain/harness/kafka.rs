@@ -50,7 +50,18 @@ impl Deployment {
 
     /// Like [`Deployment::produce`], with these headers. An empty value is a tombstone.
     pub fn produce_with(&self, headers: &[&str], lines: &str) {
+        self.run_producer(&[], headers, lines);
+    }
+
+    /// Like [`Deployment::produce_with`], in one transaction. Its marker takes one more offset in each partition that
+    /// gets a record. The broker may write the marker shortly after this returns.
+    pub fn produce_in_transaction(&self, headers: &[&str], lines: &str) {
+        self.run_producer(&["-X", &format!("transactional.id={}", self.name)], headers, lines);
+    }
+
+    fn run_producer(&self, options: &[&str], headers: &[&str], lines: &str) {
         let mut command = kcat(&["-P", "-t", &self.name, "-K|", "-Z"]);
+        command.args(options);
         command.args(headers.iter().flat_map(|header| ["-H", header]));
         let mut child = command.stdin(Stdio::piped()).spawn().unwrap();
         child.stdin.take().unwrap().write_all(lines.as_bytes()).unwrap();

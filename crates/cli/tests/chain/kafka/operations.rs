@@ -5,7 +5,7 @@ use consign_testkit::process::{Process, Signal};
 use consign_testkit::waiting::{PATIENCE, wait_until};
 
 use super::{POINTS, paid, start_service};
-use crate::harness::command::run_command;
+use crate::harness::command::{run_command, until_listed};
 use crate::harness::kafka::{EXAMPLE, kcat};
 use crate::harness::{Deployment, assert_contains, environment};
 use crate::web::Client;
@@ -95,4 +95,36 @@ async fn an_operator_sees_the_lag_finds_a_record_skips_it_and_accepts_a_loss() {
     assert_eq!(deployment.number(POINTS).await, 20);
     run_command(&["dead", "requeue", "delivery:1"], &deployment.config).assert_stdout(0, &[]);
     deployment.until(PATIENCE, POINTS, 30).await;
+}
+
+/// <https://github.com/confluentinc/librdkafka/issues/3917>
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL and Kafka (--full)"]
+async fn skipped_records_are_progress_and_one_offset_is_tolerated_unless_an_event_waits() {
+    let second = &EXAMPLE[EXAMPLE.rfind("[[consumer]]").unwrap()..];
+    let external = format!(
+        "{EXTERNAL}\nevents = ['OrderPaid']\n\
+         applied = {{ table = 'billed', key = '{{id}}' }}\n[reconcile]\nverify_seconds = 1"
+    );
+    let deployment =
+        Deployment::kafka_example(&[(second, &external), ("partitions = 3", "partitions = 1")]).await;
+    let topic = &deployment.name;
+    let group = format!("{topic}-sms");
+    let admin = Admin::new(ConnectOptions::parse(&environment("CONSIGN_TEST_KAFKA_URL")).unwrap()).unwrap();
+    deployment.run("CREATE TABLE billed (id TEXT PRIMARY KEY); INSERT INTO billed VALUES ('e-0')").await;
+    let program = start_service(&deployment).await;
+
+    deployment.produce_in_transaction(&["ce_type=OrderViewed"], "1|{}\n");
+    program.until_metric("consign_queue_offset", "-award", |offset| offset == 2).await;
+
+    admin.commit(&group, topic, 0, 1).await.unwrap();
+    program.until_metric("consign_queue_partitions", "\"billing\",state=\"late\"", |late| late == 1).await;
+    program.until_metric("consign_queue_caught_up", "billing", |is_caught_up| is_caught_up == 1).await;
+    run_command(&["status"], &deployment.config).assert_stdout(0, &["OK: no problem found"]);
+
+    admin.commit(&group, topic, 0, 2).await.unwrap();
+    deployment.insert_payment("e-1", 1, 7, 10).await;
+    program.until_metric("consign_queue_caught_up", "billing", |is_caught_up| is_caught_up == 0).await;
+    program.until_metric("consign_queue_partitions", "\"billing\",state=\"late\"", |late| late == 1).await;
+    until_listed(&deployment.config, "group-lagging").await;
 }
