@@ -14,10 +14,12 @@ use std::time::Duration;
 
 use consign::metrics::catalog::{ACCEPTING, PUBLISHES};
 use consign::metrics::{Labels, Metric, Snapshot, Value};
+use consign_operations::internal::UnreadyPart;
 use consign_operations::output::shortened;
 use serde::{Deserialize, Serialize};
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout_at};
 
+use crate::health::Health;
 use crate::{Dashboard, VERSION, lock, real};
 
 /// Interval between metric snapshots, over which rates are computed.
@@ -25,6 +27,8 @@ const COUNT_EVERY: Duration = Duration::from_secs(2);
 /// Number of snapshots over which failed publishes are averaged, which is one minute.
 const FAILURE_SNAPSHOTS: usize = 30;
 const EXCHANGE_EVERY: Duration = Duration::from_secs(5);
+/// How soon a change of the readiness is written. The check reads only memory.
+const READINESS_POLL: Duration = Duration::from_millis(200);
 /// A process is removed from the list if it has not reported for this long.
 const REPORT_TTL: Duration = Duration::from_secs(20);
 /// A report with more rates than this, as with many outboxes, leaves out those that are zero.
@@ -42,6 +46,9 @@ pub struct Process {
     pub version: String,
     /// The reasons why the process is not ready.
     pub unready: Vec<String>,
+    /// The part that a reason is about, if `consign status` distinguishes it.
+    unready_parts: BTreeMap<String, UnreadyPart>,
+    is_draining: bool,
     /// The problems of the outboxes that the process cannot serve, although it is ready.
     pub unserved: Vec<String>,
     /// Gauges and recent histogram means, keyed by the metric name and label values joined with spaces.
@@ -63,6 +70,8 @@ pub struct Board {
     own: Mutex<Process>,
     /// The other processes, or the error from reading them. `None` before the first read.
     others: Mutex<Option<Result<Vec<Process>, String>>>,
+    /// Locked while the report is written, so that no write follows the deregistration.
+    has_left: tokio::sync::Mutex<bool>,
 }
 
 impl Board {
@@ -73,7 +82,7 @@ impl Board {
             version: VERSION.into(),
             ..Process::default()
         };
-        Self { own: Mutex::new(own), others: Mutex::default() }
+        Self { own: Mutex::new(own), others: Mutex::default(), has_left: false.into() }
     }
 
     /// Returns all processes, starting with this one.
@@ -168,8 +177,8 @@ pub async fn count(dashboard: Arc<Dashboard>) {
         let now = dashboard.registry.snapshot();
         if let (Some((before, then)), Some((oldest, since))) = (recent.back(), recent.front()) {
             let mut own = lock(&board.own);
-            own.update(before, &now, then.elapsed(), dashboard.health.unready());
-            own.unserved = dashboard.health.unserved();
+            own.update(before, &now, then.elapsed());
+            own.update_readiness(&dashboard);
             own.average_failures(oldest, &now, since.elapsed());
             let causes = dashboard.registry.causes().into_iter();
             own.causes =
@@ -181,11 +190,21 @@ pub async fn count(dashboard: Arc<Dashboard>) {
 }
 
 impl Process {
+    fn update_readiness(&mut self, Dashboard { config, health, .. }: &Dashboard) {
+        let problems = health.unready_parts();
+        let known = UnreadyPart::by_name(config);
+        self.unready_parts =
+            problems.iter().filter_map(|it| Some((it.line.clone(), known.get(&it.part)?.clone()))).collect();
+        self.unready = problems.into_iter().map(|it| it.line).collect();
+        self.unserved = health.unserved();
+        self.is_draining = health.is_draining();
+    }
+
     /// Replaces the rates of failed publishes with their average since `oldest`. An open circuit lets only one
     /// probe fail in up to half a minute, so a rate over two seconds would mostly be zero.
     fn average_failures(&mut self, oldest: &Snapshot, now: &Snapshot, between: Duration) {
         let mut averaged = Self::default();
-        averaged.update(oldest, now, between, Vec::new());
+        averaged.update(oldest, now, between);
         self.rates.extend(averaged.rates.into_iter().filter(|(series, _)| {
             series.starts_with(PUBLISHES.name)
                 && (series.ends_with(" refused") || series.ends_with(" unknown"))
@@ -193,8 +212,7 @@ impl Process {
     }
 
     /// Computes the rates and levels from two snapshots that were taken `between` apart.
-    fn update(&mut self, before: &Snapshot, now: &Snapshot, between: Duration, unready: Vec<String>) {
-        self.unready = unready;
+    fn update(&mut self, before: &Snapshot, now: &Snapshot, between: Duration) {
         // A gauge that is now unknown, or a histogram without new samples, must not keep its old value.
         self.levels.clear();
         for (series, value) in &now.0 {
@@ -216,20 +234,58 @@ impl Process {
     }
 }
 
-/// Periodically writes this process's report and reads the others. Errors, such as a missing table or
-/// privilege, appear on the pages instead of in the log.
+/// Writes this process's report and reads the others, periodically and when its readiness changes. Errors, such as a
+/// missing table or privilege, appear on the pages instead of in the log.
 pub async fn exchange_reports(dashboard: Arc<Dashboard>) {
+    let Dashboard { board, health, .. } = &*dashboard;
+    let mut own = Process::default();
+    let mut due = Instant::now();
     loop {
-        let others = write_own_report_and_read_others(&dashboard).await.map_err(|error| format!("{error:#}"));
-        *lock(&dashboard.board.others) = Some(others);
-        sleep(EXCHANGE_EVERY).await;
+        // An early report repeats the last metrics. Those of the first moments would show a destination that is still
+        // connecting as unavailable.
+        let is_periodic = Instant::now() >= due;
+        if is_periodic {
+            own.clone_from(&lock(&board.own));
+        }
+        let written = failing_parts(health);
+        own.update_readiness(&dashboard);
+
+        let has_left = board.has_left.lock().await;
+        if *has_left {
+            return;
+        }
+        let others = write_own_report_and_read_others(&dashboard, &mut own).await;
+        *lock(&board.others) = Some(others.map_err(|error| format!("{error:#}")));
+        drop(has_left);
+
+        if is_periodic {
+            due = Instant::now() + EXCHANGE_EVERY;
+        }
+        until_report_is_due(health, &written, due).await;
     }
 }
 
-async fn write_own_report_and_read_others(dashboard: &Dashboard) -> anyhow::Result<Vec<Process>> {
+/// Omits the reasons, because some contain a time and so change constantly.
+fn failing_parts(health: &Health) -> Vec<String> {
+    health.unready_parts().into_iter().map(|problem| problem.part).collect()
+}
+
+/// `written` are the [`failing_parts`] of the last report.
+async fn until_report_is_due(health: &Health, written: &[String], due: Instant) {
+    let change = async {
+        while failing_parts(health) == written {
+            sleep(READINESS_POLL).await;
+        }
+    };
+    let _ = timeout_at(due, change).await;
+}
+
+async fn write_own_report_and_read_others(
+    dashboard: &Dashboard,
+    own: &mut Process,
+) -> anyhow::Result<Vec<Process>> {
     let home = &dashboard.home().await?;
     let id = &dashboard.id;
-    let mut own = lock(&dashboard.board.own).clone();
     if own.rates.len() > RATES_MAX {
         own.rates.retain(|_, rate| *rate > 0.0);
     }
@@ -245,6 +301,10 @@ async fn write_own_report_and_read_others(dashboard: &Dashboard) -> anyhow::Resu
 
 /// Makes this process's report expire now. Does nothing unless the last exchange could read the table.
 pub async fn deregister_process(dashboard: &Dashboard) -> anyhow::Result<()> {
+    // Wait for a write in progress, unless the database is known to fail.
+    if dashboard.board.exchange_error().is_none() {
+        *dashboard.board.has_left.lock().await = true;
+    }
     if matches!(*lock(&dashboard.board.others), Some(Ok(_))) {
         dashboard.home().await?.hold(&dashboard.id, &dashboard.id, "", Duration::ZERO).await?;
     }
@@ -257,6 +317,23 @@ mod tests {
     use consign::metrics::catalog::{DELIVERIES, EVENTS};
 
     use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_report_is_written_early_only_if_the_readiness_changes() {
+        let (_trigger, shutdown) = consign::shutdown::shutdown();
+        let health = Health::new(shutdown);
+        let written = failing_parts(&health);
+
+        for (problem, delay) in [(Some("still starting"), EXCHANGE_EVERY), (None, READINESS_POLL)] {
+            let begun = Instant::now();
+            tokio::join!(until_report_is_due(&health, &written, begun + EXCHANGE_EVERY), async {
+                sleep(READINESS_POLL / 2).await;
+                health.report(Health::PROCESS, problem);
+            });
+
+            assert_eq!(begun.elapsed(), delay);
+        }
+    }
 
     #[test]
     fn a_failed_probe_stays_in_the_failure_rate_after_its_interval() {
@@ -272,7 +349,7 @@ mod tests {
         }
         let now = registry.snapshot();
 
-        process.update(&now, &now, COUNT_EVERY, Vec::new());
+        process.update(&now, &now, COUNT_EVERY);
         process.average_failures(&oldest, &now, Duration::from_mins(1));
 
         let figures = Figures { numbers: process.rates };
@@ -293,7 +370,7 @@ mod tests {
             counter.add(applied);
             registry.gauge(EVENTS, &[("outbox", "a"), ("status", "new")]).set(Some(waiting));
             registry.gauge(ACCEPTING, &[("destination", "main")]).set(Some(accepting));
-            process.update(&before, &registry.snapshot(), Duration::from_secs(2), Vec::new());
+            process.update(&before, &registry.snapshot(), Duration::from_secs(2));
             process
         };
         let board = Board::new("a", "dashboard");

@@ -32,7 +32,7 @@ use consign::internal::{Stalls, is_unable_to_work};
 use consign::metrics::consumed::MeasuredConsumer;
 use consign::shutdown::Shutdown;
 use consign_config::ConsumerConfig;
-use consign_operations::internal::{consumer_part, queue_part, unready_line};
+use consign_operations::internal::{broker_part, consumer_part, queue_part, unready_line};
 use futures_util::FutureExt;
 use tokio::time::{Instant, MissedTickBehavior, interval};
 
@@ -85,12 +85,29 @@ impl Drop for Heartbeat<'_> {
     }
 }
 
-/// The problems of parts, as `PART: REASON` lines, divided by their effect on readiness.
+/// The problem of one part.
+pub(crate) struct PartProblem {
+    pub part: String,
+    /// `PART: REASON`.
+    pub line: String,
+}
+
+impl PartProblem {
+    fn new(part: &str, reason: &str) -> Self {
+        Self { part: part.into(), line: unready_line(part, reason) }
+    }
+}
+
+fn into_lines(problems: Vec<PartProblem>) -> Vec<String> {
+    problems.into_iter().map(|problem| problem.line).collect()
+}
+
+/// The problems of parts, divided by their effect on readiness.
 struct ProblemLines {
     /// These make the process unready.
-    unready: Vec<String>,
+    unready: Vec<PartProblem>,
     /// These stop only some outboxes, so the process stays ready.
-    unserved: Vec<String>,
+    unserved: Vec<PartProblem>,
 }
 
 impl Health {
@@ -183,12 +200,16 @@ impl Health {
 
     /// Describes each task that has missed its heartbeats.
     pub fn stuck(&self) -> Vec<String> {
+        into_lines(self.stuck_tasks())
+    }
+
+    fn stuck_tasks(&self) -> Vec<PartProblem> {
         let heartbeats = lock(&self.heartbeats);
         let silent_for = heartbeats.iter().map(|(name, last)| (name, last.elapsed()));
         let stuck = silent_for.filter(|(_, silent_for)| *silent_for > STUCK_AFTER);
         stuck
             .map(|(name, silent_for)| {
-                unready_line(name, &format!("no heartbeat for {} s", silent_for.as_secs()))
+                PartProblem::new(name, &format!("no heartbeat for {} s", silent_for.as_secs()))
             })
             .collect()
     }
@@ -213,7 +234,7 @@ impl Health {
     ) -> bool {
         let queue = queue_part(consumer.name());
         let own = consumer_part(consumer.name());
-        let broker = format!("destination.{source}");
+        let broker = broker_part(source.as_str());
         !self.is_ignored(&queue)
             && [Self::PROCESS, HOME, &broker, &queue, &own].into_iter().any(|part| self.is_failing(part))
     }
@@ -259,26 +280,35 @@ impl Health {
         let mut lines = ProblemLines { unready: Vec::new(), unserved: Vec::new() };
         for (part, why) in &problems {
             let list = if stops_only_some_outboxes(part) { &mut lines.unserved } else { &mut lines.unready };
-            list.push(unready_line(part, why));
+            list.push(PartProblem::new(part, why));
         }
         lines
     }
 
     /// Returns the problems of the outboxes that the process cannot serve, while it serves others.
     pub(crate) fn unserved(&self) -> Vec<String> {
-        self.split_problems().unserved
+        into_lines(self.split_problems().unserved)
     }
 
     /// Returns the reasons why the process is not ready.
     pub fn unready(&self) -> Vec<String> {
+        into_lines(self.unready_parts())
+    }
+
+    pub(crate) fn is_draining(&self) -> bool {
+        self.shutdown.clone().requested().now_or_never().is_some()
+    }
+
+    /// Like [`Self::unready`], with the part of each reason.
+    pub(crate) fn unready_parts(&self) -> Vec<PartProblem> {
         let mut unready = self.split_problems().unready;
-        if self.shutdown.clone().requested().now_or_never().is_some() {
-            unready.push(unready_line(Self::PROCESS, "draining"));
+        if self.is_draining() {
+            unready.push(PartProblem::new(Self::PROCESS, "draining"));
         }
         for (part, consumer) in lock(&self.consumers).iter() {
-            unready.extend(consumer.stall().map(|why| unready_line(part, &why)));
+            unready.extend(consumer.stall().map(|why| PartProblem::new(part, &why)));
         }
-        unready.extend(self.stuck());
+        unready.extend(self.stuck_tasks());
         unready
     }
 }

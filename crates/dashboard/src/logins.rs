@@ -10,6 +10,7 @@ use std::time::Duration;
 use consign_config::internal::{LoginAnswer, try_login};
 use consign_config::{At, Config};
 use consign_core::route::DestinationName;
+use consign_operations::internal::LOGIN_PART;
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use tokio::task::JoinSet;
@@ -17,8 +18,7 @@ use tokio::time::{Instant, sleep, sleep_until};
 
 use crate::Dashboard;
 
-/// The check's name in the readiness report. `PENDING` and `REFUSED` are the reasons that it can give.
-const PART: &str = "broker login";
+// The reasons that the check can give in the readiness report.
 const PENDING: &str = "waiting for the first answer";
 const REFUSED: &str =
     "refused since this process started; correct the credentials (`consign topology check` shows the error)";
@@ -42,11 +42,12 @@ pub fn check_logins(dashboard: &Arc<Dashboard>, tasks: &mut JoinSet<()>) {
     if brokers.is_empty() {
         return;
     }
-    dashboard.health.report(PART, Some(PENDING));
+    dashboard.health.report(LOGIN_PART, Some(PENDING));
     let dashboard = Arc::clone(dashboard);
     tasks.spawn(async move {
         let log_in = |index: usize| try_login(At { config: &dashboard.config, name: &brokers[index] });
-        report_until_accepted(brokers.len(), log_in, |problem| dashboard.health.report(PART, problem)).await;
+        report_until_accepted(brokers.len(), log_in, |problem| dashboard.health.report(LOGIN_PART, problem))
+            .await;
     });
 }
 

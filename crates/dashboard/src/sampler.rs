@@ -27,7 +27,7 @@ use consign_core::ports::StoreError;
 use consign_core::route::DestinationName;
 use consign_operations::dead::dead_letter_queues;
 use consign_operations::external::{DeadQueue, dead_queues};
-use consign_operations::internal::queue_part;
+use consign_operations::internal::{broker_part, queue_part};
 use consign_operations::push;
 use consign_operations::stuck::{self, Cause};
 use consign_store::internal::quiet_since;
@@ -222,7 +222,7 @@ pub fn poll_brokers(
         });
         let gauges = gauges.collect();
         let poll = Poll::new(Query::Queues(counter, queues, BTreeSet::new()), gauges);
-        let place = format!("destination.{source}");
+        let place = broker_part(source.as_str());
         start(place.clone(), &place, vec![poll], dashboard, tasks);
     }
     Ok(())

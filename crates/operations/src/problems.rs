@@ -2,6 +2,7 @@
 //!
 //! [`Status`] reads the facts. `outboxes`, `consumers` and `processes` judge them, and `waiting` describes stuck events
 //! and messages. A problem that `doctor` also finds with a check of its own has the code of that finding.
+//! `causes` groups the problems that follow from one failure.
 
 use std::cmp::Reverse;
 use std::fmt;
@@ -14,10 +15,13 @@ use serde::{Serialize, Serializer};
 
 use crate::status::{OutboxesStatus, ServiceStatus, Status};
 
+pub(crate) mod causes;
 pub(crate) mod consumers;
 mod outboxes;
-mod processes;
+pub(crate) mod processes;
 pub(crate) mod waiting;
+
+use causes::Symptom;
 
 /// Text and pages show at most this many problems.
 pub const PROBLEMS_SHOWN: usize = 20;
@@ -40,6 +44,11 @@ pub struct RuntimeProblem {
     pub fix: Option<String>,
     /// The next command, which can be pasted into a shell.
     pub command: Option<String>,
+    /// Set if the failure of any of `destinations` could cause the problem.
+    #[serde(skip)]
+    symptom: Option<Symptom>,
+    #[serde(skip)]
+    destinations: Vec<String>,
 }
 
 /// The object that has a problem, by its name.
@@ -139,6 +148,8 @@ impl RuntimeProblem {
             cause: None,
             fix: None,
             command: None,
+            symptom: None,
+            destinations: Vec::new(),
         }
     }
 
@@ -158,12 +169,34 @@ impl RuntimeProblem {
         Self { fix: None, ..problem }.with_command("consign migrate")
     }
 
+    pub(crate) fn read_only(subject: Subject) -> Self {
+        Self::error(
+            "server-read-only",
+            subject,
+            "the database is read-only, so relays and consumers cannot work",
+        )
+        .with_fix("point its address at the primary, or allow writes again; they then continue by themselves")
+        .with_command("consign doctor")
+    }
+
     pub(crate) fn is_failed_lookup(&self) -> bool {
         self.code == LOOKUP_FAILED
     }
 
     pub(crate) fn in_outbox(self, outbox: &str) -> Self {
         Self { outbox: Some(outbox.into()), ..self }
+    }
+
+    pub(crate) fn with_symptom<'d>(
+        self,
+        symptom: Symptom,
+        destinations: impl IntoIterator<Item = &'d str>,
+    ) -> Self {
+        Self {
+            symptom: Some(symptom),
+            destinations: destinations.into_iter().map(str::to_owned).collect(),
+            ..self
+        }
     }
 
     fn with_count(self, count: u64) -> Self {

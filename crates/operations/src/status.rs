@@ -2,7 +2,8 @@
 //!
 //! [`Status`] serializes to the document of `consign status --json`, so its field names are API.
 //!
-//! - `outboxes`, `consumers` and `checks` read their parts, and `waiting` groups stuck events and messages.
+//! - `outboxes`, `consumers`, `groups`, `checks` and `read_only` read their parts, and `waiting` groups stuck events
+//!   and messages.
 //! - `workloads` joins the counts of each consumer, and `processes` reads the reports of running processes.
 //! - `notes` collects what fits no table, and `summary` selects the worst of many outboxes.
 
@@ -27,14 +28,17 @@ use crate::internal::{
 };
 use crate::output::Exit;
 use crate::pause::{self, Pause};
+use crate::problems::processes::reported;
 use crate::problems::waiting::skip_advice;
 use crate::problems::{Assessment, RuntimeProblem};
 
 pub(crate) mod checks;
 mod consumers;
+mod groups;
 mod notes;
 pub(crate) mod outboxes;
-mod processes;
+pub(crate) mod processes;
+mod read_only;
 mod summary;
 mod waiting;
 pub(crate) mod workloads;
@@ -140,7 +144,7 @@ pub struct TransactionRow {
 impl Status {
     /// Reads the inbox, the brokers, and all outboxes or `only` one. A count that times out becomes a note.
     ///
-    /// Only `Totals::Count` reads the sent events and the markers. The verdict does not depend on them.
+    /// Only `Totals::Count` reads the sent events and the markers. The verdict does not depend on their numbers.
     pub async fn read_with(
         config: &Config,
         store: &Store,
@@ -149,6 +153,7 @@ impl Status {
     ) -> anyhow::Result<Self> {
         let mut notes = Notes::default();
         let mut outboxes = outboxes::read(config, store, only, totals, &mut notes).await?;
+        read_only::check_shards(config, store, &mut outboxes, &mut notes).await;
         let service = match read_service(config, store, &mut outboxes, totals, &mut notes).await {
             // The outboxes in other databases do not depend on that of `[store]`.
             Err(error) if has_shards(config) && is_unavailable(&error) => {
@@ -182,6 +187,8 @@ async fn read_service(
     notes: &mut Notes,
 ) -> anyhow::Result<ServiceStatus> {
     let inbox = read_inbox(config, store, totals, notes).await?;
+    read_only::check_home(config, store, outboxes, notes).await;
+
     // Group the waiting messages by error only if there may be any. Messages that are older than a marker purge are
     // stored as dead deliveries.
     let may_wait = inbox.parked.is_some_and(|parked| parked > 0 || inbox.dead_deliveries != Some(0))
@@ -189,17 +196,19 @@ async fn read_service(
     let waiting_messages = if may_wait { waiting::messages(config, store, notes).await? } else { Vec::new() };
     let transactions = read_transactions(config, store, notes).await?;
     let queues = read_queues(config, notes).await?;
-    let groups = read_groups(config, notes).await?;
     let pauses = notes.unless_failed("the pauses", pause::list(config, store).await).unwrap_or_default();
     let problems =
         notes.unless_failed("the problems of running processes", read_problems(config, store).await);
+    notes.problems.extend(problems.iter().map(|problem| reported(config, problem)));
     let mut problems: Vec<Finding> = problems.iter().map(Problem::finding).collect();
     if config.needs_markers() {
         let cutoffs = future_cutoff_findings(&store.home, &marker_names(config)).await;
         let cutoffs = cutoffs.or_else(|error| if is_missing(&error) { Ok(Vec::new()) } else { Err(error) });
-        problems.extend(notes.unless_failed("the cut-offs of marker purges", cutoffs));
+        let cutoffs = notes.unless_failed("the cut-offs of marker purges", cutoffs);
+        notes.problems.extend(cutoffs.iter().cloned().map(RuntimeProblem::from));
+        problems.extend(cutoffs);
     }
-    notes.problems.extend(problems.iter().cloned().map(RuntimeProblem::from));
+
     let pauses = pauses.into_iter().map(|pause| pause_row(config, pause, notes)).collect();
     let pushes = consumers::separate_pushes(config, store, outboxes, totals, notes).await?;
     let (external, backlogs) = consumers::read_backlogs(config, &queues, notes).await;
@@ -208,6 +217,7 @@ async fn read_service(
     if let Some(error) = failure.filter(|error| !is_missing(error)) {
         notes.fail_without_note(format!("the results of the verification cannot be read: {error}"));
     }
+    let groups = groups::read(config, &verification, notes).await?;
     let processes =
         notes.unless_failed("the reports of running processes", processes::read(&store.home).await);
     let mut service = ServiceStatus {
@@ -329,30 +339,12 @@ async fn read_queues(config: &Config, notes: &mut Notes) -> anyhow::Result<Vec<V
         for queue in destination.status(At { config, name }).await? {
             if let Some(error) = queue["error"].as_str() {
                 notes.fail(format!("queue {} cannot be read: {error}", queue["queue"]));
+                notes.attribute_last_failure(name.as_str());
             }
             queues.push(queue);
         }
     }
     Ok(queues)
-}
-
-async fn read_groups(config: &Config, notes: &mut Notes) -> anyhow::Result<Vec<Value>> {
-    let mut groups = Vec::new();
-    for (name, destination) in &config.destinations {
-        for mut group in destination.lag().await? {
-            group["destination"] = name.as_str().into();
-            for text in group["notes"].as_array().into_iter().flatten().filter_map(Value::as_str) {
-                notes.warn(format!("group {}: {text}", group["group"]));
-            }
-            // The group's notes say why its lag could not be read.
-            if group.get("lag").is_none() {
-                let reason = group["notes"][0].as_str().unwrap_or_default();
-                notes.fail_without_note(format!("group {}: {reason}", group["group"]));
-            }
-            groups.push(group);
-        }
-    }
-    Ok(groups)
 }
 
 /// Returns the problems that the running processes of this config report. [`Store::problems`] selects them but

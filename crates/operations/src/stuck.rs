@@ -253,8 +253,8 @@ fn stuck_event(config: &Config, event: WaitingEvent, keeps_errors: bool) -> Opti
 }
 
 /// Returns the handler's own error. Only a push that was tried has the prefix of an unknown outcome, so it is dropped.
-fn push_error(stored: &str) -> String {
-    match FailureReason::parse(stored).root_cause() {
+pub(crate) fn push_error(stored: &str) -> String {
+    match FailureReason::parse(stored).root_cause().of_push() {
         FailureReason::Unknown(error) => error.into(),
         cause => cause.to_string(),
     }
@@ -263,6 +263,14 @@ fn push_error(stored: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_push_handler_is_not_called_a_provider() {
+        let answer = FailureReason::Answered("503").to_string();
+        let stored = FailureReason::DestinationUnavailable(&answer).to_string();
+
+        assert_eq!(push_error(&stored), "the handler failed with status 503");
+    }
 
     #[test]
     fn a_push_that_timed_out_and_those_behind_it_have_one_error() {

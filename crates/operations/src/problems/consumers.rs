@@ -9,6 +9,7 @@ use consign_core::problem::ProblemKind;
 use consign_store::diagnostic::counted;
 use serde_json::Value;
 
+use super::causes::Symptom;
 use super::{RuntimeProblem, Subject};
 use crate::dead_topic::DeadTopic;
 use crate::external::DeadQueue;
@@ -22,12 +23,21 @@ use crate::status::workloads::Workload;
 /// consumer makes progress, so only the size counts.
 const EXTERNAL_BACKLOG: u64 = 100;
 const NOT_APPLIED: &str = "events-not-applied";
+const BACKLOG: &str = "queue-backlog";
 const QUEUE_MISSING: &str = "queue-missing";
 const BACKLOG_FIX: &str =
     "check that your service is running, keeps up, and does not keep failing on one message";
 
 pub(super) fn list(config: &Config, service: &ServiceStatus) -> Vec<RuntimeProblem> {
-    let mut problems: Vec<_> = service.verification.iter().flat_map(verification_problems).collect();
+    let mut problems = Vec::new();
+    for problem in service.verification.iter().flat_map(verification_problems) {
+        let source = source_of(config, problem.subject.name());
+        problems.push(if problem.code == BACKLOG {
+            problem.with_symptom(Symptom::Delay, source)
+        } else {
+            problem
+        });
+    }
     problems.extend(missing_queues(service));
     for workload in &service.workloads {
         if let Some(requeue) = requeue_command(config, workload) {
@@ -40,6 +50,11 @@ pub(super) fn list(config: &Config, service: &ServiceStatus) -> Vec<RuntimeProbl
     problems.extend(service.groups.iter().filter_map(stuck_partitions));
     problems.extend(service.checks.iter().chain(&service.built_in_checks).filter_map(failed_check));
     problems
+}
+
+/// Returns the destination from which a consumer reads.
+pub(super) fn source_of<'c>(config: &'c Config, consumer: &str) -> Option<&'c str> {
+    config.consumers.iter().find(|it| it.consumer.name() == consumer).map(|it| it.source.as_str())
 }
 
 /// Lists the queues that their broker does not know, except those that the verification reports as vanished.
@@ -101,7 +116,8 @@ pub(super) fn has_unattended_work(service: &ServiceStatus) -> bool {
         // Not every broker reports the depth of a queue.
         let is_awaited =
             || service.verification.iter().any(|it| it.consumer == workload.consumer && it.waiting > 0);
-        !is_running && (workload.parked > 0 || workload.queued.map_or_else(is_awaited, |queued| queued > 0))
+        !is_running
+            && (workload.parked > 0 || workload.backlog().map_or_else(is_awaited, |queued| queued > 0))
     })
 }
 
@@ -117,7 +133,7 @@ pub fn verification_problems(report: &VerificationReport) -> Vec<RuntimeProblem>
             }
             Kind::Failing => RuntimeProblem::warning("events-unverified", subject, found.text)
                 .with_fix("fix the cause that the error names; the verification continues by itself"),
-            Kind::Late => RuntimeProblem::warning("queue-backlog", subject, found.text).with_fix(BACKLOG_FIX),
+            Kind::Late => RuntimeProblem::warning(BACKLOG, subject, found.text).with_fix(BACKLOG_FIX),
             Kind::Conflicts => RuntimeProblem::warning("check-discrepancies", subject, found.text),
             Kind::NotVerified => return None,
         };
@@ -129,13 +145,13 @@ pub fn verification_problems(report: &VerificationReport) -> Vec<RuntimeProblem>
 /// Reports a large backlog of an external consumer, or any backlog of our own consumer if nothing reads its queue.
 fn unread_queue(config: &Config, service: &ServiceStatus, workload: &Workload) -> Option<RuntimeProblem> {
     let name = workload.consumer.as_str();
-    let queued = workload.queued.filter(|queued| *queued > 0)?;
+    let queued = workload.backlog().filter(|queued| *queued > 0)?;
     let subject = Subject::Consumer(name.into());
     let text = format!("{} waiting in its queue", counted(queued, "message"));
     let is_unread = workload.is_read == Some(false);
     if config.own_consumers().all(|it| it.consumer.name() != name) {
         return (queued >= EXTERNAL_BACKLOG).then(|| {
-            RuntimeProblem::warning("queue-backlog", subject, text).with_count(queued).with_fix(BACKLOG_FIX)
+            RuntimeProblem::warning(BACKLOG, subject, text).with_count(queued).with_fix(BACKLOG_FIX)
         });
     }
     // A paused consumer has disconnected on purpose.
@@ -232,7 +248,8 @@ fn failed_check(row: &CheckRow) -> Option<RuntimeProblem> {
             let text = format!("its last run found {}", counted(count, "difference"));
             RuntimeProblem::warning("check-discrepancies", subject, text)
                 .with_count(count)
-                .with_fix("repair the records that the check lists; its next clean run ends this warning")
+                .with_fix("repair the records that the check lists; its next clean run ends this warning. If the last run had \
+                     --grace, pass that again")
         }
     };
     Some(problem.with_command(format!("consign reconcile {}", shell_option("--check", &row.check))))

@@ -9,10 +9,12 @@ use consign::internal::shard_subject;
 use consign_config::{Config, OutboxConfig};
 use consign_core::internal::shell_option;
 use consign_core::problem::ProblemKind;
+use consign_core::route::DestinationName;
 use consign_store::diagnostic::counted;
 use consign_store::mapping::Identifier;
 
-use super::waiting::trace_command;
+use super::causes::Symptom;
+use super::waiting::{failure_symptom, trace_command};
 use super::{RuntimeProblem, Subject};
 use crate::status::outboxes::{FailingRoute, OpenCalls, OrderRow, OutboxCounts};
 use crate::status::{OutboxesStatus, ServiceStatus};
@@ -30,7 +32,10 @@ pub(super) fn list(
         let Some(counts) = &row.counts else { continue };
         let outbox = config.outboxes.iter().find(|it| it.name == row.name);
         let absent = outbox.and_then(|outbox| absent_relay(config, status, service, outbox, counts));
-        problems.extend(absent.or_else(|| late_events(status, &row.name, counts)));
+        let late = late_events(status, &row.name, counts)
+            .map(|it| it.with_symptom(Symptom::WaitingEvents, routed_destinations(config)));
+        // No relay can work in a read-only database, so the advice to start one would mislead.
+        problems.extend(absent.or(late).filter(|_| !counts.is_read_only));
         problems.extend(dead_events(&row.name, counts));
     }
     // Here, `paused` means that the circuit breaker is open, and not that an operator has paused the route.
@@ -40,7 +45,7 @@ pub(super) fn list(
             .waiting_events
             .iter()
             .any(|it| it.outbox == route.outbox && it.destination.as_ref() == Some(&route.destination));
-        problems.extend((!is_listed).then(|| open_circuit(route)));
+        problems.extend((!is_listed).then(|| open_circuit(config, route)));
     }
     problems.extend(status.order.iter().filter_map(blocked_aggregates));
     problems.extend(status.order.iter().filter_map(scheduled_blocker));
@@ -92,15 +97,21 @@ fn absent_relay(
 
 /// Returns whether a running relay reports that it cannot publish. Such a relay gives up its leases.
 fn has_failing_relay(config: &Config, service: &ServiceStatus, outbox: &OutboxConfig) -> bool {
-    let is_this_outbox = |subject: &str| {
-        Identifier::table(&outbox.table).is_ok_and(|table| {
-            subject == table.as_str() || subject == shard_subject(table.as_str(), &outbox.name)
-        })
-    };
     let codes = [ProblemKind::WaitingRows, ProblemKind::StalledRelay].map(ProblemKind::code);
     let mut relays = service.processes.iter().filter(|process| process.publishes(&outbox.name));
-    service.problems.iter().any(|it| codes.contains(&it.code) && is_this_outbox(&it.subject))
+    service.problems.iter().any(|it| codes.contains(&it.code) && is_subject_of(outbox, &it.subject))
         || relays.any(|relay| config.destinations.keys().any(|name| relay.is_refused_by(name.as_str())))
+}
+
+/// Returns whether the relays of this outbox store their problems under `subject`.
+pub(super) fn is_subject_of(outbox: &OutboxConfig, subject: &str) -> bool {
+    Identifier::table(&outbox.table).is_ok_and(|table| {
+        subject == table.as_str() || subject == shard_subject(table.as_str(), &outbox.name)
+    })
+}
+
+pub(super) fn routed_destinations(config: &Config) -> impl Iterator<Item = &str> {
+    config.destinations.keys().filter(|name| config.routes.leads_to(name)).map(DestinationName::as_str)
 }
 
 /// Reports an old pending event, unless a group of stuck events already explains why the outbox is late.
@@ -127,10 +138,14 @@ fn dead_events(outbox: &str, counts: &OutboxCounts) -> Option<RuntimeProblem> {
     Some(problem)
 }
 
-fn open_circuit(route: &FailingRoute) -> RuntimeProblem {
+fn open_circuit(config: &Config, route: &FailingRoute) -> RuntimeProblem {
     let text = format!("the circuit breaker for events of type {:?} is open", route.event_type);
     RuntimeProblem::error("way-paused", Subject::Destination(route.destination.clone()), text)
         .in_outbox(&route.outbox)
+        .with_symptom(
+            failure_symptom(config, &route.destination, &route.reason),
+            [route.destination.as_str()],
+        )
         .with_cause(Some(route.reason.clone()))
         .with_fix("fix the cause that the error names; the relay retries by itself")
 }

@@ -7,43 +7,29 @@ use std::collections::BTreeSet;
 
 use consign_config::Config;
 use consign_core::internal::{printed_utc, shell_option};
+use consign_core::problem::{Problem, ProblemKind};
+use consign_core::route::DestinationName;
 
-use super::consumers::lacks_queue;
+use super::causes::Symptom;
+use super::consumers::{lacks_queue, source_of};
+use super::outboxes::{is_subject_of, routed_destinations};
 use super::{RuntimeProblem, Subject};
 use crate::pause::{self, Pausable};
-use crate::readiness::consumer_of;
+use crate::push;
+use crate::readiness::UnreadyPart;
+use crate::status::processes::ProcessReport;
 use crate::status::{PauseRow, ServiceStatus};
+use crate::stuck::push_error;
 
 pub(super) fn list(config: &Config, service: &ServiceStatus) -> Vec<RuntimeProblem> {
     let mut problems: Vec<_> = service.pauses.iter().map(|pause| paused(config, pause)).collect();
-    for name in config.destinations.keys() {
-        let name = name.as_str();
-        let Some(process) = service.processes.iter().find(|process| process.is_refused_by(name)) else {
-            continue;
-        };
-        let subject = Subject::Destination(name.into());
-        problems.push(
-            RuntimeProblem::error("destination-unavailable", subject, "it is not accepting messages")
-                .with_cause(process.refusal(name))
-                .with_fix(
-                    "check that it is running and accepts the relay's login; the relay retries by itself",
-                ),
-        );
-    }
-    for process in &service.processes {
-        let mut reasons = process.unready.clone();
-        // A missing queue is a problem of its own.
-        reasons.retain(|reason| !consumer_of(reason).is_some_and(|consumer| lacks_queue(service, consumer)));
-        if reasons.is_empty() {
-            continue;
-        }
-        let subject = Subject::Other(format!("{} {}", process.command, process.name));
-        problems.push(
-            RuntimeProblem::error("process-unready", subject, "not ready")
-                .with_cause(Some(reasons.join("; ")))
-                .with_fix("read the log of that process"),
-        );
-    }
+    problems
+        .extend(config.destinations.keys().filter_map(|name| unavailable(config, service, name.as_str())));
+
+    // A process that shuts down is unready on purpose.
+    let running = service.processes.iter().filter(|process| !process.is_draining);
+    problems.extend(running.filter_map(|process| unready(config, service, process)));
+
     // A relay stays ready while it serves any outbox, and lists the failing ones as unserved.
     let unserved: BTreeSet<&String> =
         service.processes.iter().flat_map(|process| &process.unserved).collect();
@@ -53,6 +39,82 @@ pub(super) fn list(config: &Config, service: &ServiceStatus) -> Vec<RuntimeProbl
             .with_fix("fix the cause; the outbox's events wait, and the other outboxes are not affected")
     }));
     problems
+}
+
+/// Describes a problem that a relay or a consumer has stored.
+pub(crate) fn reported(config: &Config, stored: &Problem) -> RuntimeProblem {
+    let mut problem = RuntimeProblem::from(stored.finding());
+    // The stored subject is the outbox's own table, which beside a source table holds only retries. Shards may share
+    // its name with an outbox in the database of `[store]`.
+    let outboxes =
+        config.outboxes.iter().filter(|it| stored.kind.is_of_outbox() && is_subject_of(it, &stored.subject));
+    let outbox = outboxes.min_by_key(|outbox| outbox.database.is_some());
+    if let Some(outbox) = outbox {
+        problem = problem.in_outbox(&outbox.name);
+        let is_about_source = matches!(
+            stored.kind,
+            ProblemKind::WaitingRows
+                | ProblemKind::StalledRelay
+                | ProblemKind::PendingDiffers
+                | ProblemKind::MarkedByOthers
+        );
+        if let Some(source) = outbox.append_only.as_ref().filter(|_| is_about_source) {
+            problem.subject = Subject::Other(source.table.as_str().into());
+        }
+    }
+
+    match stored.kind {
+        ProblemKind::WaitingRows => problem.with_symptom(Symptom::HeldRows, routed_destinations(config)),
+        ProblemKind::CannotRead => {
+            problem.with_symptom(Symptom::CannotRead, source_of(config, &stored.subject))
+        }
+        _ => problem,
+    }
+}
+
+fn unavailable(config: &Config, service: &ServiceStatus, destination: &str) -> Option<RuntimeProblem> {
+    let process = service.processes.iter().find(|process| process.is_refused_by(destination))?;
+    let refusal = process.refusal(destination);
+    let (cause, fix) = if push::consumers_at(config, destination).is_empty() {
+        (refusal, "check that it is running and accepts the relay's login; the relay retries by itself")
+    } else {
+        (
+            refusal.as_deref().map(push_error),
+            "check that the handler is running, and read its log; the relay retries by itself",
+        )
+    };
+
+    let subject = Subject::Destination(destination.into());
+    let problem = RuntimeProblem::error("destination-unavailable", subject, "it is not accepting messages");
+    Some(problem.with_cause(cause).with_fix(fix).with_symptom(Symptom::Unavailable, [destination]))
+}
+
+fn unready(config: &Config, service: &ServiceStatus, process: &ProcessReport) -> Option<RuntimeProblem> {
+    let part_of = |reason: &String| process.unready_parts.get(reason).unwrap_or(&UnreadyPart::Other);
+    let mut reasons = process.unready.clone();
+    // A missing queue is a problem of its own.
+    reasons.retain(
+        |reason| !matches!(part_of(reason), UnreadyPart::Consumer { name } if lacks_queue(service, name)),
+    );
+    if reasons.is_empty() {
+        return None;
+    }
+
+    let explains_all_reasons = |destination: &&str| {
+        reasons.iter().all(|reason| match part_of(reason) {
+            UnreadyPart::Consumer { name } => source_of(config, name) == Some(*destination),
+            UnreadyPart::Broker { name } => name == *destination,
+            UnreadyPart::Login => config.providers().all(|(name, _)| name.as_str() != *destination),
+            UnreadyPart::Other => false,
+        })
+    };
+    let destinations = config.destinations.keys().map(DestinationName::as_str).filter(explains_all_reasons);
+
+    let subject = Subject::Other(format!("{} {}", process.command, process.name));
+    let problem = RuntimeProblem::error("process-unready", subject, "not ready")
+        .with_cause(Some(reasons.join("; ")))
+        .with_fix("read the log of that process");
+    Some(problem.with_symptom(Symptom::Delay, destinations))
 }
 
 fn paused(config: &Config, row: &PauseRow) -> RuntimeProblem {

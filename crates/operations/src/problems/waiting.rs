@@ -9,6 +9,7 @@ use consign_core::finding::Severity;
 use consign_core::internal::{is_denial, is_requested_wait, shell_operand, shell_option};
 use consign_store::diagnostic::counted;
 
+use super::causes::Symptom;
 use super::{RuntimeProblem, Subject};
 use crate::push;
 use crate::stuck::{Cause, GRACE, Group};
@@ -52,9 +53,29 @@ pub(crate) fn stuck_events(config: &Config, outbox: &str, group: &Group, truncat
         Cause::Unrecorded => waiting("read the relay's log, or run `consign migrate` so that the table records errors"),
     };
     let subject = group.target.clone().map_or_else(|| Subject::Outbox(outbox.into()), Subject::Destination);
-    RuntimeProblem { severity, ..describe(code, subject, group, "event", truncated) }
+    let problem = RuntimeProblem { severity, ..describe(code, subject, group, "event", truncated) }
         .in_outbox(outbox)
-        .with_fix(fix)
+        .with_fix(fix);
+
+    let Some(target) = group.target.as_deref() else { return problem };
+    match group.cause {
+        Cause::Failed => problem.with_symptom(failure_symptom(config, target, &group.error), [target]),
+        Cause::Unclaimed | Cause::Queued | Cause::Unrecorded if !is_requested_wait(&group.error) => {
+            problem.with_symptom(Symptom::WaitingEvents, [target])
+        }
+        _ => problem,
+    }
+}
+
+/// Classifies the stored error of events that fail at a destination.
+pub(super) fn failure_symptom(config: &Config, destination: &str, error: &str) -> Symptom {
+    if config.providers().any(|(name, _)| name.as_str() == destination) {
+        Symptom::FailingCalls
+    } else if matches!(FailureReason::parse(error).root_cause(), FailureReason::Unroutable(_)) {
+        Symptom::Unroutable
+    } else {
+        Symptom::FailingEvents
+    }
 }
 
 /// Returns the remedy for failing events. It is specific for pushes, and for events that reach no topic or queue.

@@ -140,6 +140,9 @@ pub(super) async fn read_backlogs(
             } else if !error.is::<external::NotReported>() {
                 notes.raise_failed_lookup(text);
             }
+            if is_failed_query(&error) {
+                notes.attribute_last_failure(consumer.source.as_str());
+            }
         }
         let rows = if consumer.is_external() { &mut external } else { &mut own };
         rows.push(row);

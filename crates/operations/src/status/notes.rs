@@ -9,6 +9,7 @@ use consign_store::internal::Totals;
 use serde::{Serialize, Serializer};
 
 use crate::problems::RuntimeProblem;
+use crate::problems::causes::Symptom;
 
 /// Serializes to the list of its texts.
 #[derive(Debug, Default)]
@@ -62,6 +63,12 @@ impl Notes {
     /// Records a failed lookup for the verdict, but not for the exit code.
     pub(super) fn raise_failed_lookup(&mut self, text: String) {
         self.problems.push(RuntimeProblem::failed_lookup(text));
+    }
+
+    /// Records which broker has not answered the last failed lookup.
+    pub(super) fn attribute_last_failure(&mut self, destination: &str) {
+        let last = self.problems.pop();
+        self.problems.extend(last.map(|problem| problem.with_symptom(Symptom::FailedLookup, [destination])));
     }
 
     /// Names the counts whose queries timed out, if there are any.

@@ -15,7 +15,10 @@ use consign_core::internal::SPACE_IN_ROUTE_KEY;
 use consign_core::ports::StoreError;
 use consign_store::SourceTable;
 use consign_store::diagnostic::counted;
-use consign_store::internal::{LocalTimes, Totals, count_due_rows, find_scheduled_blockers, unsent_status};
+use consign_store::internal::{
+    LocalTimes, Totals, count_due_rows, find_scheduled_blockers, has_unsearched_rows, needs_correction,
+    recurring_source_findings, unsent_status,
+};
 use consign_store::order::{BLOCKED_MAX, OrderStatus};
 use consign_store::status::{Stuck, UntakenRows};
 use serde::Serialize;
@@ -69,6 +72,9 @@ pub struct OutboxCounts {
     /// Whether an event should be published now.
     #[serde(skip)]
     pub(crate) has_due_events: bool,
+    /// Whether the outbox's database rejects all writes.
+    #[serde(skip)]
+    pub(crate) is_read_only: bool,
     /// The error of the oldest dead event.
     #[serde(skip)]
     pub(crate) dead_cause: Option<String>,
@@ -100,6 +106,9 @@ pub struct SourceRow {
     /// The rows that stay because they cannot be read, moved, marked or deleted.
     pub passed_by: u64,
     pub deleted_by_others: u64,
+    /// Whether only the newest rows were searched for unknown statuses.
+    #[serde(skip)]
+    pub has_unsearched_rows: bool,
 }
 
 /// How relays share an ordered outbox, and which aggregates are blocked by a dead or a scheduled event.
@@ -228,7 +237,8 @@ async fn read_one(
         Totals::Count => store.outbox_status(config, outbox).await?,
         Totals::Skip => unsent_status(&table).await?,
     };
-    notes.problems.extend(status.untaken.iter().map(|rows| RuntimeProblem::from(rows.finding.clone())));
+    let faulty = status.untaken.iter().filter(|rows| needs_correction(rows));
+    notes.problems.extend(faulty.map(|rows| RuntimeProblem::from(rows.finding.clone())));
     // The error is only a detail of the problem, and `dead list` reports why it cannot be read.
     let oldest = if status.dead > Some(0) {
         table.dead(&oldest_dead(None)).await.unwrap_or_default().pop()
@@ -243,7 +253,7 @@ async fn read_one(
     } else if config.has_leader(outbox) {
         notes.warn(format!("{subject}: no relay is the leader"));
     }
-    let source = read_source(config, store, outbox, &mut notes).await?;
+    let source = read_source(config, store, outbox, totals, &mut notes).await?;
     let keeps_rows = outbox.append_only.as_ref().is_some_and(SourceTable::keeps_rows);
     let has_pending_rows = source.as_ref().is_some_and(|source| source.waiting > 0);
     let has_due_events = match &outbox.append_only {
@@ -254,6 +264,7 @@ async fn read_one(
     };
     let counts = OutboxCounts {
         has_due_events,
+        is_read_only: false,
         only_in_source: source.as_ref().filter(|_| !keeps_rows).map_or(0, |source| source.waiting),
         dead_cause: oldest.and_then(|event| event.last_error),
         new: status.new,
@@ -343,6 +354,7 @@ async fn read_source(
     config: &Config,
     store: &Store,
     outbox: &OutboxConfig,
+    totals: Totals,
     notes: &mut Notes,
 ) -> anyhow::Result<Option<SourceRow>> {
     const COUNTED_MAX: u32 = 1_000_000;
@@ -352,9 +364,15 @@ async fn read_source(
     let Some(table) = &outbox.append_only else { return Ok(None) };
     // The outbox's own table is the retry table.
     let retries = store.outbox(outbox)?;
-    let status = retries.intake(table.clone()).status(COUNTED_MAX).await?;
+    let source = retries.intake(table.clone());
+    let status = source.status(COUNTED_MAX).await?;
+
+    let findings = match totals {
+        Totals::Count => retries.append_only_findings(table).await?,
+        Totals::Skip => recurring_source_findings(&retries, table).await?,
+    };
     // A finding without a fix says that all is well.
-    for finding in retries.append_only_findings(table).await?.iter().filter(|it| !it.fix.is_empty()) {
+    for finding in findings.iter().filter(|it| !it.fix.is_empty()) {
         if !SETUP_ADVICE.contains(&finding.code) {
             notes.problems.push(finding.clone().into());
         }
@@ -370,6 +388,7 @@ async fn read_source(
         adopted: status.adopted.is_some() || !table.is_append_only(),
         waiting: status.waiting,
         passed_by: status.passed_by,
+        has_unsearched_rows: totals == Totals::Skip && has_unsearched_rows(&source).await?,
         deleted_by_others: retries.deleted_by_others(table).await?,
     }))
 }

@@ -12,14 +12,19 @@ use consign_store::Database;
 use consign_store::internal::is_missing;
 use serde::Deserialize;
 
+use crate::readiness::UnreadyPart;
+
 /// The keys of the maps are a metric's name and its label values, joined with spaces.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
 pub(crate) struct ProcessReport {
     pub name: String,
     pub command: String,
-    /// Why the process is not ready, in the format of [`crate::readiness`].
+    /// Why the process is not ready.
     pub unready: Vec<String>,
+    /// The part that a line of `unready` is about. Earlier releases store none.
+    pub unready_parts: BTreeMap<String, UnreadyPart>,
+    pub is_draining: bool,
     /// Why it cannot serve some outboxes, while it serves others.
     pub unserved: Vec<String>,
     /// The values of gauges.

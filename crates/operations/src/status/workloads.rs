@@ -13,10 +13,11 @@ use consign_store::internal::is_missing;
 use consign_store::record::DeadFilter;
 use serde_json::Value;
 
-use super::ServiceStatus;
 use super::notes::Notes;
+use super::{ServiceStatus, groups};
 use crate::dead::dead_letter_queues;
 use crate::external::{self, DeadQueue, NotReported};
+use crate::internal::is_failed_query;
 
 /// The unfinished messages of one consumer.
 #[derive(Debug, Default)]
@@ -26,6 +27,8 @@ pub struct Workload {
     pub(crate) queued: Option<u64>,
     /// Whether anything reads the queue, if the broker shows that.
     pub(crate) is_read: Option<bool>,
+    /// Whether `queued` counts only offsets that are taken for transaction markers.
+    is_caught_up: bool,
     /// The stored pushes that its handler has not accepted yet.
     pushes: u64,
     pub parked: u64,
@@ -43,6 +46,11 @@ pub struct Workload {
 impl Workload {
     pub fn waiting(&self) -> Option<u64> {
         self.queued.map(|queued| queued + self.pushes)
+    }
+
+    /// Returns `queued` without transaction markers.
+    pub(crate) const fn backlog(&self) -> Option<u64> {
+        if self.is_caught_up { Some(0) } else { self.queued }
     }
 
     /// Counts the dead letters in the database and at the broker.
@@ -89,6 +97,7 @@ fn from_counts(config: &Config, service: &ServiceStatus, consumer: &ConsumerConf
             .and_then(|row| row.readers)
             .map(|readers| readers > 0)
             .or(has_leases.then_some(true)),
+        is_caught_up: listed.is_some_and(|group| groups::is_caught_up(config, &service.verification, group)),
         pushes: pushes.map_or(0, |row| row.waiting.unwrap_or(0) + row.sending.unwrap_or(0)),
         dead: pushes.and_then(|row| row.dead).unwrap_or(0),
         in_dead_queue: backlog.and_then(|row| row.dead).or(listed_dead.and_then(listed_depth)).unwrap_or(0),
@@ -127,7 +136,12 @@ async fn read_routed_dead(
         };
         match depth {
             Ok(depth @ 1..) => depths.push((queue, depth)),
-            Err(error) if !error.is::<NotReported>() => notes.raise_failed_lookup(format!("{error:#}")),
+            Err(error) if !error.is::<NotReported>() => {
+                notes.raise_failed_lookup(format!("{error:#}"));
+                if is_failed_query(&error) {
+                    notes.attribute_last_failure(route.destination.as_str());
+                }
+            }
             Ok(0) | Err(_) => {}
         }
     }

@@ -1,4 +1,4 @@
-//! Reads a database server's product name and connection limit, for `consign doctor`.
+//! Reads a database server's product name and connection limit, and whether it is read-only.
 //!
 //! Distributed engines such as TiDB speak the protocol of MySQL or PostgreSQL, but may lock rows differently.
 //! They are recognized by their version string.
@@ -8,7 +8,7 @@ use consign_core::ports::StoreError;
 
 use crate::driver::Database;
 use crate::driver::session::{Row, query};
-use crate::sql::SERVER_IDENTITY;
+use crate::sql::{SERVER_IDENTITY, SERVER_READ_ONLY};
 use crate::statement::rendered::Sql;
 
 /// Pairs of a lower-case part of a version string, and the engine that it identifies.
@@ -58,6 +58,16 @@ impl ServerIdentity {
             "keep the outbox in a supported database, or test crashes and concurrent relays on this engine yourself",
         ))
     }
+}
+
+/// Returns whether the server or the whole database is read-only. A read-only account or session does not count, and
+/// neither do the permissions of a file.
+pub async fn is_read_only(database: &Database) -> Result<bool, StoreError> {
+    if database.dialect().locks_all {
+        return Ok(false);
+    }
+    let select = query(&Sql::own(database.dialect(), SERVER_READ_ONLY)).once();
+    Ok(database.list(select, |row| row.get::<i64>("is_read_only")).await? == [1])
 }
 
 #[cfg(test)]

@@ -41,9 +41,13 @@ pub async fn find_unreadable_rows(outbox: &Outbox) -> Result<Vec<UntakenRows>, S
     if !counter.timed_out.is_empty() {
         return Err(StoreError::Contended("the search for rows that no relay can claim timed out".into()));
     }
-    // A producer may schedule an event far ahead.
-    found.retain(|rows| rows.finding.code != "outbox-due-far");
+    found.retain(needs_correction);
     Ok(found)
+}
+
+/// Returns false for events that are only scheduled far ahead, which a producer may intend.
+pub fn needs_correction(rows: &UntakenRows) -> bool {
+    rows.finding.code != "outbox-due-far"
 }
 
 /// Whether a status counts finished work, such as sent events and markers. Those counts are slow in a large table.

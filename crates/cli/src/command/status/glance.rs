@@ -5,8 +5,8 @@ use std::io::stdout;
 use consign_config::Config;
 use consign_core::finding::Severity;
 use consign_operations::internal::{
-    Assessment, OutboxesStatus, PROBLEMS_SHOWN, RuntimeProblem, ServiceStatus, Status, Subject, Verdict,
-    VerificationProblemKind, VerificationReport, with_config_flag, wrap,
+    OutboxesStatus, PROBLEMS_SHOWN, ProblemGroup, RuntimeProblem, ServiceStatus, Status, Subject, Verdict,
+    VerificationProblemKind, VerificationReport, group_by_cause, with_config_flag, wrap,
 };
 use consign_operations::output::{self, Style, Table, printable, shortened};
 use consign_store::diagnostic::counted;
@@ -14,11 +14,12 @@ use consign_store::diagnostic::counted;
 const LINE_MAX: usize = 100;
 /// A longer name is cut in the tables. The problems have the whole name.
 const NAME_MAX: usize = 40;
+const SYMPTOMS_SHOWN: usize = 8;
 
 /// `omissions` says which outboxes the status leaves out.
 pub fn print(config: &Config, status: &Status, omissions: Option<String>) -> std::io::Result<()> {
-    let problems = &status.assessment.problems;
-    let mut sections = vec![verdict(&status.assessment)];
+    let problems = group_by_cause(&status.assessment.problems);
+    let mut sections = vec![verdict(status.assessment.verdict, &problems)];
     sections.extend(config.produces().then(|| outbox_table(&status.outboxes)));
     sections.extend(status.service.as_ref().map(consumer_table));
     sections.extend(problems.iter().take(PROBLEMS_SHOWN).map(|problem| describe(config, problem)));
@@ -27,6 +28,13 @@ pub fn print(config: &Config, status: &Status, omissions: Option<String>) -> std
     if let hidden @ 1.. = problems.len().saturating_sub(PROBLEMS_SHOWN) {
         notes.push(format!("`consign status --json` lists {}", counted(hidden, "more problem")));
     }
+    let sources = status.outboxes.rows.iter().filter_map(|row| row.counts.as_ref()?.source.as_ref());
+    notes.extend(sources.filter(|source| source.has_unsearched_rows).map(|source| {
+        format!(
+            "{}: only the newest rows were searched for unknown and failed statuses; --details searches all",
+            source.table
+        )
+    }));
     for report in status.service.iter().flat_map(|service| &service.verification) {
         let reasons =
             report.problems().into_iter().filter(|it| it.kind == VerificationProblemKind::NotVerified);
@@ -38,8 +46,8 @@ pub fn print(config: &Config, status: &Status, omissions: Option<String>) -> std
     output::print(sections.join("\n"))
 }
 
-fn verdict(Assessment { verdict, problems }: &Assessment) -> String {
-    let errors = problems.iter().filter(|problem| problem.severity == Severity::Error).count();
+fn verdict(verdict: Verdict, problems: &[ProblemGroup<'_>]) -> String {
+    let errors = problems.iter().filter(|problem| problem.severity() == Severity::Error).count();
     let counts = format!("{}, {}", counted(errors, "error"), counted(problems.len() - errors, "warning"));
     let (style, word, text) = match verdict {
         Verdict::Ok => (Style::Green, "OK", "no problem found"),
@@ -108,20 +116,37 @@ fn render(table: &Table) -> String {
     lines.join("\n") + "\n"
 }
 
-fn describe(config: &Config, problem: &RuntimeProblem) -> String {
-    let RuntimeProblem { severity, subject, outbox, text, cause, fix, command, .. } = problem;
+fn describe(config: &Config, group: &ProblemGroup<'_>) -> String {
+    let RuntimeProblem { cause, fix, command, .. } = group.cause;
     let (style, word) =
-        if *severity == Severity::Error { (Style::Red, "error") } else { (Style::Yellow, "warning") };
-    let headline = match outbox {
+        if group.severity() == Severity::Error { (Style::Red, "error") } else { (Style::Yellow, "warning") };
+    let first = wrap(&headline(config, group.cause), &format!("{word}: "), "    ");
+
+    let mut lines = first.replacen(word, &style.paint(&stdout(), word), 1);
+    lines.extend(cause.iter().map(|cause| wrap(cause, "  cause: ", "    ")));
+    lines.extend(fix.iter().map(|fix| wrap(fix, "  fix: ", "    ")));
+    lines.extend(command.iter().map(|command| format!("  $ {}\n", printable(&with_config_flag(command)))));
+
+    for symptom in group.symptoms.iter().take(SYMPTOMS_SHOWN) {
+        let mut parts = vec![headline(config, symptom)];
+        parts.extend(symptom.cause.clone().filter(|_| symptom.cause != *cause));
+        let mut text = parts.join(": ");
+        if let Some(cause) = cause {
+            text = text.replace(cause, "(same error)");
+        }
+        lines += &wrap(&text, "  also: ", "    ");
+    }
+    if let hidden @ 1.. = group.symptoms.len().saturating_sub(SYMPTOMS_SHOWN) {
+        lines += &wrap(&format!("{hidden} more, which `consign status --json` lists"), "  also: ", "    ");
+    }
+    lines
+}
+
+fn headline(config: &Config, RuntimeProblem { subject, outbox, text, .. }: &RuntimeProblem) -> String {
+    match outbox {
         Some(outbox) if config.outboxes.len() > 1 && !matches!(subject, Subject::Outbox(_)) => {
             format!("outbox {outbox:?}, {subject}: {text}")
         }
         Some(_) | None => format!("{subject}: {text}"),
-    };
-    let mut lines =
-        wrap(&headline, &format!("{word}: "), "    ").replacen(word, &style.paint(&stdout(), word), 1);
-    lines.extend(cause.iter().map(|cause| wrap(cause, "  cause: ", "    ")));
-    lines.extend(fix.iter().map(|fix| wrap(fix, "  fix: ", "    ")));
-    lines.extend(command.iter().map(|command| format!("  $ {}\n", printable(&with_config_flag(command)))));
-    lines
+    }
 }

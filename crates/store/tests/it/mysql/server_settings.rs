@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use consign_core::finding::{Finding, Severity};
 use consign_core::ports::{InboxStore, InboxTransaction, OutboxStore, ParkDelivery, Parking, StoreError};
+use consign_store::internal::is_read_only;
 use consign_store::mysql::{Database, PayloadColumn};
 use sqlx::{AssertSqlSafe, raw_sql};
 
@@ -19,6 +20,7 @@ on_both_servers!(
     prepared_statement_limits_are_outages_not_schema_errors,
     statement_based_logging_is_reported_with_its_setting,
     server_findings_disappear_after_their_fix,
+    a_read_only_server_is_detected,
     a_proxy_that_resets_sessions_is_reported_until_it_is_removed,
     a_query_that_times_out_succeeds_with_the_index_that_migrate_adds,
 );
@@ -153,6 +155,18 @@ async fn server_findings_disappear_after_their_fix(server: Server) {
 
         assert!(finding.fix.contains(fix), "{finding:?}");
         assert_eq!(found(followed).await, [], "{setting} = {followed}");
+    }
+}
+
+async fn a_read_only_server_is_detected(server: Server) {
+    let bench = Bench::new(server).await;
+    assert!(!is_read_only(&bench.database().into()).await.unwrap());
+
+    for setting in ["@@GLOBAL.read_only", "@@GLOBAL.innodb_read_only"] {
+        let turned_on = move |statement: &str| Some(statement.replace(setting, "1"));
+        let database = rewriting_proxy::database(&bench, turned_on).await;
+
+        assert!(is_read_only(&database.into()).await.unwrap(), "{setting}");
     }
 }
 
