@@ -54,7 +54,7 @@ pub(crate) mod recall;
 pub(crate) mod rejected_rows;
 mod replay;
 pub(crate) mod resend;
-mod retention;
+pub(crate) mod retention;
 pub mod row;
 mod sample;
 pub(crate) mod sent_index;

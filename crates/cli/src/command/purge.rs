@@ -29,7 +29,7 @@ const DAY: u64 = 86_400;
      --older-than 90d --batch 500 --yes --json\n  consign purge --sent --older-than 7d --dry-run\n  consign \
      purge --sent --older-than 7d --yes\n\nWithout --yes, the command only prints the number of matching \
      rows and the oldest timestamp. Ctrl-C stops after the current batch.\n\n--sent adapts its batch size \
-     to hold locks for about 50 ms at most. An age below replay_horizon_days is rejected with exit code \
+     to hold locks for about 50 ms. An age below replay_horizon_days is rejected with exit code \
      2.\n\n--markers deletes the deduplication records that keep a late duplicate from being applied again. \
      An age below the configured horizon (publishing, consuming and replay together) is rejected with exit \
      code 2. After the purge, a message whose event is older than the cut-off is not applied, and appears \

@@ -11,9 +11,8 @@ use consign_core::finding::Finding;
 use consign_core::route::DestinationName;
 use consign_socket::internal::lookup;
 use consign_store::diagnostic::counted;
-use consign_store::internal::find_old_marker;
+use consign_store::internal::{Expired, PurgePage, find_old_marker, run_purge_step};
 use consign_store::record::PurgeMarkers;
-use consign_store::retention::Retention;
 use futures_util::future::join_all;
 
 use crate::dead::dead_letter_queues;
@@ -25,21 +24,35 @@ use crate::problems::consumers::dead_queue_problem;
 const GRACE: Duration = Duration::from_hours(7 * 24);
 const SAMPLED_ROWS: u32 = 1_000;
 
-/// Warns of old sent events. Other findings report a table that cannot be read.
+/// Warns of old sent events, or else of old results of HTTP calls. Other findings report a table that cannot be read.
 pub(super) async fn outbox_finding(config: &Config, store: &Store, outbox: &OutboxConfig) -> Option<Finding> {
     if !config.produces() {
         return None;
     }
     let table = store.outbox(outbox).ok()?;
     let before = table.moment(outbox.retention.unwrap_or(config.inbox.replay_horizon) + GRACE).await.ok()?;
-    let oldest = table.look_at_sent(&before, None, SAMPLED_ROWS).await.ok()?.oldest?;
+    let page = PurgePage { before: &before, after: None, rows: SAMPLED_ROWS, deletes: false };
+
+    let (subject, rows) =
+        if let Some(oldest) = run_purge_step(&table, Expired::Events, page).await.ok()?.oldest {
+            (outbox.table.as_str(), format!("events that were sent at {oldest}"))
+        } else {
+            let oldest = run_purge_step(&table, Expired::Results, page).await.ok()?.oldest?;
+            (
+                "consign_effect_result",
+                format!("results of pushes or HTTP calls that outbox {:?} made at {oldest}", outbox.name),
+            )
+        };
+
     let fix = if outbox.retention.is_some() {
         "start a relay, or look for \"purge failed\" in its log; `consign purge --sent --yes` deletes them at once"
+    } else if outbox.append_only.is_some() {
+        "set retention_days in [[outbox]], such as 7, which deletes no row of your source table; or 36500 to keep them on purpose"
     } else {
         "set retention_days in [[outbox]], such as 7, or 36500 to keep them on purpose"
     };
-    let text = format!("the table only grows: it still has events that were sent at {oldest}");
-    Some(Finding::warning("table-only-grows", &outbox.table, text, fix))
+    let text = format!("the table only grows: it still has {rows}");
+    Some(Finding::warning("table-only-grows", subject, text, fix))
 }
 
 /// Warns of old markers among the first ones in key order.

@@ -4,7 +4,7 @@
 //! *doubt* is a call whose outcome is unknown, and a *double* is a call that the provider executed twice.
 
 use std::collections::HashSet;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use consign_core::effect::{Ending, Fingerprint};
 use consign_core::event::{Event, EventId};
@@ -16,16 +16,17 @@ use super::tables::{StoredCalls, Table, Tables};
 use super::{EffectRecords, InDoubtRecord, ResultRecord, results};
 use crate::driver::database::{Backend, Purpose};
 use crate::driver::failure::with_migration_advice;
-use crate::driver::session::{Row, Session, query};
+use crate::driver::session::{Query, Row, Session, query};
 use crate::driver::unit::UnitError;
 use crate::operators::audit;
 use crate::operators::record::Audit;
 use crate::operators::record::draft::AuditDraft;
+use crate::operators::retention::{PurgeStep, SentPosition};
 use crate::outbox::Outbox;
 use crate::outbox::prepared::Prepared;
+use crate::outbox::retention::PurgePage;
 use crate::outbox::settling::{count, micros};
 use crate::sql::{EFFECT_COUNT, EVENTS_STANDING, IN_DOUBT_LIST, RESULT_LIST, RESULT_PAGE, RESULT_RESOLVE};
-use crate::statement::LIST_MAX;
 use crate::statement::flag::Flag;
 use crate::statement::rendered::Sql;
 use crate::table::introspection::catalog;
@@ -134,49 +135,85 @@ impl<D: Backend> Outbox<D> {
         unit.await
     }
 
-    /// Deletes one batch of results older than `before`. Returns true if more may remain.
+    /// Runs one step of the purge of old results.
     ///
-    /// A result is kept as long as its event exists, because it stops a replay from repeating the call.
-    pub(crate) async fn purge_results(&self, before: &str) -> Result<bool, StoreError> {
+    /// A result is kept as long as this table has its event, because it stops a replay from repeating the call.
+    pub(crate) async fn purge_results(&self, page: PurgePage<'_>) -> Result<PurgeStep, StoreError> {
         let prepared = self.prepared().await?;
-        let before = before.to_owned();
         if !self.store().read(|session| result_table_exists(session).boxed()).await? {
-            return Ok(false);
+            return Ok(PurgeStep::default());
         }
-        self.store()
-            .transact(Purpose::General, move |session| {
-                async move { purge(session, &prepared, &before).await }.boxed()
-            })
-            .await
+
+        let PurgePage { before, after, rows, deletes } = page;
+        let select =
+            query(&Sql::own_with_flags(self.dialect(), RESULT_PAGE, [(Flag::AFTER, after.is_some())]))
+                .set("outbox", prepared.names[OutboxMapping::TABLE].as_str())
+                .set("before", before)
+                .set("due_at", after.map(|position| &position.due_at))
+                .set("id", after.map(|position| &position.event_id))
+                .set("limit", rows);
+        let step = if deletes {
+            let deleting = self.store().transact(Purpose::General, move |session| {
+                async move { delete_expired(session, &prepared, select).await }.boxed()
+            });
+            deleting.await?
+        } else {
+            let reading = self
+                .store()
+                .read(move |session| async move { find_expired(session, &prepared, select).await }.boxed());
+            reading.await?.0
+        };
+        Ok(PurgeStep { more: step.examined == u64::from(rows), ..step })
     }
 }
 
-/// Deletes one page of old results whose events no longer exist, and returns whether it found any. Pages
-/// whose events all still exist are skipped.
-async fn purge(session: &mut Session<'_>, prepared: &Prepared, before: &str) -> Result<bool, UnitError> {
+/// Reads a page of old results, and returns the ids of those whose events no longer exist.
+async fn find_expired(
+    session: &mut Session<'_>,
+    prepared: &Prepared,
+    page: Query,
+) -> Result<(PurgeStep, Vec<String>), UnitError> {
     let Prepared { names, shape, ids, .. } = prepared;
+    let rows = page.fetch_all(session).await?;
+    let Some(last) = rows.last() else { return Ok((PurgeStep::default(), Vec::new())) };
+    let last = SentPosition { due_at: last.get("due_at")?, event_id: last.get("event_id")? };
+    let decode = |row: &Row| Ok((row.get("event_id")?, row.get("dated")?));
+    let mut old: Vec<(String, String)> = rows.iter().map(decode).collect::<Result<_, sqlx::Error>>()?;
+
     let events = Sql::new(session.dialect(), EVENTS_STANDING, names, shape);
-    let mut skipped = 0;
-    loop {
-        let page = query(&session.own(RESULT_PAGE))
-            .set("outbox", names[OutboxMapping::TABLE].as_str())
-            .set("before", before);
-        let page = page.set("limit", LIST_MAX as u64).set("offset", skipped).fetch_all(session).await?;
-        let old: Vec<String> = page.iter().map(|row| row.get(0)).collect::<Result<_, _>>()?;
-        if old.is_empty() {
-            return Ok(false);
-        }
-        let select = query(&events).list("ids", old.iter().map(|id| ids.bind(id)));
-        let existing = select.fetch_all(session).await?;
-        let existing: HashSet<String> =
-            existing.iter().map(|row| ids.read(row, "event_id")).collect::<Result<_, _>>()?;
-        let gone: Vec<&str> = old.iter().filter(|id| !existing.contains(*id)).map(String::as_str).collect();
-        if !gone.is_empty() {
-            Tables::of(session, prepared).await?.delete(session, Table::Results, &gone).await?;
-            return Ok(true);
-        }
-        skipped += old.len() as u64;
+    let select = query(&events).list("ids", old.iter().map(|(id, _)| ids.bind(id)));
+    let existing = select.fetch_all(session).await?;
+    let existing: HashSet<String> =
+        existing.iter().map(|row| ids.read(row, "event_id")).collect::<Result<_, _>>()?;
+    old.retain(|(id, _)| !existing.contains(id));
+
+    let step = PurgeStep {
+        examined: rows.len() as u64,
+        old: old.len() as u64,
+        oldest: old.first().map(|(_, dated)| dated.clone()),
+        last: Some(last),
+        ..PurgeStep::default()
+    };
+    Ok((step, old.into_iter().map(|(id, _)| id).collect()))
+}
+
+async fn delete_expired(
+    session: &mut Session<'_>,
+    prepared: &Prepared,
+    page: Query,
+) -> Result<PurgeStep, UnitError> {
+    let (step, ids) = find_expired(session, prepared, page).await?;
+    if ids.is_empty() {
+        return Ok(step);
     }
+
+    // Change rows in key order to avoid deadlocks.
+    let mut ids: Vec<&str> = ids.iter().map(String::as_str).collect();
+    ids.sort_unstable();
+    let tables = Tables::of(session, prepared).await?;
+    let started = Instant::now();
+    tables.delete(session, Table::Results, &ids).await?;
+    Ok(PurgeStep { purged: step.old, took: started.elapsed(), ..step })
 }
 
 async fn result_table_exists(session: &mut Session<'_>) -> Result<bool, UnitError> {

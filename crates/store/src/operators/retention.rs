@@ -96,7 +96,8 @@ pub trait Retention: Send + Sync {
         rows: u32,
     ) -> impl Future<Output = Result<PurgeStep, StoreError>> + Send;
 
-    /// Like [`Self::look_at_sent`], but deletes the rows sent before `before` that are still SENT.
+    /// Like [`Self::look_at_sent`], but deletes the rows sent before `before` that are still SENT. The last
+    /// steps delete the old results of HTTP calls, which they do not count.
     fn purge_sent(
         &self,
         before: &str,
@@ -112,7 +113,7 @@ pub trait Retention: Send + Sync {
     ) -> impl Future<Output = Result<PurgeStep, StoreError>> + Send;
 }
 
-/// Adapts the number of rows per purge step, so that a transaction holds its locks for about 50 ms at most.
+/// Adapts the number of rows per purge step, so that a transaction holds its locks for about 50 ms.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct StepSize {
     rows: u32,
@@ -123,6 +124,9 @@ impl StepSize {
     /// The target limit for the duration of a step's transaction.
     pub const TARGET: Duration = Duration::from_millis(50);
     const FIRST: u32 = 64;
+    /// The duration of a step up to this size is mostly that of the network, which fewer rows would not shorten.
+    const SMALL: u32 = 256;
+    const SMALL_STEP_LIMIT: Duration = Duration::from_secs(1);
 
     /// Starts with a small step, which can grow to `rows_max`.
     pub fn new(rows_max: u32) -> Self {
@@ -135,12 +139,18 @@ impl StepSize {
         self.rows
     }
 
-    /// Halves the size after a step above the target, and doubles it after a step well below it.
+    /// Halves the size after a step above the target, and doubles it after a step well below it. Up to 256 rows, the
+    /// limit is a second instead of the target.
     pub fn learn(&mut self, step: &PurgeStep) {
-        if step.took > Self::TARGET {
+        let doubled = self.rows.saturating_mul(2).min(self.rows_max);
+        if step.took > Self::SMALL_STEP_LIMIT {
             self.shrink();
         } else if step.took < Self::TARGET / 4 {
-            self.rows = self.rows.saturating_mul(2).min(self.rows_max);
+            self.rows = doubled;
+        } else if self.rows > Self::SMALL && step.took > Self::TARGET {
+            self.rows = (self.rows / 2).max(Self::SMALL);
+        } else if self.rows < Self::SMALL && step.took < Self::SMALL_STEP_LIMIT / 2 {
+            self.rows = doubled.min(Self::SMALL);
         }
     }
 
@@ -159,6 +169,21 @@ mod tests {
     }
 
     #[test]
+    fn a_slow_link_does_not_keep_steps_small() {
+        for (start, millis) in [(1, 15), (1, 200), (1000, 51)] {
+            let mut size = StepSize { rows: start, rows_max: 1000 };
+            for _ in 0..12 {
+                size.learn(&took(millis));
+            }
+            assert_eq!(size.rows(), 256, "from {start} rows at {millis} ms");
+        }
+
+        let mut size = StepSize::new(100);
+        size.learn(&took(15));
+        assert_eq!(size.rows(), 100, "the caller's maximum still applies");
+    }
+
+    #[test]
     fn steps_grow_while_they_are_quick_and_shrink_when_they_are_slow() {
         let mut size = StepSize::new(1000);
         assert_eq!(size.rows(), 64);
@@ -170,7 +195,7 @@ mod tests {
         size.learn(&took(30));
         assert_eq!(size.rows(), 1000, "a step near the target keeps the size");
         for _ in 0..12 {
-            size.learn(&took(51));
+            size.learn(&took(1_001));
         }
         assert_eq!(size.rows(), 1, "the size never drops to zero");
         size.learn(&took(0));

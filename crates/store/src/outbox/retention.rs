@@ -1,4 +1,4 @@
-//! Purges sent rows and old attempts in small steps.
+//! Purges sent rows, the results of their HTTP calls, and old attempts in small steps.
 //!
 //! The caller repeats each step while [`PurgeStep::more`] is set. A step reads one page of rows, and deletes
 //! those older than `before`, a timestamp from the database's clock. The next page of sent rows starts after
@@ -18,6 +18,39 @@ use crate::outbox::Outbox;
 use crate::sql::{ATTEMPT_PAGE, ATTEMPT_PURGE, SENT_PAGE, SENT_PURGE};
 use crate::statement::flag::Flag;
 use crate::statement::rendered::Sql;
+
+/// Begins the time in a position of [`Retention::purge_sent`], once the purge has reached the results.
+const IN_RESULTS: &str = "results:";
+
+/// The rows that expire with an outbox's retention, in the order in which they must be purged.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Expired {
+    Events,
+    /// The results of pushes and other HTTP calls.
+    Results,
+}
+
+/// The rows that one step examines.
+#[derive(Clone, Copy, Debug)]
+pub struct PurgePage<'a> {
+    pub before: &'a str,
+    pub after: Option<&'a SentPosition>,
+    pub rows: u32,
+    /// If false, the step only counts.
+    pub deletes: bool,
+}
+
+/// Like [`Retention::purge_sent`], for a caller that counts each kind of row.
+pub async fn run_purge_step(
+    outbox: &Outbox,
+    kind: Expired,
+    page: PurgePage<'_>,
+) -> Result<PurgeStep, StoreError> {
+    match kind {
+        Expired::Events => outbox.purge_events(page).await,
+        Expired::Results => outbox.purge_results(page).await,
+    }
+}
 
 impl<D: Backend> Retention for Outbox<D> {
     async fn before(&self, age: Duration) -> Result<String, StoreError> {
@@ -41,10 +74,50 @@ impl<D: Backend> Retention for Outbox<D> {
         after: Option<&SentPosition>,
         rows: u32,
     ) -> Result<PurgeStep, StoreError> {
-        let (mut step, mut ids) = self.read_sent_page(before, after, rows).await?;
-        if ids.is_empty() {
-            return self.then_purge_call_results(step, before, after).await;
+        let page = PurgePage { before, after, rows, deletes: true };
+        let in_results = after.and_then(|after| {
+            let due_at = after.due_at.strip_prefix(IN_RESULTS)?.into();
+            Some(SentPosition { due_at, event_id: after.event_id.clone() })
+        });
+        let mut step =
+            if in_results.is_some() { PurgeStep::default() } else { self.purge_events(page).await? };
+        if step.more {
+            return Ok(step);
         }
+
+        // The results of HTTP calls follow their events. The step's counts are only those of the events.
+        let results = self.purge_results(PurgePage { after: in_results.as_ref(), ..page }).await?;
+        step.took = step.took.max(results.took);
+        if results.more {
+            step.more = true;
+            step.last = results
+                .last
+                .map(|last| SentPosition { due_at: format!("{IN_RESULTS}{}", last.due_at), ..last });
+        }
+        Ok(step)
+    }
+
+    async fn purge_attempts(&self, before: &str, rows: u32) -> Result<PurgeStep, StoreError> {
+        // Other outboxes share the log, so it is purged even if this one's table is missing.
+        if self.prepared().await.is_ok_and(|prepared| !prepared.log.exists()) {
+            return Ok(PurgeStep::default());
+        }
+        let before = before.to_owned();
+        let transaction = self.store().transact(Purpose::General, move |session| {
+            async move { purge_attempts(session, &before, rows).await }.boxed()
+        });
+        transaction.await
+    }
+}
+
+impl<D: Backend> Outbox<D> {
+    async fn purge_events(&self, page: PurgePage<'_>) -> Result<PurgeStep, StoreError> {
+        let PurgePage { before, after, rows, deletes } = page;
+        let (mut step, mut ids) = self.read_sent_page(before, after, rows).await?;
+        if ids.is_empty() || !deletes {
+            return Ok(step);
+        }
+
         // Change rows in key order to avoid deadlocks.
         ids.sort_unstable();
         let prepared = self.prepared().await?;
@@ -62,36 +135,6 @@ impl<D: Backend> Retention for Outbox<D> {
             .boxed()
         });
         (step.purged, step.took) = transaction.await?;
-        self.then_purge_call_results(step, before, after).await
-    }
-
-    async fn purge_attempts(&self, before: &str, rows: u32) -> Result<PurgeStep, StoreError> {
-        // Other outboxes share the log, so it is purged even if this one's table is missing.
-        if self.prepared().await.is_ok_and(|prepared| !prepared.log.exists()) {
-            return Ok(PurgeStep::default());
-        }
-        let before = before.to_owned();
-        let transaction = self.store().transact(Purpose::General, move |session| {
-            async move { purge_attempts(session, &before, rows).await }.boxed()
-        });
-        transaction.await
-    }
-}
-
-impl<D: Backend> Outbox<D> {
-    /// Continues the purge with the results of HTTP calls once all sent rows are done.
-    async fn then_purge_call_results(
-        &self,
-        mut step: PurgeStep,
-        before: &str,
-        after: Option<&SentPosition>,
-    ) -> Result<PurgeStep, StoreError> {
-        if !step.more && self.purge_results(before).await? {
-            // More results remain. Keep the position, so that the next step does not scan the sent rows
-            // again.
-            step.more = true;
-            step.last = step.last.or(after.cloned());
-        }
         Ok(step)
     }
 

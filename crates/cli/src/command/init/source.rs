@@ -81,6 +81,9 @@ pub async fn section(
     } else {
         table.write_id_prefix(draft, arguments, is_numeric)?;
     }
+    if arguments.push_to.is_some() {
+        draft.add("retention_days = 7    # the relay then deletes its record of each push, but no row of your table");
+    }
     let outbox_end = draft.text.len();
     if is_debezium {
         write_debezium_table(draft, table, &content);

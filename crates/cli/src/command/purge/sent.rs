@@ -1,4 +1,4 @@
-//! `consign purge --sent`: deletes sent events that are older than their retention.
+//! `consign purge --sent`: deletes the sent events and the results of HTTP calls that are older than their retention.
 
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use consign_core::finding::counted;
 use consign_core::ports::StoreError;
 use consign_operations::age;
 use consign_operations::output::{self, Exit, Progress};
-use consign_store::internal::LocalTimes;
+use consign_store::internal::{Expired, LocalTimes, PurgePage, run_purge_step};
 use consign_store::retention::Retention;
 use consign_store::retention::{PurgeStep, SentPosition, StepSize};
 use serde_json::json;
@@ -36,6 +36,8 @@ struct Totals {
     /// The formatted time of the oldest row, if the rows are only counted.
     oldest_printed: Option<String>,
     purged: u64,
+    /// The results of HTTP calls that were purged, or that are old and have no event.
+    results: u64,
     batches: u64,
     /// The duration of the slowest batch.
     slowest: Duration,
@@ -44,14 +46,30 @@ struct Totals {
 }
 
 impl Totals {
-    fn add(&mut self, step: &PurgeStep) {
-        self.examined += step.examined;
-        self.old += step.old;
-        // Timestamps of one database sort chronologically as text.
-        self.oldest = self.oldest.take().into_iter().chain(step.oldest.clone()).min();
-        self.purged += step.purged;
+    fn add(&mut self, kind: Expired, step: &PurgeStep) {
+        match kind {
+            Expired::Events => {
+                self.examined += step.examined;
+                self.old += step.old;
+                // Timestamps of one database sort chronologically as text.
+                self.oldest = self.oldest.take().into_iter().chain(step.oldest.clone()).min();
+                self.purged += step.purged;
+            }
+            Expired::Results => self.results += step.old,
+        }
         self.batches += u64::from(step.purged > 0);
         self.slowest = self.slowest.max(step.took);
+    }
+
+    /// Names a number of sent rows, together with the results.
+    fn describe(&self, sent_rows: u64) -> String {
+        let rows = counted(sent_rows, "sent row");
+        let results = counted(self.results, "HTTP result");
+        match (sent_rows, self.results) {
+            (_, 0) => rows,
+            (0, _) => results,
+            _ => format!("{rows} and {results}"),
+        }
     }
 }
 
@@ -120,16 +138,14 @@ async fn purge_outbox(
     let before = outbox.before(age).await?;
     let mut size = StepSize::new(purge.rows_max);
     let mut progress = Progress::start();
+    let mut kind = Expired::Events;
     let mut after: Option<SentPosition> = None;
     loop {
-        let step = if purge.delete {
-            outbox.purge_sent(&before, after.as_ref(), size.rows()).await
-        } else {
-            outbox.look_at_sent(&before, after.as_ref(), size.rows()).await
-        };
-        match step {
+        let page =
+            PurgePage { before: &before, after: after.as_ref(), rows: size.rows(), deletes: purge.delete };
+        match run_purge_step(&outbox, kind, page).await {
             Ok(step) => {
-                totals.add(&step);
+                totals.add(kind, &step);
                 if let Some(oldest) = &step.oldest
                     && !purge.delete
                     && step.oldest == totals.oldest
@@ -137,10 +153,14 @@ async fn purge_outbox(
                     totals.oldest_printed = Some(LocalTimes::print(outbox.database(), oldest).await);
                 }
                 size.learn(&step);
-                if !step.more {
-                    return Ok(true);
+                match kind {
+                    _ if step.more => after = step.last,
+                    Expired::Events => {
+                        kind = Expired::Results;
+                        after = None;
+                    }
+                    Expired::Results => return Ok(true),
                 }
-                after = step.last;
             }
             // Retry with smaller batches. A locked row is an error only once the batch is a single row.
             Err(StoreError::Contended(_)) if size.rows() > 1 => size.shrink(),
@@ -150,34 +170,37 @@ async fn purge_outbox(
             return Ok(false);
         }
         progress.update(|| {
-            format!("purged {} so far, examined {}", counted(totals.purged, "sent row"), totals.examined)
+            format!("purged {} so far, examined {}", totals.describe(totals.purged), totals.examined)
         });
     }
 }
 
 fn print_totals(totals: &Totals, ages: &[(&OutboxConfig, Duration)], purge: &Purge) -> anyhow::Result<Exit> {
-    let Totals { examined, old, oldest, oldest_printed, purged, batches, slowest, finished } = totals;
+    let Totals { examined, old, oldest, oldest_printed, purged, results, batches, slowest, finished } =
+        totals;
     if purge.json {
         let seconds = ages.iter().map(|(outbox, age)| (outbox.name.clone(), age.as_secs().into()));
         let seconds: serde_json::Map<_, serde_json::Value> = seconds.collect();
         output::print_json(&json!({
             "older_than_seconds": seconds, "would_purge": if purge.delete { 0 } else { *old }, "purged": purged,
+            "would_purge_results": if purge.delete { 0 } else { *results },
+            "purged_results": if purge.delete { *results } else { 0 },
             "examined": examined, "oldest_sent_at": oldest, "batches": batches,
             "slowest_batch_milliseconds": slowest.as_secs_f64() * 1000.0, "finished": finished,
         }))?;
     } else if purge.delete {
         output::print(format!(
             "purged {} in {}, the slowest in {} ms\n",
-            counted(purged, "sent row"),
+            totals.describe(*purged),
             counted(batches, "batch"),
             slowest.as_millis()
         ))?;
     } else {
         let oldest =
             oldest_printed.as_ref().map_or_else(String::new, |at| format!(", the oldest sent at {at}"));
-        output::print(format!("{} would be purged{oldest}\n", counted(old, "sent row")))?;
+        output::print(format!("{} would be purged{oldest}\n", totals.describe(*old)))?;
     }
-    if !purge.delete && *old > 0 {
+    if !purge.delete && old + results > 0 {
         eprintln!("nothing was deleted: add --yes to delete these rows");
     }
     if *finished {
@@ -185,7 +208,7 @@ fn print_totals(totals: &Totals, ages: &[(&OutboxConfig, Duration)], purge: &Pur
     }
     eprintln!(
         "stopped after {}, between two batches; run the command again to continue",
-        counted(purged, "sent row")
+        totals.describe(*purged)
     );
     Ok(Exit::Failed)
 }

@@ -3,10 +3,11 @@
 use serde_json::Value;
 
 use super::on_both;
+use super::pushes::Handler;
 use crate::harness::child::{DEBUG_LOG, drain, run_and_interrupt};
-use crate::harness::command::{run_command, run_json};
+use crate::harness::command::{doctor_finding, run_command, run_json};
 use crate::harness::events::numbers_table;
-use crate::harness::{Child, Deployment, WAIT_LIMIT};
+use crate::harness::{Broker, Child, Deployment, WAIT_LIMIT};
 
 on_both! {
     markers_are_purged_only_beyond_the_horizon
@@ -224,6 +225,44 @@ async fn doctor_reports_tables_that_only_grow(deployment: Deployment) {
     deployment.append_config("\n[[outbox]]\nretention_days = 36500\n[inbox]\nretention_days = 36500\n");
 
     assert_eq!(growing(), [""; 0]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_results_of_pushes_from_a_source_table_expire_and_its_rows_stay() {
+    const RESULTS: &str = "SELECT COUNT(*) FROM consign_effect_result";
+    let handler = Handler::start().await;
+    handler.set_gateway_status(Some(204));
+    let deployment = Deployment::on_sqlite(Broker::Embedded);
+    let config = &deployment.config;
+    deployment
+        .run(
+            "CREATE TABLE outbox (id INTEGER PRIMARY KEY AUTOINCREMENT, event_type TEXT, payload TEXT, sent_at TIMESTAMP);
+             INSERT INTO outbox (event_type, payload) VALUES ('Paid', '{}'), ('Paid', '{}'), ('Paid', '{}'), ('Paid', '{}')",
+        )
+        .await;
+    let store = deployment.store_url();
+    let (endpoint, _token) = handler.url.split_once('?').unwrap();
+    run_command(&["init", "--database", &store, "--push-to", endpoint, "--yes"], config).assert_success();
+    run_command(&["migrate"], config).assert_success();
+    run_command(&["run", "--until-idle"], config).assert_success();
+    let earlier = deployment.copy_config("earlier.toml", |text| text.replace("retention_days = 7", ""));
+    assert_eq!(doctor_finding(&earlier, "table-only-grows"), None);
+
+    deployment.run("UPDATE outbox SET sent_at = {long_ago}").await;
+    deployment.run("UPDATE consign_effect_result SET answered_at = {long_ago} WHERE rowid <= 2").await;
+    assert_eq!(doctor_finding(&earlier, "table-only-grows").unwrap()["subject"], "consign_effect_result");
+    assert_eq!(run_json(&["purge", "--sent"], config, 0)["would_purge_results"], 2);
+    run_command(&["purge", "--sent", "--yes", "--batch", "1"], config)
+        .assert_stdout(0, &["purged 2 HTTP results in 2 batches"]);
+
+    deployment.run("UPDATE consign_effect_result SET answered_at = {long_ago} WHERE rowid = 3").await;
+    let relay = Child::start("run", config, &[]);
+    deployment.until(WAIT_LIMIT, RESULTS, 1).await;
+    drain(relay).await;
+
+    assert_eq!(doctor_finding(config, "table-only-grows"), None);
+    assert_eq!(deployment.number("SELECT COUNT(*) FROM outbox").await, 4);
+    assert_eq!(handler.ids().len(), 4);
 }
 
 async fn old_sent_rows(deployment: &Deployment, count: u32) {

@@ -11,12 +11,14 @@ use consign_store::record::Audit;
 use consign_store::retention::{AttemptLog, Keeping, OnSent, Retention};
 
 use crate::mysql::server::{claim, settle};
-use crate::site::{Place, Site};
+use crate::site::{NUMBERS, Place, Site};
+use crate::statements::complete;
 
 const DAY: Duration = Duration::from_hours(24);
 
 on_every_database!(
     old_sent_rows_are_purged_at_any_step_size_and_recent_or_replayed_ones_stay,
+    a_purge_passes_each_kept_result_once,
     a_table_without_a_sent_timestamp_is_purged_by_due_time,
     every_finished_attempt_is_logged_in_the_same_transaction,
     old_attempts_are_purged_oldest_first,
@@ -71,6 +73,34 @@ async fn old_sent_rows_are_purged_at_any_step_size_and_recent_or_replayed_ones_s
         let kept = format!("SELECT COUNT(*) FROM outbox_event WHERE status = 'NEW' OR sent_at > {young}");
         assert_eq!(site.number(&kept).await, 12);
         assert_eq!(site.number("SELECT COUNT(*) FROM outbox_event").await, 12);
+    }
+}
+
+async fn a_purge_passes_each_kept_result_once(place: Place) {
+    let site = complete(place).await;
+    let [oldest, old, young] = [9, 8, 6].map(|days| site.ago(days * DAY));
+    // The oldest 500 results belong to discarded events. Pages end among results with the same time.
+    site.run(&format!(
+        "CREATE TABLE numbers AS {NUMBERS};
+         INSERT INTO outbox_event (event_id, event_type, status)
+         SELECT CONCAT('e', number), 'T', 'DISCARDED' FROM numbers WHERE number < 500;
+         INSERT INTO consign_effect_result (event_id, outbox, destination, effect_key, outcome, learnt_by, doubled, answered_at)
+         SELECT CONCAT('e', number), CASE WHEN number = 600 THEN 'other' ELSE 'outbox_event' END, 'shop', 'key', 'done',
+             'answer', number = 601, CASE WHEN number < 500 THEN {oldest} WHEN number = 602 THEN {young} ELSE {old} END
+         FROM numbers WHERE number < 1000"
+    ))
+    .await;
+    let outbox = site.outbox().await;
+    let before = outbox.before(7 * DAY).await.unwrap();
+
+    let mut after = None;
+    for (left, more) in [(1000, true), (1000, true), (900, true), (700, true), (503, false)] {
+        let step = outbox.purge_sent(&before, after.as_ref(), 200).await.unwrap();
+        assert_eq!(
+            (site.number("SELECT COUNT(*) FROM consign_effect_result").await, step.more),
+            (left, more)
+        );
+        after = step.last;
     }
 }
 
