@@ -1,10 +1,10 @@
 //! End-to-end tests that run the `consign` binary against real databases and brokers.
 //!
 //! - Relay: `rows`, `routing`, `ordered`, `exclusive`, `append_only`, `source_table`, `source_relays`,
-//!   `many_relays`, `shards`, `tenants`, `shards_bench`, `deployment`, `reloading`
+//!   `many_relays`, `shards`, `tenants`, `shards_bench`, `deployment`, `reloading`, `history`
 //! - Consumer: `consumer`, `consumer_options`, `shared_queue`, `statement_checks`
 //! - Faults: `crash`, `consumer_kills`, `lost_confirms`, `recovery`, `row_locks`, `constraints`, `clock`,
-//!   `signals`, `slow_servers`, `frozen_leader`
+//!   `signals`, `slow_servers`, `frozen_leader`, `connections`
 //! - Systemic failures: `route_circuit`, `consumer_circuit`
 //! - Existing systems and data: `init`, `source_rows`, `pollers`, `preview`, `interop`, `upgrade`, `migrate`, `languages`,
 //!   `old_servers`
@@ -24,6 +24,7 @@ mod browser;
 mod classic_example;
 mod clock;
 mod commands;
+mod connections;
 mod constraints;
 mod consumer;
 mod consumer_circuit;
@@ -37,6 +38,7 @@ mod first_pushes;
 mod frozen_leader;
 mod grants;
 mod harness;
+mod history;
 mod init;
 mod interop;
 #[cfg(feature = "kafka")]

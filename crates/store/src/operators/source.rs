@@ -23,6 +23,7 @@ use futures_util::FutureExt;
 use crate::driver::failure::is_missing;
 use crate::driver::session::query;
 use crate::driver::zone_literal;
+use crate::outbox::source::state::Depth;
 use crate::sql::COPY_TRIGGER;
 use crate::statement::flag::{Flag, enabled_flags};
 use crate::statement::rendered::Sql;
@@ -48,9 +49,21 @@ const STOP_DELETING: &str = "make producers keep their rows (Quarkus: \
     quarkus.debezium-outbox.remove-after-insert=false), stop clean-up jobs, and revoke their DELETE privilege; or \
     install the trigger of `consign migrate --print --copy-trigger`";
 
+/// Like [`Outbox::append_only_findings`], at a cost that does not grow with the sent rows of an indexed table.
+pub async fn recurring_source_findings(
+    outbox: &Outbox,
+    table: &SourceTable,
+) -> Result<Vec<Finding>, StoreError> {
+    outbox.source_findings(table, Depth::Recurring).await
+}
+
 impl<D: Backend> Outbox<D> {
     /// Checks the source `table`, and this outbox as its retry table.
     pub async fn append_only_findings(&self, table: &SourceTable) -> Result<Vec<Finding>, StoreError> {
+        self.source_findings(table, Depth::Thorough).await
+    }
+
+    async fn source_findings(&self, table: &SourceTable, depth: Depth) -> Result<Vec<Finding>, StoreError> {
         let source = self.intake(table.clone());
         let name = table.table.as_str();
         let status = match source.status(1).await {
@@ -69,7 +82,7 @@ impl<D: Backend> Outbox<D> {
             let own = Identifier::table(own).expect("the constant is a valid table name");
             findings.extend(self.store().storage_findings(&own).await?);
         }
-        findings.extend(marker::findings(self.store(), &source, table).await?);
+        findings.extend(marker::findings(self.store(), &source, table, depth).await?);
         // An operator must *adopt* a table with existing rows, and so decide whether they are published.
         if table.is_append_only() && status.adopted.is_none() && status.waiting > 0 {
             let text =

@@ -67,6 +67,10 @@ FOR SHARE
 -- @define ignore_index(index)
 -- @define index_hint(alias, index)
 
+-- Precedes a condition in parentheses that few rows meet, for a planner that takes such a hint.
+
+-- @define rarely
+
 -- Begins a DELETE of rows that are listed by their primary key.
 
 -- @define delete_listed(table)

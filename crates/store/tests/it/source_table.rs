@@ -5,6 +5,7 @@ mod expressions;
 mod operators;
 mod order;
 mod other_publishers;
+mod sent_rows;
 mod shapes;
 mod stale_copies;
 mod statements;

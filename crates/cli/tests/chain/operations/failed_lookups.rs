@@ -1,10 +1,13 @@
 //! A lookup that fails is reported as a failure, and never as the absence of what was looked for.
 
+use std::collections::BTreeSet;
+
 use consign_failpoint::internal::READ_FAILED;
+use serde_json::Value;
 
 use super::pushes::Handler;
 use crate::harness::child::drain;
-use crate::harness::command::{run_command, run_trace, run_with_variables, set_up};
+use crate::harness::command::{run_command, run_json, run_trace, run_with_variables, set_up};
 use crate::harness::{Broker, Child, Database, Deployment, WAIT_LIMIT, assert_contains};
 use crate::web::Client;
 
@@ -125,6 +128,52 @@ async fn every_failed_read_of_a_command_is_reported() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_total_that_times_out_is_null_and_fails_nothing() {
+    const TOTALS: [&str; 6] = [
+        "/outbox/0/sent",
+        "/outbox/0/discarded",
+        "/outbox/0/fenced",
+        "/inbox/markers",
+        "/pushes/0/applied",
+        "/pushes/0/discarded",
+    ];
+    let handler = Handler::start().await;
+    let deployment = deploy_with_applied_event(&handler).await;
+    let exact = run_json(&["status"], &deployment.config, 0);
+    let mut unknown = BTreeSet::new();
+
+    for nth in 1.. {
+        let plan = format!("timeout@{nth}");
+        let output =
+            run_with_variables(&["status", "--json"], &deployment.config, &[("CONSIGN_READ_FAULT", &plan)]);
+        if !output.stderr.contains("failpoint: ") {
+            break;
+        }
+        let Ok(status) = serde_json::from_str::<Value>(&output.stdout) else { continue };
+
+        for total in TOTALS.into_iter().filter(|total| status.pointer(total) != exact.pointer(total)) {
+            assert_eq!(status.pointer(total), Some(&Value::Null), "{status}");
+            assert_eq!((&status["verdict"], &status["complete"]), (&exact["verdict"], &Value::Bool(true)));
+            output.assert_stdout(0, &["counting timed out"]);
+            unknown.insert(total);
+        }
+    }
+
+    assert_eq!(unknown, BTreeSet::from(TOTALS));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_missing_marker_table_is_reported_without_the_totals() {
+    const PROBLEM: &str = "the table consumed_operation does not exist";
+    let deployment = Deployment::on_sqlite_and_embedded().await;
+    deployment.run("DROP TABLE consumed_operation").await;
+    let program = Child::monitored("dashboard", &deployment.config, &[]);
+
+    assert_contains(&run_command(&["status"], &deployment.config).stdout, &["UNKNOWN: ", PROBLEM]);
+    Client::of(&program).await.until("/", PROBLEM).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn every_failed_read_of_a_page_is_reported() {
     let handler = Handler::start().await;
     let deployment = deploy_with_applied_event(&handler).await;
@@ -191,7 +240,18 @@ async fn a_forbidden_table_is_not_shown_as_empty(database: Database) {
         [&["status"][..], &["dead", "list"]].map(|arguments| run_command(arguments, &config));
     let trace = run_trace(&["e-1"], &config);
 
+    let swap = format!(
+        "GRANT SELECT ON consign_dead_delivery TO {user}; REVOKE SELECT ON consumed_operation FROM {user}"
+    );
+    deployment.run(&swap).await;
+    let without_markers = run_command(&["status"], &config);
+
     deployment.run(&remove).await;
+    assert_eq!(without_markers.code, 1, "{}", without_markers.stdout);
+    assert_contains(
+        &[without_markers.stdout, without_markers.stderr].concat(),
+        &["denied", "consumed_operation"],
+    );
     for (output, code) in [(status, 1), (dead, 1), (trace, 3)] {
         let text = [output.stdout, output.stderr].concat();
         assert_eq!(output.code, code, "{text}");

@@ -17,7 +17,7 @@ use sqlx::{
 };
 
 use super::DIALECT;
-use super::connection::{Sessions, TIMEOUTS};
+use super::connection::{NO_SCANS, Sessions, TIMEOUTS};
 use super::parameters::Signature;
 use crate::driver::dialect::Dialect;
 use crate::driver::failure::store_error;
@@ -87,7 +87,9 @@ impl Statements for Link<'_> {
             let fetching = async {
                 let mut rows = if self.needs_timeouts {
                     // The statements of one message share an implicit transaction, and take one round trip.
-                    raw_sql(AssertSqlSafe(format!("{TIMEOUTS}; {}", bound.sql))).fetch(&mut *self.connection)
+                    // `NO_SCANS` makes a query without an index look costly enough for JIT compilation.
+                    let script = format!("{TIMEOUTS}; {NO_SCANS}; SET LOCAL jit = off; {}", bound.sql);
+                    raw_sql(AssertSqlSafe(script)).fetch(&mut *self.connection)
                 } else {
                     self.query(&bound).await?.fetch(&mut *self.connection)
                 };

@@ -5,6 +5,7 @@ use consign_core::finding::{Finding, counted};
 use consign_core::ports::StoreError;
 
 use crate::driver::database::Database;
+use crate::outbox::source::state::Depth;
 use crate::{Intake, SourceTable, StrandedRows};
 
 /// Reports values that the table would reject, a missing index on pending rows, and rows in a state that no
@@ -13,15 +14,15 @@ pub(super) async fn findings(
     database: &Database,
     source: &Intake,
     table: &SourceTable,
+    depth: Depth,
 ) -> Result<Vec<Finding>, StoreError> {
     if table.is_append_only() {
         return Ok(Vec::new());
     }
     let name = table.table.as_str();
     let mut findings = rejected_values(database, table).await?;
-    if let Some(statement) = source.missing_index().await? {
-        let text = "the pending rows have no index, so each poll reads the whole table, and the relay polls less often";
-        findings.push(Finding::warning("source-index-missing", name, text, statement));
+    if let Some(index) = source.missing_index(depth).await? {
+        findings.push(Finding::warning("source-index-missing", name, index.reason, index.statement));
     }
     for (code, state, fix, found) in [
         (
@@ -29,13 +30,13 @@ pub(super) async fn findings(
             "neither pending nor sent, because the application writes new events with a value that `pending` lacks, or \
              because an earlier poller was stopped while it was sending them",
             "make them pending again, or list their values in `pending` or `ignored` of [outbox.source]",
-            source.unknown_rows().await,
+            source.find_unknown_rows(depth).await,
         ),
         (
             "source-rows-failed",
             "marked as failed by another program",
             "make them pending again, or list their values in `ignored` of [outbox.source]",
-            source.failed_rows().await,
+            source.find_failed_rows(depth).await,
         ),
     ] {
         match found {

@@ -92,7 +92,7 @@ impl Intake {
             return Ok(Vec::new());
         }
         let layout = self.layout().await?;
-        let select = layout.query(sql::SOURCE_SCHEDULED, &[]).set("limit", limit);
+        let select = self.sample_query(&layout, sql::SOURCE_SCHEDULED, limit).await?;
         self.list(select, |row| SampledRow::read(layout.key.read_id(row)?, row)).await
     }
 

@@ -13,6 +13,7 @@ use super::filter::{RowFilter, row_filters};
 use super::key::ID_PARTS;
 use super::row::{Field, Origin};
 use super::table::{ColumnValue, ID_COLUMNS_MAX, SourceTable, TypeSource};
+use crate::findings::status_column;
 use crate::operators::source::contradictions::CLOCK_SKEW_SECONDS_MAX;
 use crate::statement::flag::Flag;
 use crate::table::introspection::ColumnKind;
@@ -60,6 +61,12 @@ pub(super) fn sort_columns(table: &SourceTable) -> Vec<&Identifier> {
     sequence.chain(table.id_columns()).collect()
 }
 
+/// Returns the column that shows whether a row is sent, with the value that the relay writes, unless there are several.
+pub(super) fn sole_sent_marker(table: &SourceTable) -> Option<&(Identifier, ColumnValue)> {
+    let mut markers = table.sent_values().iter().filter(|(name, _)| table.pending_values(name).is_some());
+    markers.next().filter(|_| markers.next().is_none())
+}
+
 impl Fragments<'_> {
     /// Returns all fragments by name.
     ///
@@ -103,6 +110,8 @@ impl Fragments<'_> {
             ("kind_columns", join(kind_columns, ", ")),
             ("latest_first", join(by_age.map(|name| format!("{} DESC", qualified(name))), ", ")),
             ("is_pending", self.has_values(&table.pending, qualified, "TRUE")),
+            ("is_rarely_pending", self.is_rarely_pending()),
+            ("may_be_unsent", self.may_be_unsent()),
             ("index_condition", self.has_values(&table.pending, unqualified, "TRUE")),
             ("passes_filters", self.passes(&row_filters(table))),
             ("is_ignored", self.is_ignored()),
@@ -339,6 +348,44 @@ impl Fragments<'_> {
             })
         };
         all(values.iter().filter_map(has_written), "FALSE")
+    }
+
+    fn is_rarely_pending(&self) -> String {
+        let conditions =
+            self.table.pending.iter().map(|(name, values)| self.has_value(name, values, qualified));
+        all(conditions.map(|condition| format!("@rarely ({condition})")), "TRUE")
+    }
+
+    /// A condition that every row meets unless it is sent or filtered out. Unlike `NOT @is_sent`, an index can serve it.
+    fn may_be_unsent(&self) -> String {
+        let Some((name, sent)) = sole_sent_marker(self.table) else { return "TRUE".into() };
+        let column = qualified(name);
+        let definition = &self.columns[name];
+        let enum_values =
+            status_column::declared(definition).filter(|_| definition.declared.starts_with("enum"));
+
+        let mut ranges = if *sent == ColumnValue::Null {
+            vec![format!("{column} IS NOT NULL")]
+        } else if sent.is_time() {
+            vec![self.has_value(name, self.table.pending_values(name).unwrap_or_default(), qualified)]
+        } else if let Some(values) = enum_values {
+            // MySQL searches an ENUM only for equal values. A number is a position, and 0 that of an invalid value.
+            let sent_position =
+                values.iter().position(|value| sent.text().as_ref() == Some(value)).map(|it| it + 1);
+            let others = (0..=values.len()).filter(|position| Some(*position) != sent_position);
+            vec![format!("{column} IN ({})", join(others.map(|position| position.to_string()), ", "))]
+        } else {
+            let sent = self.literal(name, sent);
+            vec![format!("{column} < {sent}"), format!("{column} > {sent}")]
+        };
+        if definition.nullable && *sent != ColumnValue::Null {
+            ranges.push(format!("{column} IS NULL"));
+        }
+
+        format!(
+            "@passes_filters AND ({})",
+            join(ranges.iter().map(|range| format!("@rarely ({range})")), " OR ")
+        )
     }
 
     /// The condition that a row is meant for consign; see `filter.rs`.

@@ -146,7 +146,8 @@ impl Intake {
         if self.table.created_at.is_none() && self.table.available_at.is_none() {
             return Ok(None);
         }
-        let select = self.layout().await?.query(sql::SOURCE_OLDEST, &[]).set("limit", PENDING_MAX);
+        let layout = self.layout().await?;
+        let select = self.sample_query(&layout, sql::SOURCE_OLDEST, PENDING_MAX).await?;
         let ages = self.list(select, |row| row.get::<Option<i64>>("age_micros")).await?;
         Ok(ages.into_iter().flatten().max().map(|micros| Duration::from_micros(count(micros))))
     }

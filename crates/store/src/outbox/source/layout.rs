@@ -17,7 +17,7 @@ use super::columns::{Columns, unfit};
 use super::expression;
 use super::flags::table_flags;
 use super::fragments::Fragments;
-use super::indexes;
+use super::indexes::{self, Indexed};
 use super::key::KeyFormat;
 use super::row::{Field, Origin, text_fields};
 use super::sent_index::position_column;
@@ -57,7 +57,7 @@ pub(super) struct Layout {
     pub(super) key: KeyFormat,
     /// False if the table's key has more columns than the id, as that of a partitioned table has.
     pub(super) has_unique_id: bool,
-    has_pending_index: bool,
+    pub(super) indexed: Indexed,
     /// The column in whose order sent rows are read, to verify that they reached their consumers.
     pub(super) verification_column: Option<Identifier>,
     /// The parts of an event that a read returns as text, such as its type, and where each comes from.
@@ -97,7 +97,7 @@ impl Layout {
 
         let mut layout = Self {
             has_unique_id: indexes::has_unique_id(dialect, &table, &columns, &indexes),
-            has_pending_index: indexes::has_pending_index(&table, &indexes),
+            indexed: Indexed::of(dialect, &table, &columns, &indexes),
             verification_column: position_column(&table, &columns, &indexes),
             text_fields: text_fields(&table),
             expression_inputs: expression::input_columns(&table, &all_columns, &auto_updated),
@@ -111,6 +111,11 @@ impl Layout {
             key,
             names,
         };
+        if let Some(column) = &layout.verification_column
+            && indexes::follows_marker(&layout.table, column, &indexes)
+        {
+            layout.flags.push(Flag::MARKER_FIRST);
+        }
         layout.check_rows_are_distinguishable()?;
         layout.define_fragments(&auto_updated, payload_needs_cast);
         Ok(layout)
@@ -152,6 +157,18 @@ impl Layout {
         self.flags.contains(&flag)
     }
 
+    /// Returns whether `@position` finds the newest rows in any state. The time of sending does not.
+    pub(super) fn has_index_by_age(&self) -> bool {
+        let is_written =
+            |column: &Identifier| self.table.sent_values().iter().any(|(name, _)| name == column);
+        self.table.keeps_rows() && self.verification_column.as_ref().is_some_and(|column| !is_written(column))
+    }
+
+    /// Returns whether a recurring search for unknown and failed rows examines only the newest rows.
+    pub(super) fn samples_stranded_rows(&self) -> bool {
+        self.indexed.pending_rows && !self.indexed.unsent_rows && self.has_index_by_age()
+    }
+
     /// Returns whether a dead letter's row is marked as failed, from which the application can reset it to pending.
     pub(super) fn has_failed_marker(&self) -> bool {
         self.has_flag(Flag::RESETTABLE)
@@ -181,7 +198,7 @@ impl Layout {
             has_failed_marker: self.has_failed_marker(),
             has_unique_id: self.has_unique_id,
             has_schedule: self.table.has_due_times(),
-            has_pending_index: self.has_pending_index,
+            has_pending_index: self.indexed.pending_rows,
             // Where deleting is slow, sent rows are listed in a *receipt* and deleted later.
             takes_receipts: self.has_flag(Flag::RECEIPTS),
             labels_publications,

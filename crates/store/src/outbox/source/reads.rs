@@ -61,7 +61,7 @@ impl Leased {
 
     /// Checks for a due row with a query that is cheaper than a read.
     async fn empty_page_if_nothing_is_due(&self) -> Result<Option<Page>, StoreError> {
-        let poll = self.layout.query(sql::SOURCE_POLL, &[]);
+        let poll = self.layout.query(sql::SOURCE_POLL, &[self.layout.few_flag()]);
         let polling = self.source.outbox.store().transact(Purpose::Autocommit, move |session| {
             async move {
                 let began = Instant::now();

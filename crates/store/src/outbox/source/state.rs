@@ -107,6 +107,15 @@ impl StrandedRows {
     pub const COUNTED_MAX: u32 = 10_000;
 }
 
+/// Whether a check of a source table may read all sent rows.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Depth {
+    /// For `init`, `doctor` and the start of a relay.
+    Thorough,
+    /// For `status` and the dashboard, which run all the time.
+    Recurring,
+}
+
 impl<D: Backend> Outbox<D> {
     /// Returns the operators' view of `table`, whose retry table this outbox is.
     pub fn intake(&self, table: SourceTable) -> Intake {
@@ -124,6 +133,16 @@ impl<D: Backend> Outbox<D> {
 /// Counts up to `limit` unsent rows, without those that a producer has scheduled. Rows below the minimum age count.
 pub async fn count_due_rows(source: &Intake, limit: u32) -> Result<u64, StoreError> {
     Ok(source.status_of(&[(Flag::DUE_ONLY, true)], limit).await?.waiting)
+}
+
+/// Returns whether the recurring search for unknown and failed rows leaves out the older rows of the table.
+pub async fn has_unsearched_rows(source: &Intake) -> Result<bool, StoreError> {
+    let layout = source.layout().await?;
+    let is_searched = !source.table.has_only_two_states() || !source.table.failed.is_empty();
+    let sampled = u64::from(StrandedRows::COUNTED_MAX);
+    Ok(is_searched
+        && layout.samples_stranded_rows()
+        && source.count(&layout, &[(Flag::SENT, true)], sampled).await? == sampled)
 }
 
 impl Intake {
@@ -154,30 +173,67 @@ impl Intake {
         state: &[(Flag, bool)],
         limit: u64,
     ) -> Result<u64, StoreError> {
-        let count = layout.query(sql::SOURCE_COUNT, state).set("limit", limit);
+        let count =
+            layout.query(sql::SOURCE_COUNT, &[state, &[layout.few_flag()]].concat()).set("limit", limit);
         Ok(self.list(count, |row| row.get::<u64>("counted")).await?.iter().sum())
+    }
+
+    /// Begins a statement on the first `limit` pending rows in the order of a pass.
+    ///
+    /// In search of more rows than are pending, the database might walk the key past all sent rows. It is therefore told
+    /// to sort, unless there is a backlog.
+    pub(super) async fn sample_query(
+        &self,
+        layout: &Layout,
+        file: sql::File,
+        limit: u32,
+    ) -> Result<Query, StoreError> {
+        const SORTED_MAX: u64 = 10_000;
+        let may_walk_key =
+            self.table.keeps_rows() && layout.indexed.pending_rows && !layout.has_flag(Flag::PAGED);
+        let are_few = may_walk_key && self.count(layout, &[], SORTED_MAX).await? < SORTED_MAX;
+        Ok(layout.query(file, &[(Flag::FEW, are_few)]).set("limit", limit))
     }
 
     /// Returns the rows that another program has marked as failed.
     pub async fn failed_rows(&self) -> Result<StrandedRows, StoreError> {
-        if self.table.failed.is_empty() {
-            return Ok(StrandedRows::default());
-        }
-        self.stranded(&*self.layout().await?, Flag::FAILED).await
+        self.find_failed_rows(Depth::Thorough).await
     }
 
     /// Returns the rows that are neither pending nor sent, failed or ignored, such as those that an earlier poller has
     /// left in its own status for rows in progress. It may read the whole table.
     pub async fn unknown_rows(&self) -> Result<StrandedRows, StoreError> {
+        self.find_unknown_rows(Depth::Thorough).await
+    }
+
+    pub(crate) async fn find_failed_rows(&self, depth: Depth) -> Result<StrandedRows, StoreError> {
+        if self.table.failed.is_empty() {
+            return Ok(StrandedRows::default());
+        }
+        self.stranded(&*self.layout().await?, Flag::FAILED, depth).await
+    }
+
+    pub(crate) async fn find_unknown_rows(&self, depth: Depth) -> Result<StrandedRows, StoreError> {
         if self.table.has_only_two_states() {
             return Ok(StrandedRows::default());
         }
-        self.stranded(&*self.layout().await?, Flag::OTHER).await
+        self.stranded(&*self.layout().await?, Flag::OTHER, depth).await
     }
 
     /// Counts the rows whose `state` is `failed` or `other`, and returns an example.
-    pub(super) async fn stranded(&self, layout: &Layout, state: Flag) -> Result<StrandedRows, StoreError> {
-        let select = layout.query(sql::SOURCE_IDS, &[(state, true)]).set("limit", StrandedRows::COUNTED_MAX);
+    ///
+    /// A partial index of the pending rows does not have these rows. A recurring search then examines only the newest.
+    pub(super) async fn stranded(
+        &self,
+        layout: &Layout,
+        state: Flag,
+        depth: Depth,
+    ) -> Result<StrandedRows, StoreError> {
+        let is_sampled = depth == Depth::Recurring && layout.samples_stranded_rows();
+        let file = if is_sampled { sql::SOURCE_RECENT_IDS } else { sql::SOURCE_IDS };
+        let flags = [(state, true), (Flag::RANGES, layout.indexed.unsent_rows)];
+
+        let select = layout.query(file, &flags).set("limit", StrandedRows::COUNTED_MAX);
         let ids = self.list(select, |row| layout.key.read_id(row)).await?;
         Ok(StrandedRows { rows: ids.len() as u64, example: ids.into_iter().next() })
     }
@@ -372,7 +428,8 @@ impl Intake {
 
     /// Returns the query for any row to publish, if the table's definition is cached.
     pub(crate) fn cached_poll(&self) -> Option<Sql> {
-        Some(self.layout.peek()?.render(sql::SOURCE_POLL, &[]))
+        let layout = self.layout.peek()?;
+        Some(layout.render(sql::SOURCE_POLL, &[layout.few_flag()]))
     }
 
     /// Reads the definition for a command that may run before `consign migrate` has created consign's tables.

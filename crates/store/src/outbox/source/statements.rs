@@ -64,6 +64,11 @@ impl Layout {
             .set("cut", self.bytes_max() + 1)
     }
 
+    /// Returns the flag for a search that must find the pending rows by their index, and not among the sent ones.
+    pub(super) fn few_flag(&self) -> (Flag, bool) {
+        (Flag::FEW, self.table.keeps_rows())
+    }
+
     /// Returns the flag for a read that returns payloads without checking their size first; see `page.rs`. It is
     /// off for a computed payload, and for SQLite, where the check is cheap and the checksum depends on how a
     /// payload is read.

@@ -7,7 +7,7 @@ use futures_util::FutureExt;
 
 use super::filter::{self, RowFilter};
 use super::layout::Layout;
-use super::state::{Intake, StrandedRows};
+use super::state::{Depth, Intake, StrandedRows};
 use super::table::SourceTable;
 use crate::driver::database::Database;
 use crate::driver::session::query;
@@ -32,7 +32,7 @@ pub struct SourceSurvey {
     pub unknown: Option<StrandedRows>,
     /// The first event that a relay would publish, or why it could not.
     pub first: Option<Result<Event, String>>,
-    /// The statement that creates an index of the pending rows, if the table has none.
+    /// The statement that creates an index of the pending rows, if the table needs one.
     pub missing_index: Option<String>,
     /// The byte order of binary ids, if it is not the configured one.
     pub id_bytes: Option<UuidBytes>,
@@ -88,9 +88,12 @@ impl Database {
         let mut survey = SourceSurvey {
             sent: none_on_timeout(source.count(&layout, &[(Flag::SENT, true)], no_limit).await)?,
             pending: none_on_timeout(source.count(&layout, &[], no_limit).await)?,
-            failed: none_on_timeout(source.stranded(&layout, Flag::FAILED).await)?,
-            unknown: none_on_timeout(source.stranded(&layout, Flag::OTHER).await)?,
-            missing_index: source.missing_index_of(&layout).await?,
+            failed: none_on_timeout(source.stranded(&layout, Flag::FAILED, Depth::Thorough).await)?,
+            unknown: none_on_timeout(source.stranded(&layout, Flag::OTHER, Depth::Thorough).await)?,
+            missing_index: source
+                .missing_index_of(&layout, Depth::Thorough)
+                .await?
+                .map(|index| index.statement),
             ..SourceSurvey::default()
         };
         let reading = self.read(move |session| {
@@ -204,27 +207,34 @@ impl Database {
     }
 }
 
+/// An index of the pending rows that a source table needs.
+pub(crate) struct MissingIndex {
+    pub(crate) reason: &'static str,
+    pub(crate) statement: String,
+}
+
 impl Intake {
-    /// Returns the statement that creates an index of the pending rows, if the table needs one.
-    pub(crate) async fn missing_index(&self) -> Result<Option<String>, StoreError> {
-        self.missing_index_of(&*self.layout().await?).await
+    pub(crate) async fn missing_index(&self, depth: Depth) -> Result<Option<MissingIndex>, StoreError> {
+        self.missing_index_of(&*self.layout().await?, depth).await
     }
 
-    async fn missing_index_of(&self, layout: &Layout) -> Result<Option<String>, StoreError> {
-        if !self.table.keeps_rows() || layout.has_flag(Flag::PENDING_INDEX) {
+    async fn missing_index_of(
+        &self,
+        layout: &Layout,
+        depth: Depth,
+    ) -> Result<Option<MissingIndex>, StoreError> {
+        if !self.table.keeps_rows() {
             return Ok(None);
         }
-        // Only the planner knows whether a partial index applies. `PAGED` implies MySQL, which has none.
-        let mut plan = String::new();
-        if !layout.has_flag(Flag::PAGED) {
-            let explain = layout.query(sql::SOURCE_PLAN, &[]).once();
-            plan = self.list(explain, |row| row.get::<String>(row.len() - 1)).await?.join("\n");
-        }
-        // These are the words of PostgreSQL's and SQLite's query plans.
-        let uses_index = ["Index Scan", "Index Only Scan", " INDEX "].iter().any(|step| plan.contains(step));
-        if uses_index && !plan.contains("Seq Scan") {
+        let reason = if !self.finds_pending_rows_by_index(layout).await? {
+            "the pending rows have no index, so each poll reads the whole table, and the relay polls less often"
+        } else if depth == Depth::Thorough && self.may_read_many_sent_rows(layout).await? {
+            "no index has the pending rows in the order of publishing, so if the table is analyzed during a backlog, \
+             each read of new events can pass all sent rows"
+        } else {
             return Ok(None);
-        }
+        };
+
         let table = self.table.table.local().replace(['.', '-'], "_");
         let definition = layout.dialect.rendering().names(&layout.names).render("@pending_index_definition");
         let index = NewIndex {
@@ -233,6 +243,29 @@ impl Intake {
             is_unique: false,
             definition: definition.lines().map(str::trim).collect::<Vec<_>>().join(" "),
         };
-        index.statements_for(self.outbox.store()).await.map(Some)
+        Ok(Some(MissingIndex { reason, statement: index.statements_for(self.outbox.store()).await? }))
+    }
+
+    async fn finds_pending_rows_by_index(&self, layout: &Layout) -> Result<bool, StoreError> {
+        // Only the planner knows whether a partial index applies. `PAGED` implies MySQL, which has none.
+        if layout.has_flag(Flag::PENDING_INDEX) || layout.has_flag(Flag::PAGED) {
+            return Ok(layout.has_flag(Flag::PENDING_INDEX));
+        }
+        let explain = layout.query(sql::SOURCE_PLAN, &[]).once();
+        let plan = self.list(explain, |row| row.get::<String>(row.len() - 1)).await?.join("\n");
+
+        // These are the words of PostgreSQL's and SQLite's query plans.
+        let uses_index = ["Index Scan", "Index Only Scan", " INDEX "].iter().any(|step| plan.contains(step));
+        Ok(uses_index && !plan.contains("Seq Scan"))
+    }
+
+    /// Returns whether a read may pass a large history to save a sort. On MySQL, an index hint prevents that.
+    async fn may_read_many_sent_rows(&self, layout: &Layout) -> Result<bool, StoreError> {
+        const MANY: u64 = 10_000;
+        if !layout.indexed.sorts_only_with_sent_rows || layout.has_flag(Flag::PAGED) {
+            return Ok(false);
+        }
+        let sent = none_on_timeout(self.count(layout, &[(Flag::SENT, true)], MANY).await)?;
+        Ok(sent.is_none_or(|rows| rows == MANY))
     }
 }

@@ -3,5 +3,5 @@
 -- Index: the SENDING range of `idx_pending`.
 SELECT COUNT(*)
 FROM "outbox_event"
-WHERE "status" = 'SENDING'
+WHERE @rarely ("status" = 'SENDING')
     AND ("locked_until" <= @now OR "locked_until" IS NULL);

@@ -7,5 +7,5 @@ SELECT
 -- ? route_key: CASE WHEN @is_push THEN @text("route_key") ELSE '' END AS push_key,
     COUNT(*) AS total
 FROM "outbox_event"
-WHERE "status" = @chosen_status
+WHERE @rarely ("status" = @chosen_status)
 GROUP BY 1;

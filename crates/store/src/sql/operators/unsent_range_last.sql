@@ -6,7 +6,7 @@ SELECT @index_hint(listed, "idx_pending")
     @cursor("available_at") AS due_at,
     COUNT(*) OVER () AS unsent
 FROM "outbox_event" AS listed
-WHERE "status" IN ('NEW', 'SENDING')
+WHERE @rarely ("status" IN ('NEW', 'SENDING'))
     AND @is_between_positions
 ORDER BY listed."available_at" DESC, listed."event_id" DESC
 LIMIT 1;

@@ -12,7 +12,7 @@ FROM (
         , MIN(COALESCE("created_at", @undated)) AS earliest -- ? !sequence
 -- ? sequence: , MIN("sequence") AS earliest
     FROM "outbox_event"
-    WHERE "status" = 'DEAD'
+    WHERE @rarely ("status" = 'DEAD')
         AND "aggregate_id" IS NOT NULL
     GROUP BY "aggregate_id"
 -- ? aggregate_type: , "aggregate_type"

@@ -13,7 +13,7 @@ SELECT "event_id" AS event_id,
     TRUE AS swept_before -- ? !last_outcome
 -- ? last_outcome: COALESCE("last_outcome" = 'swept', FALSE) AS swept_before
 FROM "outbox_event"
-WHERE "status" = 'SENDING'
+WHERE @rarely ("status" = 'SENDING')
     AND ("locked_until" <= @now OR "locked_until" IS NULL)
     AND @usable_id("event_id")
 LIMIT :limit

@@ -6,6 +6,7 @@
 --   @stored_payload is NULL if an SQL expression computes the payload, and @expressions_hash identifies all expressions.
 --   @kind_columns and @latest_first serve the preview.
 --   @is_listed, @is_pending, @is_sent, @has_failed_values, @passes_filters and @is_ignored are conditions.
+--   @is_rarely_pending is @is_pending with @rarely. @may_be_unsent includes all rows but the sent ones, as ranges of an index.
 --   @set_sent, @set_failed and @set_retrying are assignments.
 --   @sort_columns, @cursor_values, @is_after_expanded, @is_page_row and the two that begin with `page` belong to a pass.
 --   @index_columns, @deciding_columns and @index_condition describe the index of the pending rows.
@@ -117,9 +118,11 @@ CASE WHEN EXISTS (SELECT 1 FROM consign_copy AS any_link WHERE any_link.outbox =
 -- The rows that the leader has yet to publish. A row with a copy is published from the retry table, until that copy has failed.
 -- If the table is `resettable`, the leader has then marked the row as failed, so only the application can have made it pending.
 -- In any other table the row stays pending, and the leader clears the entry's checksum once the row has changed.
+-- A search that expects `few` rows selects the same ones, in a form that the key on the id cannot serve.
 
 -- @define is_unsent
-@is_pending AND @usable_id(@id_value)
+-- ? !few: @is_pending AND @usable_id(@id_value)
+-- ? few: @is_rarely_pending AND (@usable_id(@id_value)) IS TRUE
 -- ? copies: AND @is_uncopied
 -- @define is_uncopied
 -- ? resettable: COALESCE(@copy_failed, 1) = 1
@@ -146,10 +149,18 @@ COALESCE(@scheduled_at <= @now, TRUE)
 -- ? sent: @is_sent
 -- ? failed: @is_failed
 -- ? other: NOT COALESCE(@is_pending OR @is_sent OR @has_failed_values, FALSE)
+-- ? ranges: AND @may_be_unsent
 -- ? failed: AND NOT COALESCE(@is_ignored, FALSE)
 -- ? other: AND NOT COALESCE(@is_ignored, FALSE)
 -- ? failed copies: AND @copy_failed IS NULL
 -- ? other copies: AND @copy_failed IS NULL
+
+-- The order of a pass, for a sample of the pending rows. No index has the first term, which is true for all of them, so `few`
+-- rows are found by their own index and then sorted.
+
+-- @define sample_order
+-- ? few: COALESCE(@is_pending, FALSE),
+@sort_columns
 
 -- The next rows of a pass; see source_read.sql.
 
@@ -166,6 +177,13 @@ COALESCE(@scheduled_at <= @now, TRUE)
 NOT COALESCE(@id_value IN (:held), FALSE)
 -- @define is_after
 (@sort_columns) > (@cursor_values)
+
+-- The sent rows, in a search by @position. Unless an index has the marker before that column, COALESCE keeps the planner from
+-- finding all sent rows by their marker and sorting them.
+
+-- @define is_sent_at_position
+-- ? marker_first: @is_sent
+-- ? !marker_first: COALESCE(@is_sent, FALSE)
 
 -- The rows after one position, up to and including another. An index on @position alone can serve this form.
 

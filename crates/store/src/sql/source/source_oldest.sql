@@ -7,6 +7,6 @@ FROM (
     SELECT @micros_between(COALESCE(@available_at, @created_at), @now) AS age_micros
     FROM @searched_table
     WHERE @is_next
-    ORDER BY @sort_columns
+    ORDER BY @sample_order
     LIMIT :limit
 ) AS waiting;

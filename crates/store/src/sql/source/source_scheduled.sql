@@ -11,5 +11,5 @@ SELECT @source_id AS event_id,
     FALSE AS is_postponed
 FROM @searched_table
 WHERE @is_unsent
-ORDER BY @sort_columns
+ORDER BY @sample_order
 LIMIT :limit;

@@ -4,6 +4,6 @@
 -- Index: the one on @position, in order.
 SELECT @source_id AS event_id, @text(@position) AS position_text
 FROM "configured_source_table" AS @source
-WHERE @is_sent AND @is_in_position_range
+WHERE @is_sent_at_position AND @is_in_position_range
 ORDER BY @position_ascending
 LIMIT :limit;

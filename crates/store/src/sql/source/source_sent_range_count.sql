@@ -3,6 +3,6 @@
 -- Locks: none.
 -- Index: the one on @position.
 SELECT COUNT(*) AS sent,
-    EXISTS (SELECT 1 FROM "configured_source_table" AS @source WHERE @is_pending AND @is_in_position_range) AS has_unsent
+    EXISTS (SELECT 1 FROM "configured_source_table" AS @source WHERE @is_rarely_pending AND @is_in_position_range) AS has_unsent
 FROM "configured_source_table" AS @source
-WHERE @is_sent AND @is_in_position_range;
+WHERE @is_sent_at_position AND @is_in_position_range;

@@ -1,7 +1,8 @@
 //! Statements use the indexes that their headers name.
 
+use crate::site::{NUMBERS, Place, Site};
 use crate::sqlite::file::File;
-use crate::statements::listed;
+use crate::statements::{complete, listed};
 
 /// Statements, and the words that their plans contain, or lack after a `!`. The minimal tables suffice for these.
 const MINIMAL: [(&str, &[&str]); 3] = [
@@ -43,5 +44,31 @@ async fn statements_search_their_indexes() {
                 assert!(words.iter().all(holds), "{name}: {plan}");
             }
         }
+    }
+}
+
+#[tokio::test]
+async fn unsent_rows_are_searched_by_status_although_the_statistics_show_only_sent_rows() {
+    let site = complete(Place::SQLITE).await;
+    let Site::File(file) = &site else { unreachable!() };
+    // Most builds of SQLite store no samples of the values.
+    site.run(&format!(
+        "INSERT INTO outbox_event (event_id, aggregate_id, event_type, status) SELECT number, number, 'T', 'SENT' FROM ({NUMBERS});
+         ANALYZE; DELETE FROM sqlite_stat4"
+    ))
+    .await;
+    let statements = listed(site.outbox().await).await;
+
+    for name in [
+        "sweep_select",
+        "outbox_expired",
+        "untaken_leased",
+        "unsent_range_last",
+        "push_count",
+        "blocked_select",
+    ] {
+        let plan =
+            file.rows(&format!("ANALYZE sqlite_schema; EXPLAIN QUERY PLAN {}", statements[name].sql)).await;
+        assert!(format!("{plan:?}").contains("idx_pending (status=?"), "{name}: {plan:?}");
     }
 }

@@ -31,7 +31,7 @@ impl Summary {
         });
         if let Some(statement) = &survey.missing_index {
             lines.push(format!(
-                "The pending rows have no index. Before the table grows large, run: {statement}"
+                "The pending rows have no index in the order of publishing. Before the table grows large, run: {statement}"
             ));
         }
         let rows = |rows: &Option<StrandedRows>| rows.as_ref().map(|stranded| stranded.rows);

@@ -31,3 +31,8 @@ instr({text}, {part}) > 0
 -- @define for_update
 -- @define skip_locked
 -- @define for_share
+
+-- After ANALYZE, the planner takes every status to be as common as that of the sent rows.
+
+-- @define rarely
+unlikely
