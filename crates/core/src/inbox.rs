@@ -109,6 +109,8 @@ pub(crate) enum Cause {
     Application,
     /// The event is older than the [cut-off](cutoff) of a purge.
     BeforeCutoff,
+    /// The database was unavailable before the transaction began, for example because it admits no further connection.
+    NotBegun,
 }
 
 #[derive(Clone, Debug)]

@@ -262,6 +262,12 @@ where
         let mut kept = Vec::new();
         let mut unavailable = false;
         for (failed, operation, handler) in in_memory {
+            if failed.cause == Cause::NotBegun {
+                // Parking may work on another connection, but would let later messages overtake a healthy one.
+                unavailable |= tries >= TRIES_IN_MEMORY;
+                kept.push((failed, operation, handler));
+                continue;
+            }
             if failed.stays_with_broker() && matches!(failed.error, ProcessError::Handler(_)) {
                 // Return the failed delivery so that other messages can proceed.
                 self.hand_back(failed, Duration::ZERO, report).await;

@@ -14,7 +14,7 @@
 use std::collections::{HashMap, VecDeque};
 
 use crate::inbox::transaction::{self, Halt, classify};
-use crate::inbox::{Failure, Handler, ProcessError, Processed, Success, Work};
+use crate::inbox::{Cause, Failure, Handler, ProcessError, Processed, Success, Work};
 use crate::ports::{InboxStore, StoreError};
 use crate::safeguard::{Safeguard, is_enabled};
 
@@ -46,9 +46,9 @@ where
             split(group, &[1], &mut queue);
             continue;
         }
-        if let Err(error) = batch.attempt_group(group, &mut queue).await {
+        if let Err(failure) = batch.attempt_group(group, &mut queue).await {
             // The database failed, and the remaining groups would fail in the same way.
-            batch.fail_the_rest(&error);
+            batch.fail_the_rest(&failure);
             break;
         }
     }
@@ -101,11 +101,7 @@ where
     }
 
     /// Attempts one group. An error is a database failure that affects all remaining groups.
-    async fn attempt_group(
-        &mut self,
-        mut group: Group,
-        queue: &mut VecDeque<Group>,
-    ) -> Result<(), ProcessError> {
+    async fn attempt_group(&mut self, mut group: Group, queue: &mut VecDeque<Group>) -> Result<(), Failure> {
         if group.read_markers {
             let halt = self.read_markers(&mut group).await;
             if let Err(halt) = halt {
@@ -140,8 +136,13 @@ where
     async fn read_markers(&mut self, group: &mut Group) -> Result<(), Halt> {
         let operations: Vec<_> = group.members.iter().map(|&index| self.work[index].operation).collect();
         let markers = self.store.markers(&operations).await;
-        let markers =
-            markers.map_err(|error| transaction::halt_for_error(operations.len(), None, classify(error)))?;
+        let markers = markers.map_err(|error| {
+            if matches!(error, StoreError::Unavailable(_)) {
+                Halt::NotBegun(error)
+            } else {
+                transaction::halt_for_error(operations.len(), None, classify(error))
+            }
+        })?;
         let mut without_marker = Vec::with_capacity(group.members.len());
         for (&index, marker) in group.members.iter().zip(markers) {
             let Some(marker) = marker else {
@@ -173,7 +174,7 @@ where
         halt: Halt,
         mut group: Group,
         queue: &mut VecDeque<Group>,
-    ) -> Result<(), ProcessError> {
+    ) -> Result<(), Failure> {
         group.tries += 1;
         match halt {
             // A key already has a marker.
@@ -203,14 +204,17 @@ where
             {
                 queue.push_front(group);
             }
+            Halt::NotBegun(error) => {
+                return Err(Failure { error: ProcessError::Store(error), cause: Cause::NotBegun });
+            }
             Halt::Database(error) => {
                 self.fail_members(&group.members, &error);
                 // The other groups were not part of that COMMIT.
                 return Err(match error {
                     ProcessError::CommitUnknown(cause) => {
-                        ProcessError::Store(StoreError::Unavailable(cause.to_string()))
+                        ProcessError::Store(StoreError::Unavailable(cause.to_string())).into()
                     }
-                    other => other,
+                    other => other.into(),
                 });
             }
         }
@@ -223,9 +227,9 @@ where
         }
     }
 
-    fn fail_the_rest(&mut self, error: &ProcessError) {
+    fn fail_the_rest(&mut self, failure: &Failure) {
         for result in &mut self.results {
-            result.get_or_insert_with(|| Err(error.clone().into()));
+            result.get_or_insert_with(|| Err(failure.clone()));
         }
     }
 }

@@ -30,6 +30,8 @@ pub(super) enum Halt {
     UnknownOperation,
     /// The database failed, regardless of the operations.
     Database(ProcessError),
+    /// The database was unavailable before the transaction began.
+    NotBegun(StoreError),
 }
 
 pub(super) async fn apply<S, H>(store: &S, work: &[Work<'_, H>]) -> Result<(), Halt>
@@ -58,7 +60,13 @@ where
 }
 
 async fn begin<S: InboxStore>(store: &S) -> Result<S::Transaction, Halt> {
-    store.begin().await.map_err(|error| Halt::Database(ProcessError::Store(error)))
+    store.begin().await.map_err(|error| {
+        if matches!(error, StoreError::Unavailable(_)) {
+            Halt::NotBegun(error)
+        } else {
+            Halt::Database(ProcessError::Store(error))
+        }
+    })
 }
 
 async fn insert_markers<Tx: InboxTransaction, H>(tx: &mut Tx, work: &[Work<'_, H>]) -> Result<(), Halt> {
@@ -275,7 +283,7 @@ async fn roll_back<Tx: InboxTransaction>(tx: Tx, halt: Halt) -> Halt {
     match halt {
         // A failed rollback only costs the connection. The operation's result is still valid.
         Halt::Operation(..) => halt,
-        Halt::MarkerExists | Halt::UnknownOperation | Halt::Database(_) => {
+        Halt::MarkerExists | Halt::UnknownOperation | Halt::Database(_) | Halt::NotBegun(_) => {
             Halt::Database(ProcessError::Store(rollback))
         }
     }

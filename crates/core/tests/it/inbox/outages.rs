@@ -64,6 +64,20 @@ fn a_long_unacknowledged_delivery_is_parked_without_counting_an_attempt() {
 }
 
 #[test]
+fn a_delivery_that_gets_no_connection_is_never_parked() {
+    for step in [Step::Begin, Step::ReadMarker] {
+        let refused = |step| Fault::Fails(step, StoreError::Unavailable("too many connections".into()));
+        let faults = std::iter::once(Step::Begin).chain(std::iter::repeat_n(step, 40)).map(refused);
+        let consumer = Consumer::new(Memory::failing(faults));
+
+        let report = consumer.deliver(operation("k", 1), Award(Ok(())));
+
+        assert_eq!((report.totals.applied, report.totals.parked), (1, 0));
+        assert!(consumer.log().contains(&"rest".into()));
+    }
+}
+
+#[test]
 fn fetching_stops_while_parking_fails_too() {
     let gone = || Fault::Fails(Step::Park, StoreError::Unavailable("down".into()));
     let faults =

@@ -256,7 +256,7 @@ pub fn delivered(delivery_count: u32) -> Message {
 }
 
 pub fn unavailable_store() -> Fault {
-    Fault::Fails(Step::Begin, StoreError::Unavailable("down".into()))
+    Fault::Fails(Step::Mark, StoreError::Unavailable("down".into()))
 }
 
 fn step(key: &str, version: i64) -> Operation {
