@@ -9,7 +9,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use consign_socket::internal::addresses::{Failed, connect_with, next_login_after};
 use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::net::TcpStream;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{Instant, timeout_at};
 
@@ -62,11 +64,30 @@ struct Shared {
 
 impl Connection {
     /// Connects, negotiates TLS and authenticates within [`ConnectOptions::connection_timeout`]. Must be
-    /// called on a tokio runtime.
+    /// called on a tokio runtime. If an address of the host fails or is silent, the next one is tried.
     pub async fn open(options: &ConnectOptions) -> Result<Self, ConnectError> {
         let within = options.effective_timeout();
         let deadline = Instant::now() + within;
-        let stream = with_deadline(deadline, within, "connecting", transport::connect(options)).await?;
+        let addresses = with_deadline(deadline, within, "connecting", transport::resolve(options)).await?;
+
+        let delay = next_login_after(within, addresses.len());
+        let unreachable = |error| transport::socket_error(options, error);
+        let connecting = connect_with(addresses, delay, unreachable, |stream| async move {
+            Self::log_in(stream, options, deadline).await.map_err(|error| match error {
+                ConnectError::AuthenticationRefused { .. } => Failed::Login(error),
+                _ => Failed::Handshake(error),
+            })
+        });
+        // A handshake reports its own stage at the deadline, so this limit is only for a socket that never connects.
+        with_deadline(deadline + Duration::from_millis(2), within, "connecting", connecting).await
+    }
+
+    async fn log_in(
+        stream: TcpStream,
+        options: &ConnectOptions,
+        deadline: Instant,
+    ) -> Result<Self, ConnectError> {
+        let within = options.effective_timeout();
         match &options.tls {
             None => Self::establish(stream, options, deadline).await,
             Some(tls) => {

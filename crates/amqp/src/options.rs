@@ -24,7 +24,8 @@ pub enum UriError {
     #[error("an AMQP URI must start with amqp:// or amqps://, and only amqps:// accepts TLS keys")]
     Scheme,
     #[error(
-        "the AMQP URI has an invalid host: write amqp://host:port/vhost, with IPv6 addresses in brackets"
+        "the AMQP URI has an invalid host: write amqp://host:port/vhost, with IPv6 addresses in brackets; \
+         reach a cluster through a proxy, or a DNS name that its nodes share"
     )]
     Host,
     #[error("the port of the AMQP URI is not a number from 1 to 65535")]

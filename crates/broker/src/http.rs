@@ -255,7 +255,7 @@ impl Conversation for HttpConversation<'_> {
             if !connection.is_open().await {
                 connection = host.connect(self.setup_deadline()).await?;
             }
-            connection.exchange(request, self.deadline, LATE_RESPONSE_WAIT).await
+            host.exchange(&mut connection, request, self.deadline, LATE_RESPONSE_WAIT).await
         };
         let response = match exchanging.await {
             Ok(response) => response,
@@ -290,7 +290,8 @@ impl Conversation for HttpConversation<'_> {
         let request = request::lookup(&lookup.url, &self.provider.credentials(), self.event, key)
             .map_err(|reason| Outcome::Rejected { reason })?;
         let until = self.setup_deadline();
-        let asking = async { host.connect(until).await?.exchange(request, until, Duration::ZERO).await };
+        let asking =
+            async { host.exchange(&mut host.connect(until).await?, request, until, Duration::ZERO).await };
         let response = asking.await.map_err(|failure| Outcome::Refused {
             reason: format!("the lookup failed: {failure}"),
             retry_after: None,

@@ -53,7 +53,7 @@ impl fmt::Display for InvalidUrl {
             Self::Host => {
                 "has an invalid host: write scheme://user@host:port/name with one host, put IPv6 addresses in \
                  brackets, and percent-encode special characters in the password; only Kafka takes a list, as in \
-                 kafka://one:9092,two:9092"
+                 kafka://one:9092,two:9092, so reach any other cluster through a proxy or a shared DNS name"
             }
             Self::Port => "has a port that is not a number from 1 to 65535",
             Self::Encoding => "is not valid percent-encoded UTF-8: write % itself as %25",
@@ -101,6 +101,8 @@ impl ConnectionUrl {
             text = text.replacen(":///", "://localhost/", 1).replacen("@/", "@localhost/", 1);
         }
         let parts = url::parse(&text).map_err(|malformed| match malformed {
+            // JDBC's forms for clusters, such as `jdbc:mysql:replication://one,two/shop`.
+            Malformed::Scheme if lists_hosts(&text) => InvalidUrl::Host,
             Malformed::Scheme => InvalidUrl::Scheme,
             Malformed::Host => InvalidUrl::Host,
             Malformed::Port => InvalidUrl::Port,
@@ -135,7 +137,11 @@ impl ConnectionUrl {
             let in_query = url.query.extract_if(.., |(name, _)| name == "password").last();
             url.password = in_query.map(|(_, password)| Secret::new(password)).or(url.password);
         }
-        if url.host.contains(['@', '/', '?', '#', ' ']) {
+        // SQLAlchemy writes a list as `?host=one:5432&host=two:5432`.
+        let has_port = |host: &str| !host.starts_with('/') && host.matches(':').count() == 1;
+        if url.is_postgres() && url.parameter("host").is_some_and(has_port)
+            || url.host.contains(['@', '/', '?', '#', ' '])
+        {
             return Err(InvalidUrl::Host);
         }
         Ok(url)
@@ -199,6 +205,12 @@ pub fn writes_password(text: &str) -> bool {
     in_query
         .chain(password.filter(|(_, password)| *password != "guest"))
         .any(|(_, password)| !password.is_empty() && !password.contains("${"))
+}
+
+/// Returns whether the authority of a URL has several hosts.
+fn lists_hosts(text: &str) -> bool {
+    let authority = text.split_once("://").and_then(|(_, rest)| rest.split(['/', '?']).next());
+    authority.and_then(|it| it.rsplit('@').next()).is_some_and(|hosts| hosts.contains(','))
 }
 
 pub fn is_kafka(scheme: &str) -> bool {
@@ -294,6 +306,22 @@ mod tests {
 
             assert!(!refused.to_string().contains("r3t"), "{refused}");
             assert_eq!(refused, problem, "{text}");
+        }
+    }
+
+    #[test]
+    fn the_error_for_a_list_of_hosts_names_the_remedy() {
+        for text in [
+            "postgres://app@one:5432,two:5432/shop",
+            "mysql://app@one,two/shop",
+            "amqp://one,two",
+            "jdbc:mysql:replication://one,two/shop",
+            "jdbc:aws-wrapper:postgresql://one,two/shop",
+            "postgresql+psycopg://app@/shop?host=one:5432&host=two:5432",
+        ] {
+            let error = parse(text).unwrap_err().to_string();
+
+            assert!(error.contains("a proxy or a shared DNS name"), "{text}: {error}");
         }
     }
 

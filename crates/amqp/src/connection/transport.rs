@@ -1,6 +1,7 @@
-//! Opens the TCP or TLS stream and converts its errors to [`ConnectError`].
+//! Resolves the host, starts TLS, and converts their errors to [`ConnectError`].
 
 use std::io;
+use std::net::SocketAddr;
 
 use consign_socket::{Tls, TlsStream};
 use tokio::net::{TcpStream, lookup_host};
@@ -8,15 +9,19 @@ use tokio::net::{TcpStream, lookup_host};
 use crate::error::ConnectError;
 use crate::options::{ConnectOptions, TlsOptions};
 
-pub(super) async fn connect(options: &ConnectOptions) -> Result<TcpStream, ConnectError> {
-    let host = options.host.clone();
-    let address = format!("{host}:{}", options.port);
-    let resolved = lookup_host((host.as_str(), options.port)).await;
-    let candidates = resolved.map_err(|source| ConnectError::Resolve { host: host.clone(), source })?;
-    consign_socket::connect(candidates).await.map_err(|source| match source.kind() {
+pub(super) async fn resolve(options: &ConnectOptions) -> Result<Vec<SocketAddr>, ConnectError> {
+    let resolved = lookup_host((options.host.as_str(), options.port)).await;
+    resolved
+        .map(Iterator::collect)
+        .map_err(|source| ConnectError::Resolve { host: options.host.clone(), source })
+}
+
+pub(super) fn socket_error(options: &ConnectOptions, source: io::Error) -> ConnectError {
+    let address = format!("{}:{}", options.host, options.port);
+    match source.kind() {
         io::ErrorKind::ConnectionRefused => ConnectError::Refused { address, source },
         _ => ConnectError::Io { address, source },
-    })
+    }
 }
 
 pub(super) async fn start_tls(

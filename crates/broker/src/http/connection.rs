@@ -15,6 +15,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use consign_failpoint as failpoint;
+use consign_socket::internal::addresses::{AGE_MAX, Failed, NEXT_ADDRESS_AFTER, connect_with};
 use consign_socket::{Tls, TlsError};
 use http_body_util::{BodyExt, Full};
 use hyper::HeaderMap;
@@ -22,7 +23,7 @@ use hyper::client::conn::http1::{Builder, SendRequest};
 use hyper::header::{AGE, PROXY_AUTHORIZATION};
 use hyper_util::rt::TokioIo;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
-use tokio::net::lookup_host;
+use tokio::net::{TcpStream, lookup_host};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout, timeout_at};
 
@@ -89,6 +90,9 @@ pub(super) struct Host {
     trusts_proxy: bool,
     /// The pooled connections, each with the time since which it has been idle.
     idle: Mutex<Vec<(Instant, Connection)>>,
+    /// The addresses at which a request got no response, latest last. They are tried after all others, because
+    /// without TLS no handshake shows that a server is silent.
+    unresponsive: Mutex<Vec<SocketAddr>>,
 }
 
 impl Host {
@@ -103,19 +107,39 @@ impl Host {
             proxy,
             trusts_proxy,
             idle: Mutex::default(),
+            unresponsive: Mutex::default(),
         })
     }
 
     /// Takes the most recently used connection from the pool, and discards the expired and closed ones.
     pub fn idle(&self) -> Option<Connection> {
         let mut idle = lock(&self.idle);
-        idle.retain(|(since, connection)| since.elapsed() < IDLE_MAX && !connection.sender.is_closed());
+        idle.retain(|(since, connection)| {
+            since.elapsed() < IDLE_MAX
+                && connection.opened.elapsed() < AGE_MAX
+                && !connection.sender.is_closed()
+        });
         idle.pop().map(|(_, connection)| connection)
     }
 
     /// Returns a connection to the pool.
     pub fn keep(&self, connection: Connection) {
         lock(&self.idle).push((Instant::now(), connection));
+    }
+
+    /// Sends the request by `deadline`, and waits for the response until `deadline + grace`.
+    pub async fn exchange(
+        &self,
+        connection: &mut Connection,
+        request: Request,
+        deadline: Instant,
+        grace: Duration,
+    ) -> Result<Response, Failure> {
+        connection.exchange(request, deadline, grace).await.inspect_err(|_| {
+            let mut unresponsive = lock(&self.unresponsive);
+            unresponsive.retain(|address| *address != connection.peer);
+            unresponsive.push(connection.peer);
+        })
     }
 
     /// Opens a new connection by `until`: resolves the name, checks the addresses, connects to the provider
@@ -134,18 +158,7 @@ impl Host {
                     })?;
                 }
             }
-            let mut stream = consign_socket::connect(addresses.into_iter()).await.map_err(unsent_failure)?;
-            // With TLS, a proxy only provides a tunnel. Without TLS, it reads and forwards each request.
-            let (stream, forward): (Box<dyn Stream>, _) = match &self.tls {
-                Some(tls) => {
-                    if let Some(proxy) = proxy {
-                        proxy.tunnel(&mut stream, &self.url).await.map_err(unsent_failure)?;
-                    }
-                    (Box::new(tls.secure(self.url.address().0, stream).await.map_err(unsent_failure)?), None)
-                }
-                None => (Box::new(stream), proxy.map(|proxy| (proxy.clone(), self.url.clone()))),
-            };
-            Connection::start_on_stream(stream, route.clone(), forward).await.map_err(unsent_failure)
+            self.connect_to(addresses, proxy, &route).await
         };
         let connected = timeout_at(until, connecting).await;
         connected.unwrap_or_else(|_| Err(unsent_failure("timed out while connecting"))).map_err(|failure| {
@@ -154,6 +167,42 @@ impl Host {
                 other => other,
             }
         })
+    }
+
+    /// Connects to the first of the checked `addresses` that works.
+    pub async fn connect_to(
+        &self,
+        mut addresses: Vec<SocketAddr>,
+        proxy: Option<&Proxy>,
+        route: &str,
+    ) -> Result<Connection, Failure> {
+        {
+            let mut unresponsive = lock(&self.unresponsive);
+            unresponsive.retain(|address| addresses.contains(address));
+            addresses.sort_by_key(|address| unresponsive.iter().position(|it| it == address));
+        }
+        let start = |stream| async move { self.start(stream, proxy, route).await.map_err(Failed::Handshake) };
+        connect_with(addresses, NEXT_ADDRESS_AFTER, unsent_failure, start).await
+    }
+
+    async fn start(
+        &self,
+        mut stream: TcpStream,
+        proxy: Option<&Proxy>,
+        route: &str,
+    ) -> Result<Connection, Failure> {
+        let peer = stream.peer_addr().map_err(unsent_failure)?;
+        // With TLS, a proxy only provides a tunnel. Without TLS, it reads and forwards each request.
+        let (stream, forward): (Box<dyn Stream>, _) = match &self.tls {
+            Some(tls) => {
+                if let Some(proxy) = proxy {
+                    proxy.tunnel(&mut stream, &self.url).await.map_err(unsent_failure)?;
+                }
+                (Box::new(tls.secure(self.url.address().0, stream).await.map_err(unsent_failure)?), None)
+            }
+            None => (Box::new(stream), proxy.map(|proxy| (proxy.clone(), self.url.clone()))),
+        };
+        Connection::start_on_stream(stream, peer, route.to_owned(), forward).await.map_err(unsent_failure)
     }
 
     /// Returns the provider's addresses, or none if a trusted proxy resolves its name.
@@ -209,6 +258,8 @@ pub(super) struct Connection {
     pub route: String,
     /// Set if a proxy reads the requests and forwards them to this URL, which is the case without TLS.
     pub forward: Option<(Proxy, Url)>,
+    peer: SocketAddr,
+    opened: Instant,
     sender: SendRequest<Full<Bytes>>,
     gate: Arc<Mutex<Gate>>,
     _driver: JoinSet<hyper::Result<()>>,
@@ -228,6 +279,7 @@ struct Gate {
 impl Connection {
     async fn start_on_stream(
         stream: Box<dyn Stream>,
+        peer: SocketAddr,
         route: String,
         forward: Option<(Proxy, Url)>,
     ) -> hyper::Result<Self> {
@@ -243,15 +295,14 @@ impl Connection {
             .await?;
         let mut driver = JoinSet::new();
         driver.spawn(connection);
-        Ok(Self { route, forward, sender, gate, _driver: driver })
+        Ok(Self { route, forward, peer, opened: Instant::now(), sender, gate, _driver: driver })
     }
 
     pub async fn is_open(&mut self) -> bool {
         matches!(timeout(READY_WITHIN, self.sender.ready()).await, Ok(Ok(())))
     }
 
-    /// Sends the request by `deadline`, and waits for the response until `deadline + grace`.
-    pub async fn exchange(
+    async fn exchange(
         &mut self,
         mut request: Request,
         deadline: Instant,

@@ -266,3 +266,36 @@ async fn a_version_1_client_certificate_is_named_with_its_file() {
 
     assert!(error.contains("client.pem is an X.509 version 1 certificate"), "{error}");
 }
+
+#[tokio::test]
+async fn a_connection_in_constant_use_is_not_reused_beyond_its_maximum_age() {
+    let (address, _) = serve(Vec::new()).await;
+    let options = options(&format!("http://{address}/"));
+    let host = Host::new(&options.url, &options).await.unwrap();
+    host.keep(host.connect_to(vec![address], None, "").await.unwrap());
+    tokio::time::pause();
+    let young = host.idle().expect("a new connection is reused");
+
+    tokio::time::advance(consign_socket::internal::addresses::AGE_MAX).await;
+    host.keep(young);
+
+    assert!(host.idle().is_none());
+}
+
+#[tokio::test]
+async fn the_request_after_an_unanswered_one_goes_to_another_address() {
+    let (broken, _) = serve(b"no HTTP\r\n\r\n".to_vec()).await;
+    let (working, _) = serve(http(200, "", b"")).await;
+    let options = options(&format!("http://{working}/"));
+    let host = Host::new(&options.url, &options).await.unwrap();
+
+    let mut answered = Vec::new();
+    for _ in 0..2 {
+        let addresses = if answered.is_empty() { vec![broken] } else { vec![broken, working] };
+        let mut connection = host.connect_to(addresses, None, "").await.unwrap();
+        let request = request::Request::default();
+        answered.push(host.exchange(&mut connection, request, Instant::now() + MINUTE, MINUTE).await.is_ok());
+    }
+
+    assert_eq!(answered, [false, true]);
+}

@@ -6,6 +6,7 @@ use std::sync::Mutex;
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
+use consign_socket::internal::addresses::{Failed, NEXT_ADDRESS_AFTER, connect_with, resolve_shuffled};
 use consign_socket::{Tls, TlsOptions};
 use http_body_util::Full;
 use hyper::body::Bytes;
@@ -71,11 +72,15 @@ impl Collector {
         request.headers_mut().extend(headers.clone());
         let host = authority.host().trim_matches(['[', ']']);
         let port = authority.port_u16().unwrap_or(if self.tls.is_some() { 443 } else { 80 });
-        let stream = consign_socket::connect(tokio::net::lookup_host((host, port)).await?).await?;
-        match &self.tls {
-            Some(tls) => send(tls.secure(host, stream).await?, request).await,
-            None => send(stream, request).await,
-        }
+        let addresses = resolve_shuffled(host, port).await?;
+
+        let Some(tls) = &self.tls else {
+            return send(consign_socket::connect(addresses.into_iter()).await?, request).await;
+        };
+        let secure = |stream| async move {
+            tls.secure(host, stream).await.map_err(|error| Failed::Handshake(error.into()))
+        };
+        send(connect_with(addresses, NEXT_ADDRESS_AFTER, anyhow::Error::from, secure).await?, request).await
     }
 }
 

@@ -8,9 +8,9 @@ use std::io;
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
+use consign_socket::internal::addresses::{Failed, NEXT_ADDRESS_AFTER, connect_with, resolve_shuffled};
 use consign_socket::{Tls, TlsError};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
-use tokio::net::lookup_host;
 use tokio::sync::OnceCell;
 use tokio::time::timeout;
 
@@ -121,12 +121,15 @@ async fn open(address: &str, security: &Security) -> Result<Box<dyn Stream>, Adm
         |error: TlsError| AdminError::Insecure { address: address.to_owned(), reason: error.to_string() };
     let tls = security.tls().await.map_err(insecure)?;
     let (host, port) = host_and_port(address);
-    let connected = async { consign_socket::connect(lookup_host((host, port)).await?).await };
-    let stream =
-        connected.await.map_err(|cause| AdminError::Unreachable { address: address.to_owned(), cause })?;
-    let Some(tls) = tls else { return Ok(Box::new(stream)) };
-    let secured = tls.secure(host, stream).await;
-    Ok(Box::new(secured.map_err(insecure)?))
+    let unreachable = |cause| AdminError::Unreachable { address: address.to_owned(), cause };
+    let addresses = resolve_shuffled(host, port).await.map_err(unreachable)?;
+
+    let Some(tls) = tls else {
+        return Ok(Box::new(consign_socket::connect(addresses.into_iter()).await.map_err(unreachable)?));
+    };
+    let secure =
+        |stream| async move { tls.secure(host, stream).await.map_err(insecure).map_err(Failed::Handshake) };
+    Ok(Box::new(connect_with(addresses, NEXT_ADDRESS_AFTER, unreachable, secure).await?))
 }
 
 /// Splits `host:port`. A malformed address from a name server gets port 0, so connecting to it fails.

@@ -3,10 +3,11 @@
 use std::time::Duration;
 
 use consign_socket::Tls;
+use consign_socket::internal::addresses::{Failed, NEXT_ADDRESS_AFTER, connect_with, resolve_shuffled};
 use hyper::client::conn::http2::{Builder, SendRequest};
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::net::lookup_host;
+use tokio::net::TcpStream;
 use tonic::body::Body;
 
 use crate::error::StartError;
@@ -51,10 +52,13 @@ impl Dialer {
     }
 
     async fn open(&self, address: &Address) -> Result<SendRequest<Body>, String> {
-        let connected = async {
-            consign_socket::connect(lookup_host((address.host.as_str(), address.port)).await?).await
-        };
-        let stream = connected.await.map_err(|error| format!("connecting failed: {error}"))?;
+        let unreachable = |error| format!("connecting failed: {error}");
+        let addresses = resolve_shuffled(&address.host, address.port).await.map_err(unreachable)?;
+        let start = |stream| async move { self.start(address, stream).await.map_err(Failed::Handshake) };
+        connect_with(addresses, NEXT_ADDRESS_AFTER, unreachable, start).await
+    }
+
+    async fn start(&self, address: &Address, stream: TcpStream) -> Result<SendRequest<Body>, String> {
         match &self.tls {
             Some(tls) => {
                 let secured = tls.secure(&address.host, stream).await;
