@@ -3,17 +3,30 @@
 //! The command line calls these functions to keep its [`Dashboard`] up to date while relays start, stop and reload.
 
 use std::collections::BTreeMap;
+use std::io;
 use std::sync::Arc;
 
 use consign::internal::{ConsumerActivity, remove_series};
 use consign_config::Config;
-use consign_config::internal::has_shards;
+use consign_config::internal::{DASHBOARD_CONNECTIONS, has_shards};
 use consign_config::parts::Store;
 use tokio::sync::OnceCell;
+use tokio::task::JoinSet;
 
 pub use crate::external::poll_external_queues;
 pub use crate::logins::check_logins;
-use crate::{Dashboard, Deployment, lock};
+use crate::{Dashboard, Deployment, lock, otlp};
+
+/// Like [`Dashboard::listen`], but goes on without the HTTP server if another process has its port.
+pub async fn listen_if_free(dashboard: &Arc<Dashboard>, tasks: &mut JoinSet<()>) -> anyhow::Result<()> {
+    match dashboard.listen(tasks).await {
+        Err(error) if error.downcast_ref().map(io::Error::kind) == Some(io::ErrorKind::AddrInUse) => {
+            tracing::info!("running without the dashboard, because another process has its port");
+            otlp::start(dashboard, tasks).await
+        }
+        result => result,
+    }
+}
 
 /// Tells the dashboard which outboxes the process relays. If they are in several databases, the dashboard shares
 /// the connections of `store` instead of opening its own, so that the process stays within its connection limit for
@@ -56,4 +69,16 @@ pub fn consumer_activity(dashboard: &Dashboard) -> BTreeMap<String, ConsumerActi
     let activity =
         |name: &str| Some((name.to_owned(), ConsumerActivity::of(&*dashboard.health.observer(name)?)));
     dashboard.config.own_consumers().filter_map(|it| activity(it.consumer.name())).collect()
+}
+
+/// Lets the dashboard use the idle connections of `store`. It keeps its own permits, so a slow page delays no relay.
+pub fn share_connections(dashboard: &Dashboard, store: &Store) {
+    if let Some(home) = consign_store::internal::with_own_permits(&store.home, DASHBOARD_CONNECTIONS) {
+        let mut store = store.clone();
+        store.home = home;
+
+        let mut deployment = lock(&dashboard.deployment);
+        *deployment =
+            Arc::new(Deployment::new(Arc::clone(&deployment.config), Arc::new(OnceCell::from(store))));
+    }
 }

@@ -124,7 +124,7 @@ impl Deployment {
     }
 
     /// Returns the connections, opening them on first use. They are separate from those of relays and consumers, unless
-    /// [`internal::set_outboxes`] has supplied them.
+    /// [`internal::share_connections`] or [`internal::set_outboxes`] has supplied them.
     async fn store(&self) -> anyhow::Result<&Store> {
         let open = || async {
             let mut config = Config::clone(&self.config);

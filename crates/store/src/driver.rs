@@ -41,11 +41,13 @@ use crate::inbox::handlers::Handlers;
 use crate::schema::steps::Migrations;
 use crate::table::introspection::catalog::Catalog;
 
+mod connector;
 pub(crate) mod database;
 pub(crate) mod dialect;
 mod encryption;
 pub(crate) mod failure;
 mod fast_pool;
+mod handler_pool;
 pub(crate) mod identity;
 #[cfg(feature = "mysql")]
 pub mod mysql;
@@ -179,6 +181,11 @@ pub(crate) trait Driver: Send + Sync {
     /// Returns a handle that shares one connection limit with the other databases on its server; see
     /// [`server_pool`]. Returns `None` if the database has no server.
     fn within_bound(&self, _servers: &Servers, _key: &LoginKey) -> Option<Database> {
+        None
+    }
+
+    /// Implements [`database::with_own_permits`]. Returns `None` if the database has no server.
+    fn with_own_permits(&self, _connections: u32) -> Option<Database> {
         None
     }
 

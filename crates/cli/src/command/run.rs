@@ -115,7 +115,9 @@ pub async fn run_both(RunArguments { common, until_idle, timeout }: RunArguments
 pub async fn run(arguments: Arguments, role: Role) -> anyhow::Result<Exit> {
     let (config, controls) = load(arguments, role)?;
     let dashboard = Arc::new(Dashboard::new(&config, role.part(&config), controls.shutdown.clone()));
-    Box::pin(run_parts(&config, role, controls, &dashboard, async |_| {})).await
+    let mut monitoring = JoinSet::new();
+    dashboard.listen(&mut monitoring).await?;
+    Box::pin(run_parts(&config, role, controls, &dashboard, monitoring, async |_| {})).await
 }
 
 /// Loads and checks the config, and starts to watch for signals.
@@ -130,24 +132,25 @@ fn load(arguments: Arguments, role: Role) -> anyhow::Result<(Arc<Config>, Contro
     );
     log_findings(&config.findings);
     let (trigger, shutdown) = shutdown();
-    signals::watch(trigger)?;
+    let trigger = Arc::new(trigger);
+    signals::watch(Arc::clone(&trigger))?;
+    signals::watch_terminal(trigger)?;
     let reloads = crate::reload::reload_on_request(arguments.config, &config)?;
     Ok((config, Controls { shutdown, reloads }))
 }
 
 /// Starts the monitoring, opens the databases and brokers, and runs the parts of `role` until the shutdown.
+/// The tasks of `monitoring` stop last, so health checks and metrics stay available during the shutdown.
 /// `before_start` lets `--until-idle` begin its check before any event is handled.
 async fn run_parts(
     config: &Arc<Config>,
     role: Role,
     controls: Controls,
     dashboard: &Arc<Dashboard>,
+    mut monitoring: JoinSet<()>,
     before_start: impl AsyncFnOnce(&Store),
 ) -> anyhow::Result<Exit> {
     let part = role.part(config);
-    // These tasks stop when the set is dropped, so health checks and metrics stay available during shutdown.
-    let mut monitoring = JoinSet::new();
-    dashboard.listen(&mut monitoring).await?;
     if supervisor::expects_notifications() {
         monitoring.spawn(supervisor::report_health(Arc::clone(dashboard), controls.shutdown.clone()));
     }

@@ -14,12 +14,22 @@ use crate::harness::{Child, Deployment, path_text};
 const DEADLINE: Duration = Duration::from_mins(1);
 const HOUR: i64 = 3_600;
 
-/// Compiles the preload library that shifts a process's clock. `cc` is available because Rust links with it.
-fn shifted_clock(deployment: &Deployment) -> PathBuf {
-    let source = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/chain/shifted_clock.c");
-    let library = deployment.folder.path().join("shifted_clock.so");
+/// Compiles the preload library `<name>.c` of this folder. `cc` is available because Rust links with it.
+pub fn preload_library(deployment: &Deployment, name: &str) -> PathBuf {
+    let source = format!("{}/tests/chain/{name}.c", env!("CARGO_MANIFEST_DIR"));
+    let library = deployment.folder.path().join(format!("{name}.so"));
     let mut compiler = Command::new("cc");
-    compiler.args(["-shared", "-fPIC", "-O1", "-Wall", "-Werror", "-o", path_text(&library), source, "-ldl"]);
+    compiler.args([
+        "-shared",
+        "-fPIC",
+        "-O1",
+        "-Wall",
+        "-Werror",
+        "-o",
+        path_text(&library),
+        &source,
+        "-ldl",
+    ]);
     let output = compiler.output().expect("cc can be run");
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     library
@@ -101,7 +111,7 @@ async fn relays_whose_clocks_are_an_hour_off_share_a_table_with_one_whose_clock_
     const HELD: u32 = 20;
     const SHARE: i64 = 50;
     let deployment = Deployment::migrated().await;
-    let library = shifted_clock(&deployment);
+    let library = preload_library(&deployment, "shifted_clock");
     let (proxy, through) = deployment.start_broker_proxy().await;
     deployment.prepare(long_lease_config(&deployment));
 
@@ -178,7 +188,7 @@ async fn purges_wait_while_the_clocks_disagree_widely() {
     deployment.append_config(
         "\n[[outbox]]\nretention_days = 7\n[inbox]\nretention_days = 30\nbackground_purge = true\n",
     );
-    let library = shifted_clock(&deployment);
+    let library = preload_library(&deployment, "shifted_clock");
     let shift = deployment.write_file("shift", &(-55 * 24 * HOUR).to_string());
     let environment = [("LD_PRELOAD", path_text(&library)), ("CLOCK_SHIFT_FILE", path_text(&shift))];
 

@@ -17,7 +17,7 @@ use crate::driver::session::{Query, Row, Session};
 use crate::driver::unit::{self, UnitError, Work, run_uncancelled};
 pub(crate) use crate::driver::{Backend, Database};
 
-/// Selects a connection pool on a server. Each purpose has its own pool, so that none can starve another.
+/// Selects a connection pool on a server. Each purpose has its own permits, so that none can starve another.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Purpose {
     /// A relay's claim of outbox rows.
@@ -28,8 +28,14 @@ pub(crate) enum Purpose {
     /// Settles, sweeps, and any other write of a relay to pending rows. As with claims, the server ends the
     /// transaction of a relay that is frozen or cut off.
     Settle,
-    /// Inbox transactions and operator actions.
+    /// All other work, such as parking, purges and operator actions.
     General,
+}
+
+/// Returns a handle that shares the idle connections of `database`, but runs up to `connections` queries of its own, so
+/// that neither handle waits for the other. Returns `None` if the database has no server.
+pub fn with_own_permits(database: &Database, connections: u32) -> Option<Database> {
+    database.driver().with_own_permits(connections)
 }
 
 impl Database {

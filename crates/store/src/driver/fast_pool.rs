@@ -1,34 +1,36 @@
-//! A small connection pool for a relay's most frequent work: polls, claims and settles. `server.rs` has one for
-//! each.
+//! The connection pool for one purpose of consign's own work: polls, claims, settles or general work.
 //!
 //! sqlx's pool pings the server whenever a connection is returned. This pool saves that round trip: it takes a
 //! connection back only after its transaction has ended, and closes any connection that is just dropped.
 //!
 //! The pool only limits how many connections its own callers borrow. The idle connections are kept by its
-//! [`Login`], which stands for one database and role, and which other pools may share (`server_pool.rs`).
+//! [`Login`], which stands for one database and role, and which the other pools share (`server_pool.rs`).
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use sqlx::Connection;
+use consign_socket::internal::addresses::AGE_MAX;
+use futures_util::future::BoxFuture;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 
-use crate::driver::server::{CLEANUP_LIMIT, Connector, Server, SqlxConnection};
-use crate::driver::server_pool::{Idle, Login, Slot, Supply};
+use crate::driver::connector::{Connector, close};
+use crate::driver::failure::store_error;
+use crate::driver::server::{Server, SqlxConnection};
+use crate::driver::server_pool::{Login, Pooled, Slot, Supply};
 
-/// Maximum number of connections in the pool of polls, of claims or of settles.
-pub(super) const CONNECTIONS: u32 = 3;
+/// The delay before the next attempt to replace an old connection.
+const RENEWAL_RETRY: Duration = Duration::from_mins(1);
 
-/// Connections are replaced at this age, so that DNS and load balancer changes take effect.
-const AGE_MAX: Duration = Duration::from_mins(30);
+/// A connection is closed at this age even if no new one can be opened.
+const UNRENEWED_AGE_MAX: Duration = Duration::from_mins(30);
 
 /// The pool for one purpose.
 pub(super) struct FastPool<S: Server> {
     connector: Arc<Connector<S>>,
     /// Whether this pool's connections have autocommit off; see [`Server::prepare`].
     manual_commit: bool,
-    connections_max: u32,
+    pub(super) connections_max: u32,
     /// One permit for each connection that can still be borrowed.
     permits: Arc<Semaphore>,
     pub(super) login: Arc<Login<S>>,
@@ -36,9 +38,7 @@ pub(super) struct FastPool<S: Server> {
 
 /// A borrowed connection. Dropping it closes the socket, and the server then rolls back.
 pub(super) struct Borrowed<S: Server> {
-    pub(super) connection: SqlxConnection<S>,
-    manual_commit: bool,
-    opened: Instant,
+    pooled: Pooled<S>,
     /// Counts the connection towards the limit of the whole server.
     slot: Slot<S>,
     /// Released when the connection is returned or dropped.
@@ -59,28 +59,100 @@ impl<S: Server> FastPool<S> {
         Self { connector, manual_commit, connections_max, permits, login }
     }
 
-    pub(super) async fn acquire(&self) -> Result<Borrowed<S>, sqlx::Error> {
-        timeout(self.connector.connect_timeout, self.reuse_or_connect())
-            .await
-            .unwrap_or(Err(sqlx::Error::PoolTimedOut))
+    pub(super) async fn acquire(&self) -> sqlx::Result<Borrowed<S>> {
+        let mut timeout_error = sqlx::Error::PoolTimedOut;
+        let acquired =
+            timeout(self.connector.connect_timeout, self.reuse_or_connect(&mut timeout_error)).await;
+        let mut borrowed = acquired.unwrap_or(Err(timeout_error))?;
+
+        self.open_successor_if_due(&mut borrowed.pooled);
+        Ok(borrowed)
     }
 
-    async fn reuse_or_connect(&self) -> Result<Borrowed<S>, sqlx::Error> {
+    /// If the server is full, stores its error in `refusal`, and waits for an open connection.
+    async fn reuse_or_connect(&self, refusal: &mut sqlx::Error) -> sqlx::Result<Borrowed<S>> {
         let permit = Arc::clone(&self.permits).acquire_owned().await.map_err(|_| sqlx::Error::PoolClosed)?;
-        let (slot, supply) = self.login.take_slot(self.manual_commit).await;
-        let reused = match supply {
-            Supply::Reuse(idle) => self.prepare_for_reuse(idle).await,
-            Supply::Replace(idle) => {
-                close(idle.connection).await;
-                None
+        loop {
+            let (slot, supply) = self.login.take_slot(self.manual_commit).await;
+            let reused = match supply {
+                Supply::Reuse(idle) => self.prepare_for_reuse(successor_or_same(idle).await).await,
+                Supply::Replace(idle) => {
+                    close(idle.connection).await;
+                    None
+                }
+                Supply::Open => None,
+            };
+            let pooled = match reused {
+                Some(reused) => Ok(reused),
+                None => self.connect().await,
+            };
+
+            match pooled {
+                Err(error) if S::is_full(&error) => {
+                    self.login.record_refusal(&error);
+                    *refusal = error;
+                }
+                pooled => return Ok(Borrowed { pooled: pooled?, slot, _permit: permit }),
             }
-            Supply::Open => None,
-        };
-        let (opened, connection) = match reused {
-            Some(reused) => reused,
-            None => (Instant::now(), self.connector.connect(self.manual_commit).await?),
-        };
-        Ok(Borrowed { connection, manual_commit: self.manual_commit, opened, slot, _permit: permit })
+        }
+    }
+
+    fn connect(&self) -> BoxFuture<'static, sqlx::Result<Pooled<S>>> {
+        let connector = Arc::clone(&self.connector);
+        let login = Arc::clone(&self.login);
+        let manual_commit = self.manual_commit;
+        Box::pin(async move {
+            let opened = Instant::now();
+            Ok(Pooled {
+                connection: connector.connect(manual_commit).await?,
+                manual_commit,
+                opened,
+                renew_at: opened + AGE_MAX,
+                successor: None,
+                returned_at: opened,
+                _counted: login.count_connection(),
+            })
+        })
+    }
+
+    /// Opens the replacement of an old connection in a task. The work goes on meanwhile, and also if the server is full,
+    /// or its name does not resolve.
+    fn open_successor_if_due(&self, old: &mut Pooled<S>) {
+        if Instant::now() < old.renew_at {
+            return;
+        }
+        let Some(permit) = self.login.begin_renewal() else { return };
+
+        let connecting = timeout(self.connector.connect_timeout, self.connect());
+        old.renew_at = Instant::now() + RENEWAL_RETRY;
+        old.successor = Some(tokio::spawn(async move {
+            match connecting.await.unwrap_or(Err(sqlx::Error::PoolTimedOut)) {
+                Ok(new) => Some((new, permit)),
+                Err(error) => {
+                    let error = store_error(&error);
+                    tracing::warn!(%error, "cannot replace an old database connection, so it stays in use");
+                    None
+                }
+            }
+        }));
+    }
+
+    /// Makes room on a full server, if the login has more than `kept` connections. Returns whether it closed one.
+    pub(super) async fn close_one_beyond(&self, kept: usize) -> bool {
+        if self.login.connections() <= kept {
+            return false;
+        }
+        self.login.pause_growth();
+        let Ok(borrowed) = self.acquire().await else { return false };
+        // Another caller may have closed a connection meanwhile.
+        if self.login.connections() <= kept {
+            borrowed.give_back();
+            return false;
+        }
+
+        self.login.pause_growth();
+        close(borrowed.into_connection()).await;
+        true
     }
 
     /// Waits until all borrowed connections are returned or dropped, then closes the pool.
@@ -93,34 +165,51 @@ impl<S: Server> FastPool<S> {
         }
     }
 
-    /// Returns the connection and when it was opened, unless it is too old, predates a failover, or fails a ping.
-    async fn prepare_for_reuse(&self, idle: Idle<S>) -> Option<(Instant, SqlxConnection<S>)> {
-        let Idle { mut connection, manual_commit, opened, returned_at } = idle;
-        let age = opened.elapsed();
-        if age > AGE_MAX || !self.connector.is_current(age) {
-            close(connection).await;
+    /// Returns the connection, unless it is too old, predates a failover, or fails a ping.
+    async fn prepare_for_reuse(&self, mut idle: Pooled<S>) -> Option<Pooled<S>> {
+        let age = idle.opened.elapsed();
+        if age > UNRENEWED_AGE_MAX || !self.connector.is_current(age) {
+            close(idle.connection).await;
             return None;
         }
+
         // Another pool may have left the connection in the other commit mode. Switching it also serves as the
         // ping.
         let script = self.connector.server.commit_mode_script(self.manual_commit);
-        let is_usable = match script.filter(|_| manual_commit != self.manual_commit) {
-            Some(script) => self.connector.run(&mut connection, script).await.is_ok(),
-            None => Connector::<S>::is_alive(&mut connection, returned_at.elapsed()).await,
+        let is_usable = match script.filter(|_| idle.manual_commit != self.manual_commit) {
+            Some(script) => self.connector.run(&mut idle.connection, script).await.is_ok(),
+            None => Connector::<S>::is_alive(&mut idle.connection, idle.returned_at.elapsed()).await,
         };
-        is_usable.then_some((opened, connection))
+        idle.manual_commit = self.manual_commit;
+        is_usable.then_some(idle)
     }
 }
 
-/// Closes a connection gracefully. Errors are ignored, because the server ends the session in any case.
-async fn close(connection: impl Connection) {
-    let _ = timeout(CLEANUP_LIMIT, connection.close()).await;
+/// Exchanges a connection for its replacement, if that is open. Never waits.
+async fn successor_or_same<S: Server>(mut old: Pooled<S>) -> Pooled<S> {
+    let Some(task) = old.successor.take_if(|task| task.is_finished()) else { return old };
+    let Ok(Some((new, permit))) = task.await else { return old };
+
+    tokio::spawn(async move {
+        close(old.connection).await;
+        drop(permit);
+    });
+    new
 }
 
 impl<S: Server> Borrowed<S> {
+    pub(super) fn inner(&mut self) -> &mut SqlxConnection<S> {
+        &mut self.pooled.connection
+    }
+
     /// Returns the connection to the pool. Its transaction must have ended.
-    pub(super) fn give_back(self) {
-        let Self { connection, manual_commit, opened, slot, _permit } = self;
-        slot.give_back(Idle { connection, manual_commit, opened, returned_at: Instant::now() });
+    pub(super) fn give_back(mut self) {
+        self.pooled.returned_at = Instant::now();
+        self.slot.give_back(self.pooled);
+    }
+
+    /// Removes the connection from the pool and its counts.
+    fn into_connection(self) -> SqlxConnection<S> {
+        self.pooled.connection
     }
 }

@@ -1,42 +1,35 @@
 //! Connection pools and cancel-safe transactions, shared by the PostgreSQL and MySQL drivers.
 //!
 //! - [`Server`] is what each driver implements: how to set up a connection, begin and commit.
-//! - [`Connector`] opens connections, and decides whether an existing one is still usable.
-//! - [`Pools`] runs a piece of [`Work`] on a pooled connection, with a time limit. Polls, claims and settles
-//!   each have a small [`FastPool`]. All other work uses the *general pool*, which is an ordinary sqlx pool.
-//!
-//! Several databases on one server can share a limit on their connections, the server's *bound*
-//! (`server_pool.rs`). sqlx's pool cannot obey it, so a fourth [`FastPool`] then takes over its work. Only the
-//! transactions of [`Pools::begin`] stay on sqlx's pool, because the application's handlers need sqlx's types.
+//! - [`Pools`] runs a piece of [`Work`] on a pooled connection, with a time limit. Each [`Purpose`] has a
+//!   [`FastPool`] with its own permits, and all of them share the idle connections of one [`Login`].
+//! - The transactions of handlers ([`Pools::begin`]) have their own connections, in a [`HandlerPool`].
 //!
 //! A connection must never return to a pool with its transaction open. So callers run transactions in tasks
 //! that are never aborted, and the connection of a transaction that times out is closed.
 
-use std::sync::{Arc, Mutex, PoisonError};
-use std::time::{Duration, Instant};
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::time::Duration;
 
 use consign_core::ports::{CommitError, StoreError};
 use consign_socket::internal::lookup;
-use consign_socket::password::Password;
-use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
-use sqlx::pool::{PoolConnection, PoolOptions};
-use sqlx::{AssertSqlSafe, ConnectOptions, Connection, Pool, Transaction};
+use sqlx::{AssertSqlSafe, Connection, SqlSafeStr, Transaction};
 use tokio::time::timeout;
 
+use crate::driver::connector::{CLEANUP_LIMIT, Connector};
 use crate::driver::database::Purpose;
-use crate::driver::encryption;
 use crate::driver::failure::store_error;
-use crate::driver::fast_pool::{Borrowed, CONNECTIONS, FastPool};
+use crate::driver::fast_pool::{Borrowed, FastPool};
+use crate::driver::handler_pool::HandlerPool;
 use crate::driver::server_pool::Login;
-use crate::driver::session::Session;
+use crate::driver::session::{Begun, Session};
 use crate::driver::unit::{UnitError, Work};
+use crate::driver::{SqlxBackend, encryption};
 
-/// Time limit for a ROLLBACK or a ping, after which the connection is closed.
-pub(super) const CLEANUP_LIMIT: Duration = Duration::from_secs(5);
-
-/// A connection that has been idle for this long is pinged before use.
-const IDLE_CHECK_AFTER: Duration = Duration::from_secs(1);
+/// The most connections that polls, claims or settles each use at a time.
+const RELAY_PERMITS: u32 = 3;
 
 /// The sqlx connection type of a server, such as `PgConnection`.
 pub(super) type SqlxConnection<S> = <<S as Server>::Sqlx as sqlx::Database>::Connection;
@@ -53,6 +46,18 @@ pub(super) trait Server: Send + Sync + 'static {
 
     /// Returns `address` with another password.
     fn with_password(address: Address<Self>, password: &str) -> Address<Self>;
+
+    /// Returns `address` without the TLS settings that sqlx has loaded for it, and that its clones share.
+    fn without_cached_certificates(address: Address<Self>) -> Address<Self>;
+
+    /// Returns the host, unless `address` names a Unix socket, or already separates the host from its TLS name.
+    fn host_to_resolve(address: &Address<Self>) -> Option<&str>;
+
+    /// Returns options that connect to `ip`. TLS keeps its mode, and still verifies the host name.
+    fn with_ip(address: Address<Self>, ip: IpAddr) -> Address<Self>;
+
+    /// Returns whether a login failed because the server, the database or the role has too many connections.
+    fn is_full(error: &sqlx::Error) -> bool;
 
     /// Wraps a connection for running statements. `reading` means that the work only reads ([`Pools::read`]).
     fn session<'c>(&'c self, connection: &'c mut SqlxConnection<Self>, reading: bool) -> Session<'c>;
@@ -84,11 +89,10 @@ pub(super) trait Server: Send + Sync + 'static {
     /// for read-only work.
     fn begin(&self, purpose: Option<Purpose>) -> Option<&str>;
 
-    /// Returns the script that resets a connection before it returns to the general pool, if one is needed.
+    /// Returns the script that resets a connection before it returns to the handlers' pool, if one is needed.
     fn reset(&self) -> Option<&'static str>;
 
-    /// Returns how long a connection may be idle in the general pool. `None` means the default of ten
-    /// minutes.
+    /// Returns how long a connection may be idle in the handlers' pool, if the server requires a limit.
     fn idle_max(&self) -> Option<Duration> {
         None
     }
@@ -103,150 +107,61 @@ pub(super) trait Server: Send + Sync + 'static {
     fn is_rolled_back(error: &sqlx::Error) -> bool;
 }
 
-/// Opens and checks the connections of one server.
-pub(super) struct Connector<S: Server> {
-    pub(super) server: S,
-    /// The configured options. Their password may be outdated, so connect with [`Self::current_address`].
-    pub(super) address: Address<S>,
-    /// Overrides the password in `address`. It may come from a file that changes while consign runs.
-    password: Option<Arc<Password>>,
-    pub(super) connect_timeout: Duration,
-    /// When an error last indicated a failover. Connections opened before then are *retired*: they are closed
-    /// instead of reused, because the old primary answers pings but rejects every write
-    /// (`brettwooldridge/HikariCP#1971`).
-    retired_at: Arc<Mutex<Option<Instant>>>,
-}
-
-impl<S: Server> Connector<S> {
-    /// Returns the address with the password that is valid now.
-    pub(super) fn current_address(&self) -> Address<S> {
-        match &self.password {
-            Some(password) => S::with_password(self.address.clone(), &password.current()),
-            None => self.address.clone(),
-        }
-    }
-
-    pub(super) async fn connect(&self, manual_commit: bool) -> sqlx::Result<SqlxConnection<S>> {
-        let mut connection = self.current_address().connect().await?;
-        self.server.prepare(&mut connection, manual_commit).await?;
-        Ok(connection)
-    }
-
-    /// Returns whether a connection of this age was opened after the connections were last retired.
-    pub(super) fn is_current(&self, age: Duration) -> bool {
-        self.retired_at.lock().unwrap_or_else(PoisonError::into_inner).is_none_or(|at| age < at.elapsed())
-    }
-
-    /// Pings the connection unless it was used very recently. An idle connection may have been closed by the
-    /// server or dropped silently by a firewall.
-    pub(super) async fn is_alive(connection: &mut SqlxConnection<S>, idle: Duration) -> bool {
-        idle < IDLE_CHECK_AFTER || matches!(timeout(CLEANUP_LIMIT, connection.ping()).await, Ok(Ok(())))
-    }
-
-    pub(super) async fn run(&self, connection: &mut SqlxConnection<S>, script: &str) -> sqlx::Result<()> {
-        self.server.session(connection, false).run(script).await
-    }
-
-    /// Builds the sqlx pool. Its hooks configure new connections, and drop retired or broken ones.
-    fn general_pool(self: &Arc<Self>, connections: u32) -> Pool<S::Sqlx> {
-        let [on_connect, on_acquire, on_release] = [self; 3].map(Arc::clone);
-        PoolOptions::<S::Sqlx>::new()
-            .max_connections(connections.max(1))
-            .acquire_timeout(self.connect_timeout)
-            .idle_timeout(self.server.idle_max().unwrap_or(Duration::from_mins(10)))
-            .test_before_acquire(false)
-            .after_connect(move |connection, _| {
-                let connector = Arc::clone(&on_connect);
-                async move { connector.server.prepare(connection, false).await }.boxed()
-            })
-            .before_acquire(move |connection, metadata| {
-                let is_current = on_acquire.is_current(metadata.age);
-                async move { Ok(is_current && Self::is_alive(connection, metadata.idle_for).await) }.boxed()
-            })
-            .after_release(move |connection, metadata| {
-                let connector = Arc::clone(&on_release);
-                async move {
-                    let is_current = connector.is_current(metadata.age);
-                    let Some(reset) = connector.server.reset().filter(|_| is_current) else {
-                        // There is no reset to run. `Duration::MAX` forces a ping instead.
-                        return Ok(is_current && Self::is_alive(connection, Duration::MAX).await);
-                    };
-                    let no_response =
-                        |_| sqlx::Error::Protocol("the server did not respond to ROLLBACK".into());
-                    timeout(CLEANUP_LIMIT, connector.run(connection, reset)).await.map_err(no_response)??;
-                    Ok(true)
-                }
-                .boxed()
-            })
-            .connect_lazy_with(self.current_address())
-    }
-}
-
-/// The pools for one server. Each [`Purpose`] has its own, so that none can starve another.
+/// The pools for one server. Each [`Purpose`] has its own permits, so that none can starve another.
 pub(super) struct Pools<S: Server> {
     pub(super) connector: Arc<Connector<S>>,
     polls: Arc<FastPool<S>>,
     claims: Arc<FastPool<S>>,
     settles: Arc<FastPool<S>>,
-    general: Pool<S::Sqlx>,
-    /// Replaces `general`, except in [`Self::begin`]. Set only by [`Self::within_bound`].
-    pub(super) bounded: Option<FastPool<S>>,
+    general: Arc<FastPool<S>>,
+    pub(super) handlers: HandlerPool<S>,
     /// Time limit for the statements of one transaction, and separately for its COMMIT.
     pub(super) unit_timeout: Duration,
 }
 
 impl<S: Server> Pools<S> {
+    /// `connections` limits the general work, and separately the handlers.
     pub(super) fn new(
-        server: S,
-        address: Address<S>,
-        password: Option<&str>,
+        connector: Arc<Connector<S>>,
+        login: &Arc<Login<S>>,
         connections: u32,
-        connect_timeout: Duration,
         unit_timeout: Duration,
     ) -> Self {
-        let password = password.map(Password::new).map(Arc::new);
-        let connector =
-            Arc::new(Connector { server, address, password, connect_timeout, retired_at: Arc::default() });
-        let [polls, claims, settles] = fast_pools(&connector, || Login::private(CONNECTIONS as usize));
-        let general = connector.general_pool(connections);
-        Self { general, bounded: None, connector, polls, claims, settles, unit_timeout }
+        let pool = |manual_commit, permits| {
+            Arc::new(FastPool::new(Arc::clone(&connector), manual_commit, permits, Arc::clone(login)))
+        };
+        // A poll may run outside a transaction. Claims and settles never do.
+        let polls = pool(false, RELAY_PERMITS);
+        let claims = pool(true, RELAY_PERMITS);
+        let settles = pool(true, RELAY_PERMITS);
+        let general = pool(false, connections.max(1));
+
+        let handlers = HandlerPool::new(&connector, connections, &general);
+        Self { connector, polls, claims, settles, general, handlers, unit_timeout }
     }
 
-    /// Returns the same pools, except for a new general pool with the settings of `server`.
-    pub(super) fn with_general(&self, server: S, connections: u32) -> Self {
-        let connector = self.connector_for(server);
-        let [polls, claims, settles] = [&self.polls, &self.claims, &self.settles].map(Arc::clone);
-        let general = connector.general_pool(connections);
-        Self { general, bounded: None, connector, polls, claims, settles, ..*self }
+    /// Returns the same pools, except for a new one for handlers, with the settings of `server`.
+    pub(super) fn with_handlers(&self, server: S, connections: u32) -> Self {
+        let connector = self.connector.with_server(server);
+        let [polls, claims, settles, general] =
+            [&self.polls, &self.claims, &self.settles, &self.general].map(Arc::clone);
+        let handlers = HandlerPool::new(&connector, connections, &general);
+        Self { connector, polls, claims, settles, general, handlers, ..*self }
+    }
+
+    /// Returns pools with their own permits, which share the idle connections of these.
+    pub(super) fn with_own_permits(&self, connections: u32) -> Self {
+        Self::new(Arc::clone(&self.connector), self.login(), connections, self.unit_timeout)
     }
 
     /// Returns new pools of the same sizes, with the settings of `server`. They get their connections through
     /// `login`, which enforces the server's bound.
     pub(super) fn within_bound(&self, server: S, login: &Arc<Login<S>>) -> Self {
-        let connector = self.connector_for(server);
-        let connections = self.general.options().get_max_connections();
-        let [polls, claims, settles] = fast_pools(&connector, || Arc::clone(login));
-        let bounded = Some(FastPool::new(Arc::clone(&connector), false, connections, Arc::clone(login)));
-        let general = connector.general_pool(connections);
-        Self { connector, polls, claims, settles, general, bounded, ..*self }
+        Self::new(self.connector.with_server(server), login, self.general.connections_max, self.unit_timeout)
     }
 
-    fn connector_for(&self, server: S) -> Arc<Connector<S>> {
-        Arc::new(Connector {
-            server,
-            address: self.connector.address.clone(),
-            password: self.connector.password.clone(),
-            connect_timeout: self.connector.connect_timeout,
-            retired_at: Arc::clone(&self.connector.retired_at),
-        })
-    }
-
-    /// Returns the general pool. sqlx has no hook before it connects, so this passes on a rotated password.
-    pub(super) fn general(&self) -> &Pool<S::Sqlx> {
-        if self.connector.password.as_ref().is_some_and(|password| password.follows_file()) {
-            self.general.set_connect_options(self.connector.current_address());
-        }
-        &self.general
+    pub(super) fn login(&self) -> &Arc<Login<S>> {
+        &self.general.login
     }
 
     pub(super) fn server(&self) -> &S {
@@ -257,10 +172,8 @@ impl<S: Server> Pools<S> {
         self.polls.close().await;
         self.claims.close().await;
         self.settles.close().await;
-        if let Some(bounded) = &self.bounded {
-            bounded.close().await;
-        }
         self.general.close().await;
+        self.handlers.pool().close().await;
     }
 
     /// Opens a connection that belongs to no pool, for example for a migration.
@@ -275,7 +188,7 @@ impl<S: Server> Pools<S> {
     /// Retires all open connections if `error` indicates a failover.
     pub(super) fn retire_connections_on(&self, error: &sqlx::Error) {
         if S::retires_connections(error) {
-            *self.connector.retired_at.lock().unwrap_or_else(PoisonError::into_inner) = Some(Instant::now());
+            self.connector.retire_connections();
         }
     }
 
@@ -298,9 +211,20 @@ impl<S: Server> Pools<S> {
         }
     }
 
-    /// Begins a transaction with `script` on the general pool. The caller must commit it or roll it back.
-    pub(super) async fn begin(&self, script: &str) -> Result<Transaction<'static, S::Sqlx>, StoreError> {
-        match timeout(self.unit_timeout, self.general().begin_with(AssertSqlSafe(script))).await {
+    /// Begins a handler's transaction with `script`. The caller must commit it or roll it back.
+    pub(super) async fn begin<D: SqlxBackend<Sqlx = S::Sqlx>>(
+        &self,
+        database: D,
+        script: &str,
+    ) -> Result<Begun<D>, StoreError> {
+        let beginning = async {
+            let (connection, permit) = self.handlers.acquire().await?;
+            // Unlike the connection's `begin_with`, this gives the connection to the transaction, as the pool's does.
+            let transaction =
+                Transaction::begin(connection, Some(AssertSqlSafe(script).into_sql_str())).await?;
+            sqlx::Result::Ok(Begun { database, transaction, permit: Some(permit) })
+        };
+        match timeout(self.unit_timeout, beginning).await {
             Ok(begun) => begun.map_err(|error| self.connect_error(&error)),
             Err(_) => Err(StoreError::Unavailable("the server did not respond to BEGIN".into())),
         }
@@ -338,7 +262,6 @@ impl<S: Server> Pools<S> {
             }
             Err(_) => {
                 self.server().record_abandoned_commit();
-                connection.discard();
                 let limit = self.unit_timeout;
                 Err(StoreError::CommitUnknown(format!("the server did not respond within {limit:?}")))
             }
@@ -347,21 +270,18 @@ impl<S: Server> Pools<S> {
 
     /// Acquires a connection, begins a transaction and runs `work`. On success, returns the connection with
     /// its transaction still open. Rolls back after an error, and closes the connection after a timeout.
-    async fn begin_and_run(
-        &self,
-        purpose: Option<Purpose>,
-        work: Work,
-    ) -> Result<PooledConnection<S>, StoreError> {
-        let acquired = match purpose {
-            Some(Purpose::Autocommit) => self.polls.acquire().await.map(PooledConnection::Fast),
-            Some(Purpose::Claim) => self.claims.acquire().await.map(PooledConnection::Fast),
-            Some(Purpose::Settle) => self.settles.acquire().await.map(PooledConnection::Fast),
-            Some(Purpose::General) | None => match &self.bounded {
-                Some(bounded) => bounded.acquire().await.map(PooledConnection::Fast),
-                None => self.general().acquire().await.map(PooledConnection::General),
-            },
+    async fn begin_and_run(&self, purpose: Option<Purpose>, work: Work) -> Result<Borrowed<S>, StoreError> {
+        let pool = match purpose {
+            Some(Purpose::Autocommit) => &self.polls,
+            Some(Purpose::Claim) => &self.claims,
+            Some(Purpose::Settle) => &self.settles,
+            Some(Purpose::General) | None => {
+                // The application may use a clone of the handlers' pool, although no handler runs.
+                self.handlers.refresh_options();
+                &self.general
+            }
         };
-        let mut connection = acquired.map_err(|error| self.connect_error(&error))?;
+        let mut connection = pool.acquire().await.map_err(|error| self.connect_error(&error))?;
         let body = async {
             if let Some(begin) = self.server().begin(purpose) {
                 let begun = self.connector.run(connection.inner(), begin).await;
@@ -382,7 +302,8 @@ impl<S: Server> Pools<S> {
                 Err(error.meaning())
             }
             Err(_) => {
-                connection.discard();
+                // The statement may still run. A driver can end it when it prepares its next connection.
+                self.login().renew_idle_early();
                 let advice = lookup_timeout.map(|_| format!("; {}", lookup::ADVICE)).unwrap_or_default();
                 Err(StoreError::Unavailable(format!(
                     "the database operation took longer than {limit:?}{advice}"
@@ -391,51 +312,10 @@ impl<S: Server> Pools<S> {
         }
     }
 
-    async fn roll_back(&self, mut connection: PooledConnection<S>) {
-        match timeout(CLEANUP_LIMIT, self.connector.run(connection.inner(), "ROLLBACK")).await {
-            Ok(Ok(())) => connection.give_back(),
-            _ => connection.discard(),
-        }
-    }
-}
-
-/// Returns the pools of polls, claims and settles. A poll may run outside a transaction. Claims and settles never do.
-fn fast_pools<S: Server>(
-    connector: &Arc<Connector<S>>,
-    login: impl Fn() -> Arc<Login<S>>,
-) -> [Arc<FastPool<S>>; 3] {
-    [false, true, true].map(|manual_commit| {
-        Arc::new(FastPool::new(Arc::clone(connector), manual_commit, CONNECTIONS, login()))
-    })
-}
-
-/// A connection borrowed from either kind of pool.
-enum PooledConnection<S: Server> {
-    General(PoolConnection<S::Sqlx>),
-    Fast(Borrowed<S>),
-}
-
-impl<S: Server> PooledConnection<S> {
-    fn inner(&mut self) -> &mut SqlxConnection<S> {
-        match self {
-            Self::General(connection) => connection,
-            Self::Fast(borrowed) => &mut borrowed.connection,
-        }
-    }
-
-    /// Returns the connection to its pool. Its transaction must have ended. A connection of the general pool
-    /// returns by being dropped.
-    fn give_back(self) {
-        if let Self::Fast(connection) = self {
+    /// Closes the connection if the ROLLBACK fails.
+    async fn roll_back(&self, mut connection: Borrowed<S>) {
+        if let Ok(Ok(())) = timeout(CLEANUP_LIMIT, self.connector.run(connection.inner(), "ROLLBACK")).await {
             connection.give_back();
-        }
-    }
-
-    /// Closes the socket abruptly, and the server rolls back when it notices. A connection of a fast pool
-    /// closes by being dropped.
-    fn discard(self) {
-        if let Self::General(connection) = self {
-            drop(connection.detach());
         }
     }
 }

@@ -1,6 +1,7 @@
-//! Limits the connections of one process to one server, however many databases and pools use that server.
+//! Keeps the idle connections of consign's own work, and limits the connections of one process to one server, however
+//! many databases and pools use that server.
 //!
-//! Without it, a process with outboxes in many databases would open separate pools for each, and exhaust the
+//! Without a limit, a process with outboxes in many databases would open separate pools for each, and exhaust the
 //! server. The limit is called the *bound*, and the config sets it as `store.server_connections`.
 //!
 //! A [`Login`] is a database with a role. Only pools with the same login can reuse each other's connections. The
@@ -12,19 +13,35 @@
 //!
 //! A pool in `fast_pool.rs` calls [`Login::take_slot`] before each use of a connection. Idle connections hold no
 //! permit but count towards the bound, so one is closed when another login needs its place.
+//!
+//! The server may admit fewer connections than the bound. After it has refused one, the login's callers take turns
+//! on the open connections. Only one of them at a time asks the server again, because a refused login can be slow.
 
 use std::any::Any;
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
-use std::time::Instant;
+use std::time::Duration;
 
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore};
+use tokio::task::JoinHandle;
+use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::driver::Database;
+use crate::driver::connector::{IDLE_MAX, close};
+use crate::driver::failure::store_error;
 use crate::driver::server::{Server, SqlxConnection};
 
 /// The most connections that are not reserved for a login.
 const COMMON_MAX: usize = 10;
+
+/// A full server is asked for a connection again if no open one has become free for this long.
+pub(super) const FULL_PAUSE: Duration = Duration::from_secs(1);
+
+/// A full server is also asked at this interval, so that a pool can grow again.
+pub(super) const GROWTH_PAUSE: Duration = Duration::from_secs(10);
+
+/// Minimum interval between log lines about a full server.
+const WARNING_INTERVAL: Duration = Duration::from_mins(1);
 
 /// The servers that the databases of a process share.
 #[derive(Debug)]
@@ -71,7 +88,7 @@ impl Servers {
 
     pub(super) fn login<S: Server>(&self, key: &LoginKey) -> Arc<Login<S>> {
         let mut pools = self.pools.lock().unwrap_or_else(PoisonError::into_inner);
-        let create = || Arc::new(ServerPool::<S>::new(self.common(), self.reservable())) as Arc<_>;
+        let create = || ServerPool::<S>::start(self.common(), self.reservable()) as Arc<_>;
         let pool = Arc::clone(pools.entry(key.server.clone()).or_insert_with(create));
         pool.downcast::<ServerPool<S>>().expect("a server has one engine").login(&key.login)
     }
@@ -83,6 +100,8 @@ struct ServerPool<S: Server> {
     reservable: Arc<Semaphore>,
     logins: Mutex<HashMap<String, Weak<Login<S>>>>,
     state: Mutex<State<S>>,
+    /// Held while a connection is replaced because of its age, which exceeds the bound by one.
+    renewal: Arc<Semaphore>,
 }
 
 struct State<S: Server> {
@@ -90,18 +109,24 @@ struct State<S: Server> {
     capacity: usize,
     borrowed: usize,
     /// Each idle connection with the number of its login, least recently used first.
-    idle: Vec<(u64, Idle<S>)>,
+    idle: Vec<(u64, Pooled<S>)>,
     logins_created: u64,
 }
 
-/// A connection without an open transaction.
-pub(super) struct Idle<S: Server> {
+/// An idle or borrowed connection.
+pub(super) struct Pooled<S: Server> {
     pub(super) connection: SqlxConnection<S>,
     /// Whether the connection has autocommit off; see [`Server::prepare`].
     pub(super) manual_commit: bool,
     pub(super) opened: Instant,
+    /// From this time on, the next use of the connection starts its replacement.
+    pub(super) renew_at: Instant,
+    /// The task that opens the replacement. It returns the permit of [`Login::begin_renewal`] with the connection.
+    pub(super) successor: Option<JoinHandle<Option<(Self, OwnedSemaphorePermit)>>>,
     /// When the connection was last returned.
     pub(super) returned_at: Instant,
+    /// From [`Login::count_connection`].
+    pub(super) _counted: Arc<()>,
 }
 
 /// One database and role on a server.
@@ -113,34 +138,71 @@ pub(super) struct Login<S: Server> {
     reserved_slot: Arc<Semaphore>,
     /// Taken from [`ServerPool::reservable`] for as long as the login exists.
     reservation: Option<OwnedSemaphorePermit>,
+    /// Each open connection holds a clone.
+    counter: Arc<()>,
+    shortage: Mutex<Shortage>,
+    /// Keeps the order of the callers that wait for a slot, so that each gets its turn on a full server.
+    queue: tokio::sync::Mutex<()>,
+    /// Wakes the first caller in `queue` when a slot ends.
+    slot_ended: Notify,
+}
+
+/// What a login knows about a full server.
+#[derive(Default)]
+struct Shortage {
+    /// When to ask the server again. `None` once a connection has been opened.
+    no_growth_until: Option<Instant>,
+    /// Whether the server has refused the latest connection, and the handlers have not yet reacted.
+    is_refused: bool,
+    last_logged: Option<Instant>,
 }
 
 /// The right to use one connection, which ends when the slot is dropped.
 pub(super) struct Slot<S: Server> {
     login: Arc<Login<S>>,
     /// The connection that was given back. It becomes idle when the slot is dropped.
-    returned: Option<Idle<S>>,
+    returned: Option<Pooled<S>>,
     _permit: OwnedSemaphorePermit,
 }
 
 /// Where the connection of a slot comes from.
 pub(super) enum Supply<S: Server> {
     /// An idle connection of the same login.
-    Reuse(Idle<S>),
+    Reuse(Pooled<S>),
     /// A new connection, after this one of another login is closed.
-    Replace(Idle<S>),
+    Replace(Pooled<S>),
     /// A new connection.
     Open,
 }
 
 impl<S: Server> ServerPool<S> {
-    fn new(common: usize, reservable: usize) -> Self {
-        Self {
+    fn start(common: usize, reservable: usize) -> Arc<Self> {
+        let pool = Arc::new(Self {
             common: Arc::new(Semaphore::new(common)),
             reservable: Arc::new(Semaphore::new(reservable)),
             logins: Mutex::default(),
             state: Mutex::new(State { capacity: common, borrowed: 0, idle: Vec::new(), logins_created: 0 }),
+            renewal: Arc::new(Semaphore::new(1)),
+        });
+        tokio::spawn(Self::close_unused(Arc::downgrade(&pool)));
+        pool
+    }
+
+    /// Closes the connections that have been idle for [`IDLE_MAX`], until the pool is dropped.
+    async fn close_unused(pool: Weak<Self>) {
+        loop {
+            sleep(IDLE_MAX / 4).await;
+            let Some(unused) = pool.upgrade().map(|pool| pool.take_unused()) else { return };
+            for connection in unused {
+                tokio::spawn(close(connection));
+            }
         }
+    }
+
+    fn take_unused(&self) -> Vec<SqlxConnection<S>> {
+        let mut state = self.state();
+        let unused = state.idle.extract_if(.., |(_, idle)| idle.returned_at.elapsed() > IDLE_MAX);
+        unused.map(|(_, idle)| idle.connection).collect()
     }
 
     fn login(self: Arc<Self>, key: &str) -> Arc<Login<S>> {
@@ -160,6 +222,10 @@ impl<S: Server> ServerPool<S> {
             number: state.logins_created,
             reserved_slot,
             reservation,
+            counter: Arc::default(),
+            shortage: Mutex::default(),
+            queue: tokio::sync::Mutex::default(),
+            slot_ended: Notify::new(),
         });
         logins.insert(key.into(), Arc::downgrade(&login));
         login
@@ -171,9 +237,9 @@ impl<S: Server> ServerPool<S> {
 }
 
 impl<S: Server> Login<S> {
-    /// Returns a login that shares its `connections` with no other.
-    pub(super) fn private(connections: usize) -> Arc<Self> {
-        Arc::new(ServerPool::new(connections, 0)).login("")
+    /// Returns a login that only the permits of its pools limit.
+    pub(super) fn unbounded() -> Arc<Self> {
+        ServerPool::start(Semaphore::MAX_PERMITS, Semaphore::MAX_PERMITS).login("")
     }
 
     /// Reserves a connection outside the pools, unless the bound is reached.
@@ -189,16 +255,20 @@ impl<S: Server> Login<S> {
     /// 3. an idle connection of the login in the other mode;
     /// 4. a new connection in place of the server's least recently used one.
     pub(super) async fn take_slot(self: &Arc<Self>, manual_commit: bool) -> (Slot<S>, Supply<S>) {
+        let turn = self.wait_for_open_connection().await;
         let permit = tokio::select! {
             biased;
             permit = Arc::clone(&self.reserved_slot).acquire_owned() => permit,
             permit = Arc::clone(&self.server.common).acquire_owned() => permit,
         };
         let permit = permit.expect("the semaphores are never closed");
+
         let mut state = self.server.state();
         state.borrowed += 1;
-        let is_full = state.borrowed + state.idle.len() > state.capacity;
-        let is_own = |(login, _): &(u64, Idle<S>)| *login == self.number;
+        // A full server has no room for a login without connections, unless another login closes one.
+        let is_starved = self.connections() == 0 && self.shortage().no_growth_until.is_some();
+        let is_full = turn.is_some() || is_starved || state.borrowed + state.idle.len() > state.capacity;
+        let is_own = |(login, _): &(u64, Pooled<S>)| *login == self.number;
         let in_same_mode =
             state.idle.iter().rposition(|entry| is_own(entry) && entry.1.manual_commit == manual_commit);
         let supply = match in_same_mode.or_else(|| state.idle.iter().rposition(is_own).filter(|_| is_full)) {
@@ -206,11 +276,100 @@ impl<S: Server> Login<S> {
             None if is_full && !state.idle.is_empty() => Supply::Replace(state.idle.remove(0).1),
             None => Supply::Open,
         };
+        if let (Supply::Open | Supply::Replace(_), Some(until)) =
+            (&supply, &mut self.shortage().no_growth_until)
+        {
+            // This caller asks the full server, so the others keep waiting for open connections.
+            *until = Instant::now() + GROWTH_PAUSE;
+        }
         (Slot { login: Arc::clone(self), returned: None, _permit: permit }, supply)
     }
 
+    /// If the server is full, waits until a connection of the login is idle, and returns a guard that keeps other
+    /// callers from taking it. Returns `None` if the caller may ask the server for a new connection.
+    async fn wait_for_open_connection(&self) -> Option<tokio::sync::MutexGuard<'_, ()>> {
+        let paused_until = || self.shortage().no_growth_until;
+        paused_until()?;
+
+        let turn = self.queue.lock().await;
+        let patience = Instant::now() + FULL_PAUSE;
+        loop {
+            let until = paused_until()?.min(patience);
+            if until <= Instant::now() {
+                return None;
+            }
+            if self.has_idle() {
+                return Some(turn);
+            }
+            let _ = timeout_at(until, self.slot_ended.notified()).await;
+        }
+    }
+
+    fn has_idle(&self) -> bool {
+        self.server.state().idle.iter().any(|(login, _)| *login == self.number)
+    }
+
+    fn shortage(&self) -> MutexGuard<'_, Shortage> {
+        self.shortage.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(super) fn pause_growth(&self) {
+        self.shortage().no_growth_until = Some(Instant::now() + GROWTH_PAUSE);
+    }
+
+    pub(super) fn record_refusal(&self, error: &sqlx::Error) {
+        self.pause_growth();
+
+        let mut shortage = self.shortage();
+        shortage.is_refused = true;
+        if shortage.last_logged.is_none_or(|at| at.elapsed() >= WARNING_INTERVAL) {
+            shortage.last_logged = Some(Instant::now());
+            tracing::warn!(
+                error = %store_error(error),
+                "the database admits no further connection, so work waits for the open ones; raise the limit of the \
+                 server or the role"
+            );
+        }
+    }
+
+    /// Returns true once for each refusal that has left the login with fewer than `wanted` connections. The caller then
+    /// closes one of its own.
+    pub(super) fn claim_shortfall(&self, wanted: usize) -> bool {
+        let mut shortage = self.shortage();
+        let is_short = std::mem::take(&mut shortage.is_refused) && self.connections() < wanted;
+        if is_short {
+            shortage.no_growth_until = Some(Instant::now() + FULL_PAUSE);
+        }
+        is_short
+    }
+
+    /// Counts a new connection until the result is dropped.
+    pub(super) fn count_connection(&self) -> Arc<()> {
+        let mut shortage = self.shortage();
+        shortage.is_refused = false;
+        shortage.no_growth_until = None;
+        Arc::clone(&self.counter)
+    }
+
+    /// Returns the number of idle and borrowed connections.
+    pub(super) fn connections(&self) -> usize {
+        Arc::strong_count(&self.counter) - 1
+    }
+
+    /// Returns `None` while another connection to the server is being replaced.
+    pub(super) fn begin_renewal(&self) -> Option<OwnedSemaphorePermit> {
+        Arc::clone(&self.server.renewal).try_acquire_owned().ok()
+    }
+
+    /// Makes the login's idle connections due for replacement.
+    pub(super) fn renew_idle_early(&self) {
+        for (_, idle) in self.server.state().idle.iter_mut().filter(|(login, _)| *login == self.number) {
+            idle.renew_at = Instant::now();
+        }
+    }
+
     /// Removes the login's idle connections from the pool.
-    pub(super) fn take_idle(&self) -> Vec<Idle<S>> {
+    pub(super) fn take_idle(&self) -> Vec<Pooled<S>> {
         let mut state = self.server.state();
         state.idle.extract_if(.., |(login, _)| *login == self.number).map(|(_, idle)| idle).collect()
     }
@@ -229,7 +388,7 @@ impl<S: Server> Drop for Login<S> {
 }
 
 impl<S: Server> Slot<S> {
-    pub(super) fn give_back(mut self, idle: Idle<S>) {
+    pub(super) fn give_back(mut self, idle: Pooled<S>) {
         self.returned = Some(idle);
     }
 }
@@ -239,5 +398,6 @@ impl<S: Server> Drop for Slot<S> {
         let mut state = self.login.server.state();
         state.borrowed -= 1;
         state.idle.extend(self.returned.take().map(|idle| (self.login.number, idle)));
+        self.login.slot_ended.notify_one();
     }
 }

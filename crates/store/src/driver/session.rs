@@ -107,24 +107,34 @@ impl dyn OpenTransaction {
     }
 }
 
-impl<D: SqlxBackend> OpenTransaction for (D, sqlx::Transaction<'static, D::Sqlx>)
+/// A transaction of sqlx, as an [`OpenTransaction`].
+pub(super) struct Begun<D: SqlxBackend> {
+    pub(super) database: D,
+    pub(super) transaction: sqlx::Transaction<'static, D::Sqlx>,
+    /// The permit of a server's pool, which is released when the transaction has ended.
+    pub(super) permit: Option<tokio::sync::OwnedSemaphorePermit>,
+}
+
+impl<D: SqlxBackend> OpenTransaction for Begun<D>
 where
     <D::Sqlx as sqlx::Database>::Connection: Sync,
 {
     fn session(&mut self) -> Session<'_> {
-        self.0.session(&mut self.1)
+        self.database.session(&mut self.transaction)
     }
 
     fn commit(self: Box<Self>, watched: bool) -> BoxFuture<'static, Result<(), sqlx::Error>> {
-        D::commit(self.1, watched)
+        let Self { transaction, permit, .. } = *self;
+        D::commit(transaction, watched).inspect(|_| drop(permit)).boxed()
     }
 
     fn rollback(self: Box<Self>) -> BoxFuture<'static, Result<(), sqlx::Error>> {
-        self.1.rollback().boxed()
+        let Self { transaction, permit, .. } = *self;
+        transaction.rollback().inspect(|_| drop(permit)).boxed()
     }
 
     fn as_any(&mut self) -> &mut dyn Any {
-        &mut self.1
+        &mut self.transaction
     }
 }
 

@@ -6,7 +6,7 @@ use consign_conformance::store::settlement::sent;
 use consign_conformance::waiting::eventually;
 use consign_core::event::REPEAT;
 use consign_core::lease::{Claim, ClaimRequest};
-use consign_core::ports::OutboxStore;
+use consign_core::ports::{InboxStore, OutboxStore};
 use consign_core::settle::SettleBatch;
 use consign_core::settle::Settled::{AlreadyApplied, Applied, Fenced};
 use consign_core::time::Monotonic;
@@ -14,10 +14,11 @@ use consign_store::mapping::{Identifier, OutboxMapping};
 use consign_store::retention::{AttemptLog, Keeping, OnSent};
 use consign_store::{ExclusiveOutbox, Outbox, PayloadColumn, Schema};
 
-use crate::site::{Place, Site};
+use crate::site::{Place, Site, inbox_on, outbox_on};
 
 on_every_server!(
     a_leader_writes_only_when_it_settles,
+    the_lease_and_the_settles_go_on_while_every_handler_is_blocked,
     no_other_relay_claims_rows_until_the_leader_has_left,
     a_paused_leader_settles_nothing_and_its_rows_are_claimed_as_possible_duplicates,
     a_row_that_was_changed_while_it_was_held_is_not_settled,
@@ -85,6 +86,21 @@ async fn a_leader_writes_only_when_it_settles(place: Place) {
         late.commit().await;
         eventually(HOUR / 60, || async { names(&take(&owner, 2).await) == "0" }).await;
     }
+}
+
+async fn the_lease_and_the_settles_go_on_while_every_handler_is_blocked(place: Place) {
+    let site = site(place, "a b").await;
+    let (_proxy, open) = site.behind_proxy().await;
+    let database = open(2);
+    let inbox = inbox_on(database.clone());
+    let _blocked = [inbox.begin().await.unwrap(), inbox.begin().await.unwrap()];
+    let leader = outbox_on(database).exclusive("ada".into(), HOUR, 2);
+
+    let claims = take(&leader, 2).await;
+    leader.hold().await.unwrap();
+
+    assert_eq!(leader.settle(&all_sent(claims)).await.unwrap(), [Applied; 2]);
+    assert_eq!(leader.release().await, Ok(()));
 }
 
 async fn no_other_relay_claims_rows_until_the_leader_has_left(place: Place) {

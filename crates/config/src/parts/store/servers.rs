@@ -119,7 +119,7 @@ impl Store {
             self.servers.connections_for(databases + listeners) + handlers
         } else {
             let dashboard = if config.dashboard.is_some() { DASHBOARD_CONNECTIONS as usize } else { 0 };
-            RELAY_CONNECTIONS + pool_size + dashboard + listeners
+            RELAY_CONNECTIONS + pool_size + handlers + dashboard + listeners
         };
         let text = format!(
             "one process opens up to {total} connections for {}, and the server admits {limit}",

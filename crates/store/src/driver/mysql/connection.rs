@@ -10,6 +10,7 @@
 //! | all other work | on | as the server is configured |
 
 use std::fmt;
+use std::net::IpAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -24,11 +25,12 @@ use sqlx::{AssertSqlSafe, MySql, MySqlConnection, Row, raw_sql};
 
 use super::statements::Link;
 use super::{DIALECT, abandoned, failure};
+use crate::driver::connector::Connector;
 use crate::driver::database::Purpose;
 use crate::driver::dialect::Dialect;
 use crate::driver::encryption::{Encryption, Transport};
 use crate::driver::server::{Pools, Server, check_time_zone};
-use crate::driver::server_pool::{LoginKey, Servers};
+use crate::driver::server_pool::{Login, LoginKey, Servers};
 use crate::driver::session::{Dedicated, Live, Session};
 use crate::driver::unit::{UnitError, Work};
 use crate::driver::version::Minimum;
@@ -64,7 +66,7 @@ pub struct Options {
     pub encryption: Encryption,
     /// The file with the certificate authority to trust.
     pub certificate_authority: Option<PathBuf>,
-    /// Size of the pool for inbox transactions, status and migrations. Claims and settles have their own.
+    /// The most connections for handlers, and separately for consign's own work other than polls, claims and settles.
     pub connections_max: u32,
     /// How long to wait for a connection.
     pub connect_timeout: Duration,
@@ -224,15 +226,9 @@ impl Database {
         let Options { connections_max, connect_timeout, unit_timeout, .. } = *options;
         let sessions = Sessions::new(unit_timeout);
         let password = options.password.as_deref();
+        let connector = Connector::new(sessions, address, password, connect_timeout);
         Self {
-            pools: Arc::new(Pools::new(
-                sessions,
-                address,
-                password,
-                connections_max,
-                connect_timeout,
-                unit_timeout,
-            )),
+            pools: Arc::new(Pools::new(connector, &Login::unbounded(), connections_max, unit_timeout)),
             time_zone: options.time_zone.clone(),
             tls_disabled_on_purpose: options.encryption == Encryption::Off,
         }
@@ -240,7 +236,7 @@ impl Database {
 
     /// Returns the pool for inbox transactions. Producers that have no pool of their own can use it too.
     pub fn pool(&self) -> &MySqlPool {
-        self.pools.general()
+        self.pools.handlers.pool()
     }
 
     /// Returns the configured session time zone, if any.
@@ -277,6 +273,27 @@ impl Server for Sessions {
 
     fn with_password(address: MySqlConnectOptions, password: &str) -> MySqlConnectOptions {
         address.password(password)
+    }
+
+    fn without_cached_certificates(address: MySqlConnectOptions) -> MySqlConnectOptions {
+        // Each setter of a TLS option clears the cache.
+        let mode = address.get_ssl_mode();
+        address.ssl_mode(mode)
+    }
+
+    fn host_to_resolve(address: &MySqlConnectOptions) -> Option<&str> {
+        // sqlx has no getter for this option.
+        let is_plain = format!("{address:?}").contains("tls_sni_servername: None");
+        transport(address, false).host.filter(|_| is_plain)
+    }
+
+    fn with_ip(address: MySqlConnectOptions, ip: IpAddr) -> MySqlConnectOptions {
+        let name = address.get_host().to_owned();
+        address.host(&ip.to_string()).tls_sni_servername(&name)
+    }
+
+    fn is_full(error: &sqlx::Error) -> bool {
+        failure::is_full(error)
     }
 
     fn session<'c>(&'c self, connection: &'c mut MySqlConnection, _: bool) -> Session<'c> {
@@ -369,7 +386,7 @@ impl Driver for Database {
 
     fn begin(&self) -> BoxFuture<'_, Result<(Live, bool), StoreError>> {
         // `false`: the savepoint `consign_unit` is not set yet. `watch` in `handlers.rs` sets it if it is needed.
-        async { Ok((Box::new((self.clone(), self.pools.begin("BEGIN").await?)) as Live, false)) }.boxed()
+        async { Ok((Box::new(self.pools.begin(self.clone(), "BEGIN").await?) as Live, false)) }.boxed()
     }
 
     fn dedicated(&self) -> BoxFuture<'_, Result<Dedicated, StoreError>> {
@@ -381,12 +398,16 @@ impl Driver for Database {
             request_idle_seconds: Some(silent_max.as_secs().max(1)),
             ..Sessions::new(self.pools.unit_timeout)
         };
-        Self { pools: Arc::new(self.pools.with_general(sessions, connections)), ..self.clone() }.into()
+        Self { pools: Arc::new(self.pools.with_handlers(sessions, connections)), ..self.clone() }.into()
     }
 
     fn within_bound(&self, servers: &Servers, key: &LoginKey) -> Option<crate::Database> {
         let pools = self.pools.within_bound(Sessions::new(self.pools.unit_timeout), &servers.login(key));
         Some(Self { pools: Arc::new(pools), ..self.clone() }.into())
+    }
+
+    fn with_own_permits(&self, connections: u32) -> Option<crate::Database> {
+        Some(Self { pools: Arc::new(self.pools.with_own_permits(connections)), ..self.clone() }.into())
     }
 
     fn findings(&self, process_micros: i64) -> BoxFuture<'_, Result<Vec<Finding>, StoreError>> {

@@ -50,6 +50,11 @@ pub(crate) fn is_read_only(error: &sqlx::Error) -> bool {
     server_error(error).is_some_and(|server| matches!(server.number(), 1290 | 1792 | 1836))
 }
 
+/// Returns whether a login exceeds `max_connections`, `max_user_connections` or a limit of its account.
+pub(super) fn is_full(error: &sqlx::Error) -> bool {
+    server_error(error).is_some_and(|server| matches!(server.number(), 1040 | 1203 | 1226))
+}
+
 /// Returns whether the server is a cluster that does not support named locks.
 pub(crate) fn is_lock_unknown(error: &sqlx::Error) -> bool {
     server_error(error)

@@ -8,6 +8,7 @@
 //! purpose.
 
 use std::fmt;
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -23,12 +24,13 @@ use super::options::quoted;
 use super::parameters::Signatures;
 use super::statements::Link;
 use super::{DIALECT, Options, failure};
+use crate::driver::connector::Connector;
 use crate::driver::database::Purpose;
 use crate::driver::dialect::Dialect;
 use crate::driver::encryption::{Encryption, Transport};
 use crate::driver::failure::store_error;
 use crate::driver::server::{Pools, Server};
-use crate::driver::server_pool::{LoginKey, Servers};
+use crate::driver::server_pool::{Login, LoginKey, Servers};
 use crate::driver::session::{Dedicated, Live, Session};
 use crate::driver::unit::Work;
 use crate::driver::version::Minimum;
@@ -173,21 +175,13 @@ impl Database {
             signatures: Arc::default(),
             abandoned_commit: Arc::default(),
         };
-        Self {
-            pools: Arc::new(Pools::new(
-                sessions,
-                address,
-                password.as_deref(),
-                connections_max,
-                connect_timeout,
-                unit_timeout,
-            )),
-        }
+        let connector = Connector::new(sessions, address, password.as_deref(), connect_timeout);
+        Self { pools: Arc::new(Pools::new(connector, &Login::unbounded(), connections_max, unit_timeout)) }
     }
 
     /// Returns the pool for inbox transactions. Producers that have no pool of their own can use it too.
     pub fn pool(&self) -> &PgPool {
-        self.pools.general()
+        self.pools.handlers.pool()
     }
 
     /// Closes all connections once the running transactions have finished.
@@ -205,10 +199,14 @@ impl Database {
             PgSslMode::VerifyCa => Encryption::VerifyCertificate,
             PgSslMode::VerifyFull => Encryption::VerifyIdentity,
         };
-        let host =
-            Some(address.get_host()).filter(|host| address.get_socket().is_none() && !host.starts_with('/'));
+        let host = tcp_host(address);
         Transport { host, mode, accepted: self.pools.server().options.encryption == Encryption::Off }
     }
+}
+
+/// Returns the host, or `None` for a Unix socket.
+fn tcp_host(address: &PgConnectOptions) -> Option<&str> {
+    Some(address.get_host()).filter(|host| address.get_socket().is_none() && !host.starts_with('/'))
 }
 
 /// Returns the setting that ends a transaction whose client is silent, which releases its locks.
@@ -238,6 +236,26 @@ impl Server for Sessions {
 
     fn with_password(address: PgConnectOptions, password: &str) -> PgConnectOptions {
         address.password(password)
+    }
+
+    fn without_cached_certificates(address: PgConnectOptions) -> PgConnectOptions {
+        // Each setter of a TLS option clears the cache.
+        let mode = address.get_ssl_mode();
+        address.ssl_mode(mode)
+    }
+
+    fn host_to_resolve(address: &PgConnectOptions) -> Option<&str> {
+        // sqlx has no getter for this option.
+        let is_plain = format!("{address:?}").contains("hostaddr: None");
+        tcp_host(address).filter(|_| is_plain)
+    }
+
+    fn with_ip(address: PgConnectOptions, ip: IpAddr) -> PgConnectOptions {
+        address.hostaddr(ip)
+    }
+
+    fn is_full(error: &sqlx::Error) -> bool {
+        failure::is_full(error)
     }
 
     fn session<'c>(&'c self, connection: &'c mut PgConnection, reading: bool) -> Session<'c> {
@@ -346,7 +364,7 @@ impl Driver for Database {
     fn begin(&self) -> BoxFuture<'_, Result<(Live, bool), StoreError>> {
         // The savepoint disappears if the handler ends the transaction. The `true` below says that it is set.
         let script = format!("{}; SAVEPOINT consign_unit", self.pools.server().begin_handler);
-        async move { Ok((Box::new((self.clone(), self.pools.begin(&script).await?)) as Live, true)) }.boxed()
+        async move { Ok((Box::new(self.pools.begin(self.clone(), &script).await?) as Live, true)) }.boxed()
     }
 
     fn dedicated(&self) -> BoxFuture<'_, Result<Dedicated, StoreError>> {
@@ -356,7 +374,7 @@ impl Driver for Database {
     fn for_requests(&self, connections: u32, silent_max: Duration) -> crate::Database {
         let mut sessions = self.pools.server().clone();
         sessions.begin_handler = format!("{}; {}", sessions.begin_handler, idle_limit(silent_max));
-        Self { pools: Arc::new(self.pools.with_general(sessions, connections)) }.into()
+        Self { pools: Arc::new(self.pools.with_handlers(sessions, connections)) }.into()
     }
 
     fn within_bound(&self, servers: &Servers, key: &LoginKey) -> Option<crate::Database> {
@@ -366,6 +384,10 @@ impl Driver for Database {
             sessions.signatures = Arc::new(Signatures::of_schema(schema));
         }
         Some(Self { pools: Arc::new(self.pools.within_bound(sessions, &servers.login(key))) }.into())
+    }
+
+    fn with_own_permits(&self, connections: u32) -> Option<crate::Database> {
+        Some(Self { pools: Arc::new(self.pools.with_own_permits(connections)) }.into())
     }
 
     fn findings(&self, process_micros: i64) -> BoxFuture<'_, Result<Vec<Finding>, StoreError>> {

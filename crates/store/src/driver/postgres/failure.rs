@@ -73,6 +73,13 @@ pub(super) fn is_unfit_value(answer: &dyn DatabaseError) -> bool {
         && matches!(answer.code().as_deref(), Some("22P02" | "22003" | "22007" | "22008" | "22021" | "22P05"))
 }
 
+/// Returns whether a connection limit is reached. The limits of the server, a database and a role have the same code.
+/// PgBouncer has one code for all of its errors, but does not translate them.
+pub(super) fn is_full(error: &sqlx::Error) -> bool {
+    server_error(error)
+        .is_some_and(|server| server.code() == "53300" || server.message().contains("max_client_conn"))
+}
+
 /// Returns whether all open connections must be replaced. A server that has become read-only (25006) may be
 /// an old primary. The other codes concern outdated, missing or duplicate prepared statements.
 pub(super) fn retires_connections(error: &sqlx::Error) -> bool {

@@ -4,15 +4,17 @@
 //! still polls, so a lost notification only delays an event.
 
 use std::convert::Infallible;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use sqlx::postgres::{PgListener, PgPoolOptions};
-use tokio::time::{sleep, timeout};
+use consign_socket::internal::addresses::AGE_MAX;
+use sqlx::postgres::{PgListener, PgPool, PgPoolOptions};
+use tokio::time::{Instant, sleep, timeout};
 
 use super::Database;
 use crate::driver::failure::store_error;
 
 const RECONNECT_DELAY: Duration = Duration::from_secs(1);
+const SILENT: &str = "the server does not respond";
 
 impl Database {
     /// Calls `wake` for each NOTIFY on `channel`, and after each connect, because notifications are not kept
@@ -21,9 +23,8 @@ impl Database {
     /// Nothing arrives through a pooler in transaction mode.
     pub async fn listen(&self, channel: &str, wake: impl Fn() + Send + Sync) -> Infallible {
         // If the process limits its connections to this server (`driver/server_pool.rs`), the listener needs one
-        // of them. `Some(None)` means that there is a limit, and that it is reached.
-        let reservation = self.pools.bounded.as_ref().map(|pool| pool.login.reserve());
-        if matches!(reservation, Some(None)) {
+        // of them.
+        let Some(_reservation) = self.pools.login().reserve() else {
             tracing::warn!(
                 channel,
                 database = self.pools.connector.address.get_database(),
@@ -31,7 +32,7 @@ impl Database {
                  store.server_connections"
             );
             return std::future::pending().await;
-        }
+        };
         let mut is_outage_logged = false;
         loop {
             let on_connected = || {
@@ -47,26 +48,30 @@ impl Database {
         }
     }
 
-    /// Listens on one connection, and returns why that ended.
+    /// Listens until a connection fails, and returns the reason.
     async fn receive(
         &self,
         channel: &str,
         on_connected: impl FnOnce(),
         wake: &impl Fn(),
     ) -> sqlx::Result<&'static str> {
-        const SILENT: &str = "the server does not respond";
         let connector = &self.pools.connector;
-        let started = Instant::now();
         let limit = connector.connect_timeout;
-        let pool = PgPoolOptions::new().acquire_timeout(limit).connect_lazy_with(connector.current_address());
-        let mut listener = PgListener::connect_with(&pool).await?;
-        listener.eager_reconnect(false);
-        let Ok(listening) = timeout(limit, listener.listen(channel)).await else { return Ok(SILENT) };
-        listening?;
+        let mut started = Instant::now();
+        let (mut pool, mut listener) = self.open_listener(channel).await?;
         on_connected();
         wake();
         // When the pools replace their connections, as after a failover, replace this one too.
         while connector.is_current(started.elapsed()) {
+            if started.elapsed() >= AGE_MAX {
+                // The listener returns its connection to the pool, which then closes it gracefully.
+                drop(listener);
+                let _ = timeout(limit, pool.close()).await;
+                started = Instant::now();
+                (pool, listener) = self.open_listener(channel).await?;
+                wake();
+            }
+
             if let Ok(received) = timeout(limit, listener.try_recv()).await {
                 let Some(_) = received? else { return Ok("the connection was closed") };
                 wake();
@@ -78,5 +83,20 @@ impl Database {
             }
         }
         Ok("the connections to the server were replaced")
+    }
+
+    /// sqlx's listener can only connect through a pool, so each has its own.
+    async fn open_listener(&self, channel: &str) -> sqlx::Result<(PgPool, PgListener)> {
+        let connector = &self.pools.connector;
+        let limit = connector.connect_timeout;
+        let opening = connector.try_addresses(|ip| async move {
+            let pool =
+                PgPoolOptions::new().acquire_timeout(limit).connect_lazy_with(connector.current_address(ip));
+            let mut listener = PgListener::connect_with(&pool).await?;
+            listener.eager_reconnect(false);
+            listener.listen(channel).await?;
+            Ok((pool, listener))
+        });
+        timeout(limit, Box::pin(opening)).await.unwrap_or(Err(sqlx::Error::PoolTimedOut))
     }
 }

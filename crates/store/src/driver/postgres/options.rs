@@ -36,7 +36,7 @@ pub struct Options {
     pub encryption: Encryption,
     /// The file with the certificate authority to trust.
     pub certificate_authority: Option<PathBuf>,
-    /// Size of the pool for inbox transactions, status and migrations. Claims and settles have their own.
+    /// The most connections for handlers, and separately for consign's own work other than polls, claims and settles.
     pub connections_max: u32,
     /// How long to wait for a connection.
     pub connect_timeout: Duration,
@@ -84,8 +84,12 @@ impl Options {
     /// Returns sqlx's options, and a copy of these options that includes the URL's parameters.
     pub(super) fn resolve(&self) -> Result<(PgConnectOptions, Self), StoreError> {
         // The parsers' own messages may quote parts of the URL.
-        let malformed =
-            || invalid("is not of the form postgres://user:password@host:port/database, with one host");
+        let malformed = || {
+            invalid(
+                "is not of the form postgres://user:password@host:port/database, with one host; reach a cluster \
+                 through a proxy, or a DNS name that follows the primary",
+            )
+        };
         let url = Url::parse(&self.url).ok().filter(|url| matches!(url.scheme(), "postgres" | "postgresql"));
         let mut url = url.ok_or_else(malformed)?;
         let mut parameters: BTreeMap<String, String> = url.query_pairs().into_owned().collect();

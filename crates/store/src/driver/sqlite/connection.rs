@@ -20,7 +20,7 @@ use super::statements::Link;
 use crate::driver::database::Purpose;
 use crate::driver::dialect::Dialect;
 use crate::driver::failure::store_error;
-use crate::driver::session::{Dedicated, Live, Session};
+use crate::driver::session::{Begun, Dedicated, Live, Session};
 use crate::driver::sqlite::failure;
 use crate::driver::unit::{UnitError, Work, run_uncancelled};
 use crate::driver::{Driver, SqlxBackend};
@@ -295,7 +295,11 @@ impl Driver for Database {
 
     fn begin(&self) -> BoxFuture<'_, Result<(Live, bool), StoreError>> {
         // `true`: the script has set the guard savepoint.
-        async { Ok((Box::new((self.clone(), self.begin_with(BEGIN_WATCHED).await?)) as Live, true)) }.boxed()
+        async {
+            let transaction = self.begin_with(BEGIN_WATCHED).await?;
+            Ok((Box::new(Begun { database: self.clone(), transaction, permit: None }) as Live, true))
+        }
+        .boxed()
     }
 
     fn dedicated(&self) -> BoxFuture<'_, Result<Dedicated, StoreError>> {
