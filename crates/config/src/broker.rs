@@ -29,6 +29,7 @@ use crate::order::OrderPromise;
 use crate::scratch::description::Scratch;
 use crate::shape::{Shape, Shaped};
 use crate::source::Source;
+use crate::topology::publish_path::TargetProbe;
 use crate::{Config, Problem};
 
 pub mod embedded;
@@ -500,16 +501,6 @@ pub(crate) trait Preview: Sync {
     fn last_records<'a>(&'a self, _topic: &'a str, _count: u16) -> Work<'a, Option<Vec<Message>>> {
         Box::pin(async { Ok(None) })
     }
-}
-
-/// Finds out whether one queue or topic exists.
-pub(crate) struct TargetProbe {
-    /// A client whose topology has only that object.
-    pub admin: Box<dyn BrokerAdmin>,
-    /// `queue` or `topic`.
-    pub noun: &'static str,
-    /// The code of the finding with which the client reports that the object does not exist.
-    pub missing_code: &'static str,
 }
 
 /// Lets `brokers!` convert boxed and unboxed configs to trait objects alike, since a method call derefs a `Box`.

@@ -3,14 +3,24 @@
 
 use std::collections::BTreeMap;
 
+use consign_broker::admin::BrokerAdmin;
 use consign_core::finding::{Finding, Severity};
 use consign_core::route::Rule;
 
-use crate::broker::TargetProbe;
 use crate::{At, Config};
 
 /// The most undeclared queues or topics of one destination that are looked up. Each needs a connection.
 const PROBES_MAX: usize = 20;
+
+/// Finds out whether one queue or topic exists.
+pub(crate) struct TargetProbe {
+    /// A client whose topology has only that object.
+    pub admin: Box<dyn BrokerAdmin>,
+    /// `queue` or `topic`.
+    pub noun: &'static str,
+    /// The code of the finding with which the client reports that the object does not exist.
+    pub missing_code: &'static str,
+}
 
 /// Connects to each destination over the protocol that publishes, compares its topology with the config, and looks up
 /// the other queues and topics that routes name.
