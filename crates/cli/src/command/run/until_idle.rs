@@ -12,12 +12,13 @@ use consign::shutdown::shutdown;
 use consign_config::Config;
 use consign_config::parts::Store;
 use consign_dashboard::Dashboard;
-use consign_dashboard::internal::consumer_activity;
+use consign_dashboard::internal::{consumer_activity, listen_if_free};
 use consign_operations::age;
 use consign_operations::internal::{IdleCheck, with_config_flag};
 use consign_operations::output::{self, Exit};
 use futures_util::FutureExt;
 use tokio::sync::Mutex;
+use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until};
 
 use super::{Controls, Role, run_parts};
@@ -35,6 +36,8 @@ pub(super) async fn run(config: &Arc<Config>, controls: Controls, timeout: Durat
     loop {
         let (stop, shutdown) = shutdown();
         let dashboard = Arc::new(Dashboard::new(config, Role::Both.part(config), shutdown.clone()));
+        let mut monitoring = JoinSet::new();
+        listen_if_free(&dashboard, &mut monitoring).await?;
         let start_check = async |store: &Store| {
             let mut check = check.lock().await;
             if check.is_none() {
@@ -53,7 +56,7 @@ pub(super) async fn run(config: &Arc<Config>, controls: Controls, timeout: Durat
             std::future::pending().await
         };
         let exit = tokio::select! {
-            exit = Box::pin(run_parts(config, Role::Both, controls, &dashboard, start_check)) => exit?,
+            exit = Box::pin(run_parts(config, Role::Both, controls, &dashboard, monitoring, start_check)) => exit?,
             never = Box::pin(stopping) => never,
         };
         if exit != Exit::Fine {
