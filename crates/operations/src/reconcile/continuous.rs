@@ -41,6 +41,7 @@ use consign_config::Config;
 use consign_config::internal::{applied, routing_digest};
 use consign_config::parts::Store;
 use consign_core::internal::verification::{Progress, Round, Settings, Verification};
+use consign_core::ports::StoreError;
 use consign_socket::internal::lookup;
 use consign_store::Database;
 use consign_store::internal::VersionedEntry;
@@ -369,11 +370,18 @@ impl Consumer {
     }
 
     async fn open_records(&mut self) -> Result<Records, String> {
-        let mut records = match self.records.take() {
-            Some(records) => records,
-            None => self.recipient.open().await.map_err(|error| error.reason)?.with_small_table().await,
+        let unreadable = |error: anyhow::Error| format!("cannot read the consumer's records: {error:#}");
+        let mut records = if let Some(records) = self.records.take() {
+            records
+        } else {
+            let records = self.recipient.open().await.map_err(|error| error.reason)?;
+            match records.clone().with_small_table().await {
+                // A table that cannot be scanned needs the index.
+                Err(error) if matches!(error.downcast_ref(), Some(StoreError::Schema(_))) => records,
+                scanned => scanned.map_err(unreadable)?,
+            }
         };
-        records.refresh().await.map_err(|error| format!("cannot read the consumer's records: {error:#}"))?;
+        records.refresh().await.map_err(unreadable)?;
         Ok(records)
     }
 }

@@ -198,16 +198,15 @@ impl Records {
     }
 
     /// Lets a push handler's markers be found by event id without an index, as long as they are few.
-    pub async fn with_small_table(mut self) -> Self {
-        if self.recipient.receiver().is_none() {
-            // A table that cannot be scanned needs the index.
-            self.small_table = self.unindexed_event_ids().await.ok().flatten().map(Arc::new);
+    pub async fn with_small_table(mut self) -> anyhow::Result<Self> {
+        if self.recipient.receiver().is_none()
+            && let Some(table) = self.unindexed_event_ids().await?
+        {
+            // `needed_index` must know the table's size, even if no lookup follows.
+            self.small_table_ids = OnceCell::from(read_all_ids(&table).await?);
+            self.small_table = Some(Arc::new(table));
         }
-        // `needed_index` must know the table's size, even if no lookup follows. A lookup reports any error.
-        if let Some(table) = &self.small_table {
-            self.small_table_ids = OnceCell::new_with(read_all_ids(table).await.ok());
-        }
-        self
+        Ok(self)
     }
 
     /// Prepares the lookups of a further round. Its query also shows that the table can still be read.

@@ -54,7 +54,7 @@ pub async fn find_record(places: &Places, handler: &Handler, id: &str, key: &str
 
 /// Searches the markers by their event id, which is the id of the push.
 async fn find_under_own_key(handler: &Handler, records: Records, id: &str) -> Answer<HandlerRecord> {
-    let records = query(async { anyhow::Ok(records.with_small_table().await) }).await?;
+    let records = query(records.with_small_table()).await?;
     if let Some(key) = query(records.keys_of_event_ids(&[id])).await?.pop().flatten()
         && let Some(record) = read_marker(handler, id, &key).await?
     {

@@ -81,7 +81,7 @@ async fn ordinary_use_and_a_rolling_restart_raise_no_alarm_but_one_lost_push_doe
     end_topic_with_transaction_marker(&shop).await;
     schedule_reminder(&shop).await;
     shop.insert_event("shared", "Shared", "{}").await;
-    bill(&shop, 1..=2000).await;
+    bill(&shop, 1..=50).await;
     view(&shop, 1..=50).await;
     reprocess_conflict(&shop, &old).await;
 
@@ -89,12 +89,12 @@ async fn ordinary_use_and_a_rolling_restart_raise_no_alarm_but_one_lost_push_doe
     new.until_started().await;
     let first_of_new = Scrape::of(&new, &shop).await;
     let last_of_old = Scrape::of(&old, &shop).await;
-    bill(&shop, 2001..=2100).await;
+    bill(&shop, 51..=100).await;
     drain(old).await;
     view(&shop, 51..=100).await;
 
     let status = until_status(&shop, |status| {
-        status["verification"].as_array().unwrap().iter().map(|line| &line["matched"]).eq([2, 1, 2100, 0])
+        status["verification"].as_array().unwrap().iter().map(|line| &line["matched"]).eq([2, 1, 100, 0])
     })
     .await;
     let results = lines(&status["verification"], &["consumer", "result"]);
@@ -104,7 +104,10 @@ async fn ordinary_use_and_a_rolling_restart_raise_no_alarm_but_one_lost_push_doe
     // The unread transaction marker could raise an alarm only once it is a minute old.
     new.until_metric("consign_queue_partitions", "state=\"late\"", |partitions| partitions == 1).await;
     new.until_metric("consign_queue_caught_up", "audit", |is_caught_up| is_caught_up == 1).await;
-    new.until_metric("consign_outbox_events", "status=\"new\"", |events| events == 1).await;
+    // This gauge is polled, so it may still show the last burst. The reminder must not count.
+    let has_no_backlog =
+        async || Scrape::of(&new, &shop).await.is_zero("consign_outbox_oldest_pending_seconds");
+    shop.eventually(4 * WAIT_LIMIT, "no event is pending", has_no_backlog).await;
 
     run_command(&["status"], &shop.config).assert_stdout(0, &["OK: no problem found"]);
     let series = [last_of_old.then_stopped(), Scrape::of(&new, &shop).await.continued(&first_of_new)];
@@ -128,6 +131,8 @@ async fn deploy(handler: &Handler) -> Deployment {
     shop.write_config(&format!("{}{EVERY_SECOND}{rest}", base_config(&shop.store_url())));
     shop.run("CREATE TABLE refund (amount BIGINT)").await;
     set_up(&shop.config);
+    // More markers than a round searches without an index.
+    shop.run(&format!("{MARK} SELECT 'billing:pushed', n, n FROM generate_series(1, 2100) AS n")).await;
     shop
 }
 

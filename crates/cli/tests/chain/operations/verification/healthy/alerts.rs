@@ -33,6 +33,10 @@ impl Scrape {
         Self(samples.collect())
     }
 
+    pub fn is_zero(&self, name: &str) -> bool {
+        self.0.iter().any(|(series, value)| series.starts_with(name) && *value == 0.0)
+    }
+
     /// Returns the series of a process that stops after this scrape.
     pub fn then_stopped(&self) -> Vec<Value> {
         self.0
