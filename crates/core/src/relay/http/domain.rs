@@ -23,6 +23,7 @@ use crate::safeguard::{Safeguard, is_enabled};
 use crate::time::Monotonic;
 
 use super::evidence::Evidence;
+use super::state::Call;
 use super::throughput::Throughput;
 
 /// A due probe waits for the best row until that row is due plus this margin.
@@ -44,19 +45,23 @@ pub(super) enum Group {
     Retry,
 }
 
+impl Group {
+    /// Calls of the backlog and retries are more likely to fail or hang. They have their own circuit.
+    pub(super) fn is_risky(self) -> bool {
+        self != Self::New
+    }
+}
+
 /// A row's priority class. The queue is sorted in this order, and `schedule.rs` decides which
 /// class gets a free slot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Turn {
-    /// The row tests the open circuit for new events.
-    NewProbe,
-    /// The row tests the backlog's open circuit.
-    BacklogProbe,
-    /// The row has waited for an outage to end.
-    OldestFirst,
-    New,
-    /// The row is in a backlog whose oldest rows fail.
-    YoungestFirst,
+    /// The row tests an open circuit.
+    Probe,
+    /// The backlog, oldest first, and then the new events.
+    InOrder,
+    /// A backlog whose oldest rows fail, youngest first.
+    Reversed,
     /// The row has failed.
     Retry,
     /// The row waits in the queue until its circuit closes.
@@ -90,7 +95,7 @@ struct Direction {
     /// Consecutive failures of the oldest rows.
     failures: u32,
     /// How often the backlog has changed to youngest first, since one of the oldest rows last succeeded. A change
-    /// after a slow failure counts twice.
+    /// after a hanging call counts twice, because that call has kept the healthy rows from a slot.
     reversals: u32,
     /// The successes of other rows after which the oldest are tried again.
     successes_left: u32,
@@ -100,20 +105,18 @@ impl Direction {
     const FAILURES_TO_REVERSE: u32 = 3;
     /// Each reversal lasts this many times longer, so that old rows that hang cost only a few timeouts.
     const GROWTH: u32 = 8;
-    /// A failed call that took this long has kept the backlog's healthy rows from a slot.
-    const SLOW_FAILURE: Duration = Duration::from_secs(1);
 
     const fn is_oldest_first(&self) -> bool {
         self.successes_left == 0
     }
 
-    fn record_failure(&mut self, took: Duration) {
+    fn record_failure(&mut self, has_hung: bool) {
         self.failures += u32::from(self.is_oldest_first());
         // After a reversal, one failure shows that the batch of bad events goes on.
         let failures_needed = if self.reversals == 0 { Self::FAILURES_TO_REVERSE } else { 1 };
         if self.failures == failures_needed {
             self.failures = 0;
-            self.reversals += u32::from(took >= Self::SLOW_FAILURE);
+            self.reversals += u32::from(has_hung);
             self.successes_left = Self::GROWTH.saturating_pow(self.reversals);
             self.reversals += 1;
         }
@@ -255,28 +258,26 @@ impl FailureDomain {
     }
 
     /// Records an answer which shows that the receiver works. Returns whether the turn of other rows may have changed.
-    pub(super) fn record_response(&mut self, now: Monotonic, turn: Turn) -> bool {
+    pub(super) fn record_response(&mut self, now: Monotonic, call: Call) -> bool {
         let was_healthy = self.is_healthy();
         let was_oldest_first = self.direction.is_oldest_first();
         self.close_circuits(now);
         self.failing_since = None;
         self.has_answered = true;
         self.tolerated_failures_left = TOLERATED_FAILURES;
-        match turn {
-            Turn::OldestFirst => self.direction = Direction::default(),
-            Turn::BacklogProbe | Turn::YoungestFirst | Turn::Retry => {
-                self.direction.successes_left = self.direction.successes_left.saturating_sub(1);
-            }
-            Turn::NewProbe | Turn::New | Turn::Blocked => {}
+
+        if call.is_oldest_of_backlog() {
+            self.direction = Direction::default();
+        } else if call.group.is_risky() {
+            self.direction.successes_left = self.direction.successes_left.saturating_sub(1);
         }
         !was_healthy || was_oldest_first != self.direction.is_oldest_first()
     }
 
-    /// Records the failure of a call that began at `started`.
-    pub(super) fn record_failure(&mut self, now: Monotonic, started: Monotonic, turn: Turn) {
+    pub(super) fn record_failure(&mut self, now: Monotonic, call: Call) {
         self.failing_since.get_or_insert(now);
-        if turn == Turn::OldestFirst {
-            self.direction.record_failure(now.since(started));
+        if call.is_oldest_of_backlog() {
+            self.direction.record_failure(self.throughput.is_overdue(now, call.started));
         }
     }
 
@@ -344,10 +345,9 @@ impl FailureDomain {
             failed.is_some_and(|failed| failed.strikes == 0 && Some(failed.at) <= self.recovered_at)
         };
         match (group, self.direction.is_oldest_first()) {
-            (Group::New, _) => Turn::New,
-            (Group::Backlog, true) => Turn::OldestFirst,
-            (Group::Backlog, false) => Turn::YoungestFirst,
-            (Group::Retry, true) if failed_in_outage() => Turn::OldestFirst,
+            (Group::New, _) | (Group::Backlog, true) => Turn::InOrder,
+            (Group::Backlog, false) => Turn::Reversed,
+            (Group::Retry, true) if failed_in_outage() => Turn::InOrder,
             (Group::Retry, _) => Turn::Retry,
         }
     }

@@ -274,7 +274,7 @@ impl<D: RandomSource> Relay<D> {
         self.http(name).schedule.invalidate();
         if !matches!(failure.kind, Kind::Busy) {
             let domain = &mut self.http(name)[call.domain];
-            domain.record_failure(now, call.started, call.turn);
+            domain.record_failure(now, call);
             // A failure that does not point to the event counts against its domain.
             if !(blame.is_strike || blame.is_proven || failure.is_tolerated(now, call, domain)) {
                 self.count_against_domain(now, &publish, call, &failure);

@@ -126,11 +126,7 @@ impl<D: RandomSource> Relay<D> {
         let domain = &destination.policy.http()[id];
         let group = domain.group(claim, self.settings.lease);
         let admission = destination.deciding_circuit(now, id, group).admission(now);
-        let turn = match (admission, group) {
-            (Admission::Full, _) => domain.turn(claim, group),
-            (Admission::Probe | Admission::Wait(_), Group::New) => Turn::NewProbe,
-            (Admission::Probe | Admission::Wait(_), Group::Backlog | Group::Retry) => Turn::BacklogProbe,
-        };
+        let turn = if admission == Admission::Full { domain.turn(claim, group) } else { Turn::Probe };
         let provider_works_for_others =
             domain.evidence.provider_works_for_others(&claim.event.id, claim.attempt);
         (Call { started: now, domain: id, group, turn, provider_works_for_others }, admission)
@@ -140,11 +136,11 @@ impl<D: RandomSource> Relay<D> {
     fn review_queue(&mut self, now: Monotonic, name: &DestinationName) {
         let DestinationState { waiting, policy, .. } = self.destination(name);
         // Rows with equal creation times would otherwise stay reversed when the backlog is sent oldest first again.
-        waiting.make_contiguous()[policy.http().schedule.positions(Turn::YoungestFirst)].reverse();
+        waiting.make_contiguous()[policy.http().schedule.positions(Turn::Reversed)].reverse();
 
         let mut kept = Vec::with_capacity(waiting.len());
-        // The rows behind each open circuit. The turn, `NewProbe` or `BacklogProbe`, tells a domain's circuits apart.
-        let mut blocked: BTreeMap<(DomainId, Turn), Vec<Row>> = BTreeMap::new();
+        // The rows behind each open circuit. A domain has one for risky calls, and one for the others.
+        let mut blocked: BTreeMap<(DomainId, bool), Vec<Row>> = BTreeMap::new();
         while let Some((claim, route)) = self.destination(name).dequeue() {
             // Too little of the lease is left for the call's timeout. A new claim brings a full lease.
             if self.would_be_cut_short(now, &claim, name) {
@@ -155,7 +151,7 @@ impl<D: RandomSource> Relay<D> {
             let rows = if admission == Admission::Full {
                 &mut kept
             } else {
-                blocked.entry((domain, turn)).or_default()
+                blocked.entry((domain, group.is_risky())).or_default()
             };
             rows.push(Row { claim, route, domain, group, turn });
         }
@@ -199,7 +195,7 @@ impl<D: RandomSource> Relay<D> {
         let youngest = record_youngest_of_backlog(domain, &rows, lease);
         // The turn with which the best row stays in the queue, if it does.
         let kept_turn = if best_may_probe && is_probe_due {
-            Some(rows[best].turn)
+            Some(Turn::Probe)
         } else if best_group == Group::Backlog && domain.has_just_worked(now) {
             // Each success of a new event closes the circuit for a few calls. Released rows return in the same order,
             // so this one could otherwise be claimed just too late every time.
@@ -238,13 +234,13 @@ impl<D: RandomSource> Relay<D> {
             if self.destinations.len() > 1 { batch_rows } else { self.sizes().held_rows - batch_rows } / 2;
         let http = self.destinations[name].policy.http();
         let hangs =
-            |call: &Call| call.is_risky() && http[call.domain].throughput.is_overdue(now, call.started);
+            |call: &Call| call.group.is_risky() && http[call.domain].throughput.is_overdue(now, call.started);
         if rows.len() <= rows_max || !http.calls.values().any(hangs) {
             return;
         }
 
         let is_releasable =
-            |row: &Row| matches!(row.turn, Turn::OldestFirst | Turn::YoungestFirst | Turn::Retry);
+            |row: &Row| row.group.is_risky() && !matches!(row.turn, Turn::Probe | Turn::Blocked);
         // The first of these rows stays, and gets the next free slot.
         let releasable =
             (0..rows.len()).filter(|position| is_releasable(&rows[*position])).skip(1).collect::<Vec<_>>();
@@ -275,30 +271,33 @@ fn record_youngest_of_backlog(domain: &mut FailureDomain, rows: &[Row], lease: D
 
 /// Puts a new event into the backlog if its aggregate has rows there, so that it does not take the slot of new events.
 fn keep_aggregates_together(rows: &mut [Row]) {
-    let in_backlog: HashSet<_> =
-        rows.iter().filter(|row| row.turn == Turn::OldestFirst).filter_map(Row::aggregate).collect();
+    let backlog = rows.iter().filter(|row| row.turn == Turn::InOrder && row.group.is_risky());
+    let in_backlog: HashSet<_> = backlog.filter_map(Row::aggregate).collect();
     let follows =
-        |row: &Row| row.turn == Turn::New && row.aggregate().is_some_and(|it| in_backlog.contains(&it));
+        |row: &Row| row.turn == Turn::InOrder && row.aggregate().is_some_and(|it| in_backlog.contains(&it));
     let followers: Vec<_> = (0..rows.len()).filter(|position| follows(&rows[*position])).collect();
     for position in followers {
-        rows[position].turn = Turn::OldestFirst;
+        rows[position].group = Group::Backlog;
     }
 }
 
 fn sort_by_turn(rows: &mut [Row], lease: Duration) {
-    if rows.iter().all(|row| row.turn == Turn::New) {
+    if rows.iter().all(|row| row.turn == Turn::InOrder && row.group == Group::New) {
         return;
     }
 
     keep_aggregates_together(rows);
-    // The sort is stable, so rows otherwise stay in the order of their claims.
+    // The sort is stable, so new events and retries stay in the order of their claims.
+    let class = |row: &Row| (row.turn, row.group == Group::New);
     rows.sort_by(|one, other| {
-        one.turn.cmp(&other.turn).then_with(|| match one.turn {
-            Turn::OldestFirst => creation_key(&one.claim, lease).cmp(&creation_key(&other.claim, lease)),
-            Turn::YoungestFirst => {
+        class(one).cmp(&class(other)).then_with(|| match one.turn {
+            Turn::InOrder if one.group.is_risky() => {
+                creation_key(&one.claim, lease).cmp(&creation_key(&other.claim, lease))
+            }
+            Turn::Reversed => {
                 creation_key_with_id(&other.claim, lease).cmp(&creation_key_with_id(&one.claim, lease))
             }
-            Turn::NewProbe | Turn::BacklogProbe | Turn::New | Turn::Retry | Turn::Blocked => Ordering::Equal,
+            Turn::Probe | Turn::InOrder | Turn::Retry | Turn::Blocked => Ordering::Equal,
         })
     });
 }

@@ -35,9 +35,9 @@ impl Row {
     /// Returns whether the row keeps the order of its aggregate, unlike a retry, a probe, or a provider's reversed backlog.
     pub(super) fn is_in_line(&self) -> bool {
         match self.turn {
-            Turn::OldestFirst | Turn::New => true,
-            Turn::YoungestFirst => self.domain != DomainId::SHARED,
-            Turn::NewProbe | Turn::BacklogProbe | Turn::Retry | Turn::Blocked => false,
+            Turn::InOrder => true,
+            Turn::Reversed => self.domain != DomainId::SHARED,
+            Turn::Probe | Turn::Retry | Turn::Blocked => false,
         }
     }
 }
@@ -59,6 +59,7 @@ struct Entry {
     /// The row's position at the review.
     number: usize,
     domain: DomainId,
+    group: Group,
     turn: Turn,
     /// The number of the aggregate's previous row, which must start first.
     predecessor: Option<usize>,
@@ -70,6 +71,7 @@ impl Schedule {
         let entries = entries.map(|(number, (row, predecessor))| Entry {
             number,
             domain: row.domain,
+            group: row.group,
             turn: row.turn,
             predecessor,
         });
@@ -106,11 +108,11 @@ impl Schedule {
             ..self.entries.partition_point(|entry| entry.turn <= turn)
     }
 
-    /// Returns the position of the first row with this turn that belongs to a chosen domain, and may start.
-    fn first(&self, turn: Turn, is_chosen: impl Fn(DomainId) -> bool) -> Option<usize> {
+    /// Returns the position of the first row with this turn that is chosen, and has no queued predecessor.
+    fn first(&self, turn: Turn, is_chosen: impl Fn(&Entry) -> bool) -> Option<usize> {
         self.positions(turn).find(|position| {
             let entry = &self.entries[*position];
-            is_chosen(entry.domain) && entry.predecessor.is_none_or(|number| !self.is_queued[number])
+            is_chosen(entry) && entry.predecessor.is_none_or(|number| !self.is_queued[number])
         })
     }
 }
@@ -145,33 +147,29 @@ impl HttpPolicy {
 
     /// Returns the position of the next row among those of the chosen domains.
     fn next_by_turn(&self, is_chosen: impl Fn(DomainId) -> bool) -> Option<usize> {
-        let window = self.limits.window;
-        let first = |turn| self.schedule.first(turn, &is_chosen);
-        let risky = || self.calls.values().filter(|call| call.is_risky() && is_chosen(call.domain));
-        let new = first(Turn::New);
+        let first = |turn| self.schedule.first(turn, |entry| is_chosen(entry.domain));
+        let first_new =
+            |turn| self.schedule.first(turn, |entry| entry.group == Group::New && is_chosen(entry.domain));
+        let risky = || self.calls.values().filter(|call| call.group.is_risky() && is_chosen(call.domain));
+        let new = first_new(Turn::InOrder);
 
         // Risky calls may hang until their deadline, so they leave one slot to new events, unless there is only one.
         let risky_calls = risky().count();
-        let risky_calls_max = self.shared_slots().saturating_sub(1).max(1);
-        if risky_calls >= risky_calls_max {
-            return first(Turn::NewProbe).or(new);
+        if risky_calls >= self.shared_slots().saturating_sub(1).max(1) {
+            return first_new(Turn::Probe).or(new);
         }
 
-        // Retries and the rows of a failing backlog yield to new events, but get one slot so that they do not starve.
-        let may_precede_new = new.is_none() || risky_calls == 0 && window > 1;
-        let retry = first(Turn::Retry).filter(|_| may_precede_new);
-        let has_no_retry_in_flight = || risky().all(|call| call.turn != Turn::Retry);
+        // Probes go first, because they can end an outage. A risky one does not take the only slot from a new event.
+        let has_spare_slot = new.is_none() || self.limits.window > 1;
+        let probe = first_new(Turn::Probe).or_else(|| first(Turn::Probe).filter(|_| has_spare_slot));
 
-        // Probes go first, because they can end an outage. With only one slot, a new event precedes the backlog's
-        // probe.
-        let probe = first(Turn::NewProbe)
-            .or_else(|| first(Turn::BacklogProbe).filter(|_| window > 1 || new.is_none()));
-        // One retry at a time may pass the backlog. Further retries come after it.
-        let single_retry = || retry.filter(|_| has_no_retry_in_flight());
-        // A working backlog precedes new events, which keeps the order. A failing one is sent youngest first.
-        let backlog =
-            || first(Turn::OldestFirst).or_else(|| first(Turn::YoungestFirst).filter(|_| may_precede_new));
-        probe.or_else(single_retry).or_else(backlog).or(retry).or(new)
+        // Retries and a reversed backlog come last, but one call at a time goes ahead, so that they do not starve.
+        let may_go_ahead = |turn| match new {
+            Some(_) => has_spare_slot && risky_calls == 0,
+            None => risky().all(|call| call.turn != turn),
+        };
+        let ahead = [Turn::Retry, Turn::Reversed].into_iter().filter(|turn| may_go_ahead(*turn));
+        probe.or_else(|| ahead.chain([Turn::InOrder, Turn::Reversed, Turn::Retry]).find_map(first))
     }
 }
 
@@ -186,7 +184,7 @@ pub(super) fn count_by_domain(rows: &[Row]) -> BTreeMap<DomainId, usize> {
 /// Returns for each row the position of the previous row of its aggregate, unless the queue keeps that order anyway.
 pub(super) fn predecessors(rows: &[Row], lease: Duration) -> Vec<Option<usize>> {
     let mut predecessors = vec![None; rows.len()];
-    if rows.iter().all(|row| row.domain == rows[0].domain && row.turn != Turn::YoungestFirst) {
+    if rows.iter().all(|row| row.domain == rows[0].domain && row.turn != Turn::Reversed) {
         return predecessors;
     }
 

@@ -58,13 +58,12 @@ pub(super) struct Call {
 }
 
 impl Call {
-    /// Calls of the backlog and retries are more likely to fail or hang.
-    pub(super) fn is_risky(self) -> bool {
-        self.group != Group::New
+    pub(super) fn is_oldest_of_backlog(self) -> bool {
+        self.turn == Turn::InOrder && self.group.is_risky()
     }
 
     pub(super) const fn is_probe(self) -> bool {
-        matches!(self.turn, Turn::NewProbe | Turn::BacklogProbe)
+        matches!(self.turn, Turn::Probe)
     }
 }
 
@@ -210,7 +209,7 @@ impl HttpPolicy {
         let earlier_answer = self.last_answer;
         self.last_answer = earlier_answer.max(Some(call.started));
 
-        let mut has_changed = self[call.domain].record_response(now, call.turn);
+        let mut has_changed = self[call.domain].record_response(now, call);
         let mut has_waiting_rows = false;
         for domain in &mut self.domains {
             // A call that began before the failures does not show that they have ended.
