@@ -23,6 +23,11 @@ use crate::time::{Monotonic, RandomSource};
 
 use super::route_wait::AwaitedRoute;
 
+/// The delay of a row that should come back soon. A shorter one would keep the relay and the database busy with that row.
+pub(crate) const SHORT_WAIT: Duration = Duration::from_secs(1);
+/// The time that the relay allows for a row's way through the table: its update, and the next claim.
+pub(crate) const RETURN_MARGIN: Duration = Duration::from_secs(2);
+
 /// The longest postponement, and so the range of due times that a recall searches.
 pub const POSTPONEMENT_MAX: Duration = Duration::from_mins(5);
 /// A waiting row is postponed for this multiple of the outage so far, and for up to twice as long.
@@ -32,14 +37,13 @@ pub(super) const POSTPONEMENT_MIN: Duration = Duration::from_secs(20);
 const DELAY_STEPS: f64 = 8.0;
 /// This share of the rows comes back sooner, so that probes can find healthy events among failing ones.
 const SAMPLED_SHARE: f64 = 0.125;
-const SAMPLED_DELAY_MIN: Duration = Duration::from_secs(1);
 
 /// Returns the delay of a row that waits for the end of an outage which has this `length` so far.
 pub(crate) fn postponement(length: Duration, draw: &mut impl RandomSource) -> Duration {
     let shortest = length.saturating_mul(OUTAGE_MULTIPLE).clamp(POSTPONEMENT_MIN, POSTPONEMENT_MAX / 2);
     // A random extra delay keeps the rows from all becoming due at once.
     let spread = shortest.mul_f64((draw.fraction() * DELAY_STEPS).floor() / DELAY_STEPS);
-    spread + if draw.fraction() < SAMPLED_SHARE { SAMPLED_DELAY_MIN } else { shortest }
+    spread + if draw.fraction() < SAMPLED_SHARE { SHORT_WAIT } else { shortest }
 }
 
 /// A request to make postponed rows due.

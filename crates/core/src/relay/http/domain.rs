@@ -19,6 +19,7 @@ use std::time::Duration;
 use crate::event::EventId;
 use crate::lease::Claim;
 use crate::relay::failures::circuit::Circuit;
+use crate::relay::failures::recall::RETURN_MARGIN;
 use crate::safeguard::{Safeguard, is_enabled};
 use crate::time::Monotonic;
 
@@ -26,8 +27,6 @@ use super::evidence::Evidence;
 use super::state::Call;
 use super::throughput::Throughput;
 
-/// A due probe waits for the best row until that row is due plus this margin.
-pub(super) const RETURN_MARGIN: Duration = Duration::from_secs(2);
 /// Failed first attempts that may be kept from the circuits after each sign that the receiver works.
 const TOLERATED_FAILURES: u32 = 100;
 /// For this long after a success, a receiver is assumed to work.

@@ -24,6 +24,7 @@ use crate::outcome::{Outcome, UnknownReason};
 use crate::relay::cooperation::route_circuits::route_scope;
 use crate::relay::destination::InFlight;
 use crate::relay::failures::circuit::capped_retry_after;
+use crate::relay::failures::recall::SHORT_WAIT;
 use crate::relay::path::judge::DeadLetterWhen;
 use crate::relay::{Relay, Report};
 use crate::retry::{UnroutablePolicy, exhausted_reason};
@@ -35,10 +36,6 @@ use super::domain::{FailureDomain, Group, RECENT_SUCCESS};
 use super::evidence::FailedCall;
 use super::state::{Call, SILENCE_MAX};
 
-/// Delay after a strike for an event that has exhausted its retry policy but needs more strikes.
-const NEXT_STRIKE_DELAY: Duration = Duration::from_secs(1);
-/// A shorter delay that a handler requests is replaced by a backoff.
-const REQUESTED_DELAY_MIN: Duration = Duration::from_secs(1);
 /// Maximum interval between checks of an in-doubt call, unless the provider needs longer.
 const IN_DOUBT_POLL: Duration = Duration::from_mins(1);
 
@@ -342,10 +339,11 @@ impl<D: RandomSource> Relay<D> {
         let why = failure.why.clone();
         let is_busy = matches!(failure.kind, Kind::Busy);
 
+        // A handler gets the delay that it requests, unless that is too short to replace the backoff.
         let mut asked = failure.retry_after.map(capped_retry_after);
         if self.routes.is_push(event, name)
             && let Some(delay) = asked.take()
-            && delay >= REQUESTED_DELAY_MIN
+            && delay >= SHORT_WAIT
         {
             return Transition::Release { delay, why };
         }
@@ -377,7 +375,7 @@ impl<D: RandomSource> Relay<D> {
                 Transition::Dead { reason: if skips_retries { why } else { exhausted_reason(attempt, &why) } }
             }
             // Out of attempts, but not proven yet: try again soon to collect more strikes.
-            (true, true) => Transition::Release { delay: wait(backoff.min(NEXT_STRIKE_DELAY)), why },
+            (true, true) => Transition::Release { delay: wait(backoff.min(SHORT_WAIT)), why },
             (true, false) => Transition::Retry { delay: wait(backoff), why },
             (false, _) if is_busy => Transition::Release { delay: wait(backoff.min(IN_DOUBT_POLL)), why },
             (false, _) => Transition::Release { delay: asked.unwrap_or(backoff), why },

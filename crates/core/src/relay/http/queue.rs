@@ -22,13 +22,14 @@ use crate::ports::PublishMode;
 use crate::relay::Relay;
 use crate::relay::destination::DestinationState;
 use crate::relay::failures::circuit::{Admission, Circuit};
+use crate::relay::failures::recall::SHORT_WAIT;
 use crate::route::{DestinationName, Route};
 use crate::time::{Monotonic, RandomSource};
 
 use super::domain::{FailureDomain, Group, Rank, Turn, creation_key, creation_key_with_id};
 use super::schedule::{Row, Schedule};
 use super::state::{Call, DomainId};
-use super::wait::{SHORT_WAIT, Until};
+use super::wait::Until;
 
 impl DestinationState {
     /// Returns the circuit that decides whether a call may start. That is a circuit of the domain, unless the whole

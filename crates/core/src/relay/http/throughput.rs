@@ -14,7 +14,9 @@ use std::time::Duration;
 use crate::failure::FailureReason;
 use crate::lease::Claim;
 use crate::relay::Relay;
-use crate::relay::failures::recall::{Awaited, POSTPONEMENT_MAX, Recall, RecallKind, RecallState};
+use crate::relay::failures::recall::{
+    Awaited, POSTPONEMENT_MAX, RETURN_MARGIN, Recall, RecallKind, RecallState,
+};
 use crate::route::{DestinationName, Route};
 use crate::time::{Monotonic, RandomSource};
 
@@ -26,8 +28,6 @@ const SAMPLES: usize = 64;
 /// An answer is overdue after this long plus twice the average call. The call may then be hanging, a measurement expires,
 /// and claims stop waiting for the first measurement.
 const OVERDUE_AFTER: Duration = Duration::from_secs(1);
-/// A recall misses the rows whose postponement is not committed yet, so one that found too few is repeated after this time.
-const RECALL_AGAIN_AFTER: Duration = Duration::from_secs(2);
 
 /// How fast a domain takes rows.
 #[derive(Clone, Copy, Debug)]
@@ -54,7 +54,7 @@ pub(super) struct Throughput {
     /// Whether the table is believed to have no surplus rows left. It starts as false, because an earlier relay may
     /// have postponed some.
     is_all_recalled: bool,
-    /// When `is_all_recalled` expires.
+    /// When `is_all_recalled` expires, because a recall misses the rows whose postponement is not committed yet.
     recall_again_at: Monotonic,
     /// The latest due time that any surplus row was given.
     postponed_until: Monotonic,
@@ -79,7 +79,7 @@ impl Throughput {
         self.last_success = now;
 
         // The last recall may have missed a row. And an old event may be the first of another relay's surplus.
-        if now >= self.recall_again_at && (now < self.postponed_until || age >= RECALL_AGAIN_AFTER) {
+        if now >= self.recall_again_at && (now < self.postponed_until || age >= RETURN_MARGIN) {
             self.is_all_recalled = false;
         }
     }
@@ -95,7 +95,7 @@ impl Throughput {
     /// Records a recall of surplus rows. If it has found all of them, their schedule starts over.
     pub(super) fn record_recall(&mut self, has_found_all: bool) {
         self.is_all_recalled = has_found_all;
-        self.recall_again_at = self.last_success.plus(RECALL_AGAIN_AFTER);
+        self.recall_again_at = self.last_success.plus(RETURN_MARGIN);
         if has_found_all {
             self.next_slot = Monotonic::default();
             self.shared_due_at = Monotonic::default();

@@ -11,21 +11,18 @@ use crate::failure::FailureReason;
 use crate::lease::Claim;
 use crate::relay::Relay;
 use crate::relay::failures::circuit::Admission;
-use crate::relay::failures::recall::{EventTypes, RecallKind, Waits, postponement};
+use crate::relay::failures::recall::{
+    EventTypes, RETURN_MARGIN, RecallKind, SHORT_WAIT, Waits, postponement,
+};
 use crate::route::DestinationName;
 use crate::time::{Monotonic, RandomSource};
 
-use super::domain::{Group, RETURN_MARGIN};
+use super::domain::Group;
 use super::state::DomainId;
 
-/// Delay of a row that was not chosen as the probe, or that is queued behind hanging calls.
-pub(super) const SHORT_WAIT: Duration = Duration::from_secs(1);
 /// The shortest pause of a circuit after its jitter, and so the least that a released probe has waited.
 const PROBE_WAIT_MIN: Duration = Duration::from_millis(500);
-/// The longest time for which calls wait for the older rows that are being woken.
-const HOLD_MAX: Duration = Duration::from_secs(2);
-/// The pause after a recall that found rows, and after one that found none.
-const RECALL_INTERVAL_MIN: Duration = Duration::from_secs(2);
+/// The pause after a recall that found no rows.
 const RECALL_INTERVAL_MAX: Duration = Duration::from_secs(30);
 
 /// Until when a row behind an open circuit is not needed.
@@ -40,7 +37,7 @@ pub(super) enum Until {
 /// 1. `record_recovery` asks for a recall, and begins a [`Hold`].
 /// 2. `start_recall` lets the recall run, once the relay has written all of its postponements.
 /// 3. `record_recall` notes that the rows are due.
-/// 4. `record_claim` ends the hold, because the rows are in the queue. Otherwise it ends after [`HOLD_MAX`].
+/// 4. `record_claim` ends the hold, because the rows are in the queue. Otherwise it ends after [`RETURN_MARGIN`].
 #[derive(Debug)]
 pub(super) struct Waking {
     wanted: Option<Wanted>,
@@ -88,7 +85,7 @@ impl Waking {
     pub(super) fn record_recovery(&mut self, now: Monotonic, settlements: u64) {
         self.wanted = Some(Wanted::Recovery { settlements });
         self.not_before = now;
-        self.hold = Some(Hold { until: now.plus(HOLD_MAX), woken_at: None });
+        self.hold = Some(Hold { until: now.plus(RETURN_MARGIN), woken_at: None });
     }
 
     /// Records a response outside a recovery, and asks for a recall if rows may still wait. An event whose `age`
@@ -118,7 +115,7 @@ impl Waking {
         self.has_found_rows = rows > 0;
         // A recovery during this recall needs its own.
         if !self.has_pending_recovery() {
-            self.not_before = now.plus(if rows > 0 { RECALL_INTERVAL_MIN } else { self.pause_if_empty });
+            self.not_before = now.plus(if rows > 0 { RETURN_MARGIN } else { self.pause_if_empty });
             self.pause_if_empty = RECALL_INTERVAL_MAX;
             if let Some(hold) = &mut self.hold {
                 hold.woken_at = Some(now);
