@@ -88,8 +88,8 @@ struct Arguments {
     /// Path of an earlier release's binary. Adds the rows in which one of the relays is that release.
     #[arg(long, requires = "promises")]
     earlier: Option<PathBuf>,
-    /// Number of rows that run at once. Rows with ordered pushes run last, a quarter as many at once.
-    #[arg(long, requires = "promises", default_value_t = 8, value_parser = clap::value_parser!(u8).range(1..))]
+    /// Number of rows that run at once, at most two for each core. Rows with ordered pushes run last, half as many at once.
+    #[arg(long, requires = "promises", default_value_t = 4, value_parser = clap::value_parser!(u8).range(1..))]
     jobs: u8,
     /// Seed of the first round. Each further round adds 1.
     #[arg(long)]

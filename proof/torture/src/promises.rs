@@ -85,7 +85,7 @@ async fn run_rows(run: &Rc<Run>, rows: Vec<Row>, jobs: usize) -> Result<Vec<Repo
     let (ordered_pushes, others) =
         rows.into_iter().partition(|row| row.has(Extra::Push) && row.has(Extra::Ordered));
     let mut reports = run_concurrently(run, others, jobs).await?;
-    reports.extend(run_concurrently(run, ordered_pushes, jobs.div_ceil(4)).await?);
+    reports.extend(run_concurrently(run, ordered_pushes, jobs.div_ceil(2)).await?);
     Ok(reports)
 }
 
