@@ -124,11 +124,9 @@ fn a_long_outage_costs_few_calls_and_no_attempts_and_every_row_names_its_cause()
             results.iter().all(|event| (event.status, event.attempts) == (Status::Sent, 1)),
             "{symptom:?}"
         );
+        let cause = if matches!(symptom, Symptom::Hang) { "no response arrived" } else { "the provider " };
         for EventResult { errors, .. } in &results[..50] {
-            assert!(
-                !errors.is_empty() && errors.iter().all(|error| error.contains("the provider ")),
-                "{errors:?}"
-            );
+            assert!(!errors.is_empty() && errors.iter().all(|error| error.contains(cause)), "{errors:?}");
             assert!(!errors.iter().any(|error| error.contains("unavailable: unknown")), "{errors:?}");
         }
     }
