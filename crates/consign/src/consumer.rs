@@ -184,21 +184,25 @@ where
         let wake = Arc::<Wake>::default();
         // Retry the messages whose failure may have been systemic: this process may have the fix.
         wake.retry_held();
+
         // The workers stop the consumer through `halt`, and suspend its intake through `suspend_intake`. They see a
         // shutdown only through `stopped`, after the source has stopped.
         let (halt, halted) = watch::channel(None);
         let (source_stopped, stopped) = crate::shutdown::shutdown();
         let (suspend_intake, intake_suspended) = watch::channel(false);
+
         let bounds = Bounds { rows: self.settings.batch, bytes: self.settings.batch_bytes };
         let store = Arc::new(self.inbox.store().clone());
         let parked =
             ParkedSource::new(Arc::clone(&store), self.consumer.name(), Arc::clone(&wake), self.clock);
         let lanes = WorkerQueues::new(self.settings.workers, bounds);
+
         let progress = Progress::new(source.failure().unwrap_or_default());
         self.observer.started(progress.clone());
         if let Some(lost_ranges) = source.lost_ranges() {
             self.observer.watch_losses(lost_ranges);
         }
+
         let (stop_reporting, reporting_stopped) = crate::shutdown::shutdown();
         let reporting = report_problems(
             self.consumer.name().to_owned(),
@@ -207,6 +211,7 @@ where
             reporting_stopped,
         );
         let reporting = tokio::spawn(reporting);
+
         let process = Process {
             progress,
             consumer: self.consumer.name().to_owned(),
@@ -222,6 +227,7 @@ where
         let filter = self.filter;
         let worker = Worker::new(name, self.inbox, self.dead_letters, filter, settings, process)
             .with_parked_max(parked_max);
+
         let running = Running {
             worker: Arc::new(worker),
             consumer: self.consumer,
@@ -235,6 +241,7 @@ where
             intake_suspended,
         };
         let end = running.run(source, parked, shutdown, halted).await;
+
         stop_reporting.request();
         reporting.await.expect("the task that reports problems panicked");
         end
@@ -303,6 +310,7 @@ where
         // Whether the source has returned its last delivery.
         let mut source_ended = false;
         let mut unstarted = Vec::new();
+
         while !source_ended || !self.tasks.is_empty() || !self.lanes.idle() {
             let has_room = !self.lanes.full() && !*self.intake_suspended.borrow_and_update();
             let linger_until = self.linger_until();
@@ -314,6 +322,7 @@ where
             let may_fetch = has_room && probe_at.is_none_or(|moment| idle && moment <= Instant::now());
             let retry_at = self.worker.next_retry_at();
             let lease_limit = if probe_at.is_some() { 1 } else { self.retries_to_lease(retry_at.is_some()) };
+
             // Not biased: a parked delivery may stay due while it waits for a message still at the broker.
             tokio::select! {
                 Some(finished) = self.tasks.next(), if !self.tasks.is_empty() => self.record_finished(finished),
@@ -353,8 +362,10 @@ where
                     unstarted = self.lanes.drain();
                 }
             }
+
             self.dispatch(stopping);
         }
+
         // Return unstarted deliveries only now: a burst of returns would delay the last acknowledgement.
         for unit in unstarted {
             self.worker.return_unprocessed(unit.delivery).await;
@@ -364,6 +375,7 @@ where
                 AnyReceipt::<Q::Receipt, S>::from_parked(Arc::clone(&self.store), delivery, until);
             self.worker.return_unprocessed(delivery).await;
         }
+
         // The process may exit next, so wait until the broker has the last acknowledgements.
         source.close().await;
         // A consumer that has stopped is not stalled.

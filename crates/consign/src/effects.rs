@@ -86,6 +86,7 @@ impl Effects {
         } else {
             self.call(&attempt, first_push, &mut self.provider.talk(&attempt.event, deadline)).await
         };
+
         // `send` returns the outcome if the relay has stopped waiting. No settle will store the provider's
         // response then, so add it to the in-doubt record, where the next attempt finds it.
         if let Err(Outcome::Confirmed(Proof::Answered(ending)) | Outcome::Declined { ending, .. }) =
@@ -130,6 +131,7 @@ impl Destination for Effects {
     async fn publish(&self, _: PublishMode, Publish { event, route, deadline }: Publish) -> Outcome {
         let options = self.provider.options();
         let deadline = self.clock.instant(deadline);
+
         // Each of the next three waits gets only a fraction of the call's time limit.
         //
         // The read that `prefetch` started has usually finished. If it hangs, the push commits its in-doubt record
@@ -141,10 +143,12 @@ impl Destination for Effects {
         {
             return not_sent;
         }
+
         // The relays of several outboxes share the provider's request slots.
         let Ok(_request_slot) = timeout(options.limits.deadline / 3, self.provider.turn()).await else {
             return Outcome::Refused { reason: FailureReason::ConcurrencyUsed.into(), retry_after: None };
         };
+
         let token = u128::from_be_bytes(SystemDraw.bits());
         let attempt = Attempt { event, destination: route.destination, terms: options.terms(), token };
         let (to_relay, mut outcome) = oneshot::channel();
@@ -152,6 +156,7 @@ impl Destination for Effects {
         if let Ok(outcome) = timeout_at(deadline + DEADLINE_GRACE, &mut outcome).await {
             return outcome.unwrap_or(Outcome::Unknown(UnknownReason::Abandoned));
         }
+
         // Close before the last look, so that an outcome is either received here or recorded by the call's
         // task.
         outcome.close();

@@ -60,6 +60,7 @@ async fn log_findings<F>(
             // Relays and consumers already log that the database is unavailable.
             Err(error) => tracing::debug!(outbox, consumer, %error, "cannot check the tables for problems"),
         }
+
         if tokio::time::timeout(CHECK_EVERY, stop.requested()).await.is_ok() {
             return;
         }

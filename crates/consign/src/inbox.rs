@@ -336,6 +336,7 @@ where
             message_type: message.message_type.clone(),
             headers: message.headers.clone(),
         };
+
         let key = catch_panic("key", || (keyed.key)(&received))?;
         let (comparison, earlier) = match &keyed.columns {
             Some(columns) => {
@@ -343,6 +344,7 @@ where
             }
             None => fingerprints(message, &key)?,
         };
+
         let event_id = message.id.as_deref().filter(|id| !id.is_empty()).map(EventId::new).transpose();
         let operation = Operation {
             consumer: keyed.name.clone(),

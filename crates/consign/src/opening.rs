@@ -36,6 +36,7 @@ where
 {
     let mut pause = PAUSE;
     let mut last_logged: Option<Instant> = None;
+
     loop {
         let error = match open().await {
             Ok(opened) => {
@@ -47,6 +48,7 @@ where
             Err(error) if is_unavailable(&error) => error,
             Err(error) => return Err(error),
         };
+
         if last_logged.is_none_or(|last_logged| last_logged.elapsed() >= LOG_EVERY) {
             last_logged = Some(Instant::now());
             tracing::warn!(
@@ -54,6 +56,7 @@ where
                 "waiting for the {what} to become available before starting"
             );
         }
+
         tokio::select! {
             () = sleep(pause) => {}
             () = stop.requested() => return Ok(None),

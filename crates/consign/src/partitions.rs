@@ -65,10 +65,12 @@ pub async fn keep<O: Partitioned, D: Destination>(
     // False after the leases were released for an outage, so that they are released only once.
     let mut is_participating = true;
     let mut idle_renewal_at = last_available;
+
     loop {
         if destinations.is_empty() || destinations.iter().any(|destination| is_accepting(&**destination)) {
             last_available = Instant::now();
         }
+
         // While no event is due, the next renewal can wait until `idle_renewal_at`. A failed one is not postponed.
         let skips_renewal = store.is_idle() && Instant::now() < idle_renewal_at;
         if last_available.elapsed() < lease && !skips_renewal {
@@ -80,6 +82,7 @@ pub async fn keep<O: Partitioned, D: Destination>(
             } else {
                 renewal_started
             };
+
             match held {
                 // The outbox is not partitioned, so there is nothing to renew.
                 Ok(None) => return,
@@ -99,11 +102,13 @@ pub async fn keep<O: Partitioned, D: Destination>(
             tracing::warn!(outbox, "all destinations are down; releasing partitions to other relays");
             release(&outbox, &*store).await;
         }
+
         tokio::select! {
             () = sleep(interval) => {}
             () = shutdown.requested() => break,
         }
     }
+
     release(&outbox, &*store).await;
 }
 

@@ -92,6 +92,7 @@ async fn check(database: &Database, known: &watch::Sender<Option<Vec<Pause>>>) {
             }
             Err(error) => tracing::debug!(%error, "cannot check for pauses; the last known state stays"),
         }
+
         sleep(interval).await;
     }
 }

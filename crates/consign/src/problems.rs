@@ -39,15 +39,18 @@ pub(crate) async fn report<F>(
     let reporter = new_reporter();
     let mut reported: Vec<Problem> = Vec::new();
     let mut has_warned = false;
+
     loop {
         let is_last = timeout(REPORT_INTERVAL, stop.requested()).await.is_ok();
         let problems = if is_last { Vec::new() } else { current() };
+
         for ended in std::mem::take(&mut reported) {
             if problems.iter().all(|problem| problem.kind != ended.kind) {
                 // After an error, the report expires by itself.
                 let _ = write(reporter.clone(), ended, Duration::ZERO).await;
             }
         }
+
         for problem in problems {
             match write(reporter.clone(), problem.clone(), REPORT_LIFETIME).await {
                 Ok(()) => reported.push(problem),
@@ -62,6 +65,7 @@ pub(crate) async fn report<F>(
                 Err(error) => tracing::debug!(%error, "cannot report a problem"),
             }
         }
+
         if is_last {
             return;
         }

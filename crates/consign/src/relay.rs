@@ -145,6 +145,7 @@ where
             first = pauses.recv() => first.unwrap_or_default(),
             () = shutdown.requested() => return Totals::default(),
         };
+
         let mut relay = Relay::new(self.settings.clone(), self.routes.clone(), SystemDraw, self.clock.now());
         if self.store.suits_large_batches() {
             relay.allow_large_batches();
@@ -153,17 +154,20 @@ where
             yield_to_wider_reach(&mut relay, lease);
         }
         relay.set_paused(self.clock.now(), &paused.destinations, paused.delay);
+
         // Database operations, and one readiness watch per destination.
         let mut pending_inputs: FuturesUnordered<PendingInput> = FuturesUnordered::new();
         let mut publishing = Publishing::new(self.destinations.clone(), self.clock);
         for (name, destination) in &self.destinations {
             pending_inputs.push(first_readiness(name.clone(), Arc::clone(destination)));
         }
+
         let mut draining = false;
         let mut claiming = false;
         // The engine's state as last passed to the store and to each destination, which are told only of changes.
         let mut standing_by = false;
         let mut open_circuits = vec![false; self.destinations.len()];
+
         loop {
             while let Some(command) = relay.next_command() {
                 match command {
@@ -177,6 +181,7 @@ where
                 }
             }
             recalls.start(&mut relay, self.clock.now());
+
             if relay.standing_by_for().is_some() != standing_by {
                 standing_by = !standing_by;
                 self.stand_by(relay.standing_by_for());
@@ -188,6 +193,7 @@ where
                     destination.circuit_changed(*open);
                 }
             }
+
             let timer = relay.next_timer();
             tokio::select! {
                 outcomes = publishing.next_outcomes() => {

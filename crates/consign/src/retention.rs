@@ -84,6 +84,7 @@ async fn purge_pass<S: Retention>(
     let mut size = StepSize::new(STEP_ROWS_MAX);
     let mut after: Option<SentPosition> = None;
     let mut purged = 0;
+
     loop {
         let step = match matter {
             RowKind::Sent => store.purge_sent(&before, after.as_ref(), size.rows()).await,
@@ -107,6 +108,7 @@ async fn purge_pass<S: Retention>(
             }
             Err(error) => return Err(error),
         };
+
         if shutdown_within(shutdown, pause_after(took)).await {
             return Ok(purged);
         }

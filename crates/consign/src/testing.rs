@@ -77,12 +77,14 @@ impl<DB: Supported> Scenario<DB> {
         let (inbox, name) = service.open_inbox().await?;
         let messages: Vec<_> =
             events.into_iter().enumerate().map(|(number, event)| message(number, event, name)).collect();
+
         // Each delivery is an event's number and the number of its copy. Copy 0 is the original.
         let mut order: Vec<_> =
             (0..=duplicates).flat_map(|copy| (0..messages.len()).map(move |number| (number, copy))).collect();
         if let Some(seed) = seed {
             order.sort_by_cached_key(|(number, copy)| hash(&format!("{seed} {number} {copy}")));
         }
+
         let mut report = Report::default();
         let mut pending = Vec::new();
         for (number, copy) in order {
@@ -94,6 +96,7 @@ impl<DB: Supported> Scenario<DB> {
             }
             report.order.push(number);
         }
+
         loop {
             let tried = pending.len();
             let mut failures = Vec::new();
@@ -111,6 +114,7 @@ impl<DB: Supported> Scenario<DB> {
                     }
                 }
             }
+
             // No delivery of this round succeeded, or none was left.
             if pending.len() == tried {
                 report.failures.extend(failures);

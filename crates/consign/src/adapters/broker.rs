@@ -55,6 +55,7 @@ impl AnyBroker {
     pub async fn destination(&self, sender: &str, clock: ProcessClock) -> Result<AnyDestination, OpenError> {
         let source = std::sync::Arc::<str>::from(sender);
         let origin = clock.origin();
+
         Ok(match self {
             #[cfg(feature = "rabbitmq")]
             Self::RabbitMq(options) => {

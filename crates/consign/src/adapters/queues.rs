@@ -73,6 +73,7 @@ pub async fn consume<S: InboxStore + Parking + Clone + 'static>(
         let name = UnhandledPolicy::name_of(&reader.broker_name, &reader.queue);
         by_queue.entry(name).or_default().push((reader, start));
     }
+
     let mut running = Vec::new();
     let mut stop = shutdown.clone();
     tokio::select! {
@@ -80,6 +81,7 @@ pub async fn consume<S: InboxStore + Parking + Clone + 'static>(
         () = pauses.until(|_| true) => {}
         () = stop.requested() => return Ok(running),
     }
+
     for (name, consumers) in by_queue {
         let queue =
             Queue { consumers, store: store.clone(), policy: UnhandledPolicy { name, patience }, clock };
@@ -162,6 +164,7 @@ impl<S: InboxStore + Parking + Clone + 'static> Queue<S> {
                 opened = reopening => opened,
                 () = stop.requested() => return ends,
             };
+
             // Each run has its own shutdown signal, so that a pause stops only this queue.
             let (trigger, stopping) = shutdown();
             let consumers = self.consumers.iter().zip(sources);
@@ -172,6 +175,7 @@ impl<S: InboxStore + Parking + Clone + 'static> Queue<S> {
                 shared.map(|queue| tokio::spawn(queue.run(stopping.clone())).map(propagate_panic)),
             );
             let mut running = pin!(join(join_all(consumers), shared));
+
             // `ended` is `None` if the consumers are still running. Only a pause is followed by another run.
             let (ended, is_last_run) = tokio::select! {
                 ended = &mut running => (Some(ended), true),
@@ -180,6 +184,7 @@ impl<S: InboxStore + Parking + Clone + 'static> Queue<S> {
             };
             trigger.request();
             let (consumers, _) = if let Some(ended) = ended { ended } else { running.await };
+
             for ((_, overall), end) in ends.iter_mut().zip(consumers) {
                 overall.totals += end.totals;
                 overall.halted = end.halted;

@@ -112,6 +112,7 @@ impl<S: Parking + 'static> ParkedSource<S> {
             if let Some(parked) = self.leased.pop_front() {
                 return parked;
             }
+
             let Some((query, until)) = &mut self.query else {
                 let paced_until = retry_at.map(|at| self.clock.instant(at));
                 // Do not sleep until a time in the past. Such a sleep may still last until the timer's next tick,
@@ -123,11 +124,13 @@ impl<S: Parking + 'static> ParkedSource<S> {
                     () = sleep_until(self.next_poll_at) => {}
                     () = self.wake.notify.notified() => self.poll_interval = POLL_INTERVAL_MIN,
                 }
+
                 // Measured from before the query, so that the lease in the database never expires first.
                 let until = self.clock.now().plus(LEASE);
                 self.query = Some((self.spawn_query(limit), until));
                 continue;
             };
+
             let polled = query.await;
             let until = *until;
             self.query = None;
@@ -179,6 +182,7 @@ impl<S: Parking + 'static> ParkedSource<S> {
                 POLL_INTERVAL_MAX
             }
         };
+
         self.next_poll_at = Instant::now() + pause;
     }
 }

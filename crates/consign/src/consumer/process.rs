@@ -158,6 +158,7 @@ impl WorkerContext for Process {
     /// Reports one step of a worker to the readiness check, the observer and the log.
     fn tell_about(&self, message_id: Option<&str>, news: &News<'_>) {
         self.record_failure_for_readiness(message_id, news);
+
         let consumer = self.consumer.as_str();
         match *news {
             News::Processed { operation, processed, message } => {

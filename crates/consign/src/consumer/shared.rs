@@ -163,12 +163,14 @@ where
         let mut overdue = ParkedSource::new(Arc::clone(&self.store), &self.policy.name, wake, self.clock);
         let mut adopting = interval(ADOPT_EVERY);
         adopting.set_missed_tick_behavior(MissedTickBehavior::Delay);
+
         // Spawned tasks, so that no transaction is cancelled.
         let mut tasks: FuturesUnordered<JoinHandle<()>> = FuturesUnordered::new();
         let mut stopping = false;
         let mut logged_types = HashSet::new();
         // The delivery that is being dispatched, and the index of its consumer.
         let mut dispatching: Option<(usize, Delivery<Q::Receipt>)> = None;
+
         loop {
             let subscriber = dispatching.as_ref().map(|(subscriber, _)| &self.subscribers[*subscriber]);
             tokio::select! {
@@ -205,6 +207,7 @@ where
                 }
             }
         }
+
         self.stage.send_replace(Stage::Stopped);
         while tasks.next().await.is_some() {}
         // Dropping the senders signals the end of the stream to the consumers.
@@ -212,6 +215,7 @@ where
         for finished in unfinished {
             let _ = finished.await;
         }
+
         self.source.close().await;
         self.stage.send_replace(Stage::Closed);
     }
@@ -259,6 +263,7 @@ where
                     step: None,
                     delay: patience,
                 };
+
                 let error = match failed.park(&*store, parked).await {
                     Ok(_) => return,
                     // The message is too large to be parked.
@@ -268,6 +273,7 @@ where
                         error
                     }
                 };
+
                 tracing::warn!(
                     queue = name, %error,
                     "cannot park an unhandled message; leaving it unacknowledged"

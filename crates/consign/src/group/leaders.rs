@@ -48,6 +48,7 @@ pub async fn share_leaderships(home: &Database, outboxes: &[LedOutbox]) -> Infal
         outbox.name.hash(&mut names);
     }
     let group = format!("{:x}\n", names.finish());
+
     let mut handovers = Handovers::new(Instant::now());
     loop {
         let (led, others): (Vec<_>, Vec<_>) = outboxes.iter().partition(|it| is_leader(&it.outbox));
@@ -63,6 +64,7 @@ pub async fn share_leaderships(home: &Database, outboxes: &[LedOutbox]) -> Infal
                         standby.wakeup.wake();
                     }
                 }
+
                 let surplus = handovers.due(Instant::now(), led.len().saturating_sub(share));
                 // Each attempt begins at another outbox, because the others may be unable to serve some.
                 for LedOutbox { name, outbox, .. } in led.iter().cycle().skip(handovers.offered).take(surplus)
@@ -76,6 +78,7 @@ pub async fn share_leaderships(home: &Database, outboxes: &[LedOutbox]) -> Infal
             }
             Err(error) => tracing::debug!(%error, "cannot compare leaderships with other relays"),
         }
+
         sleep(INTERVAL).await;
     }
 }

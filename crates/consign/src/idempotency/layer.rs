@@ -123,15 +123,18 @@ where
         if request.method().is_safe() {
             return Box::pin(self.inner.call(request));
         }
+
         // Call the instance that `poll_ready` reported as ready, not its clone.
         let spare = self.inner.clone();
         let mut inner = std::mem::replace(&mut self.inner, spare);
+
         let (mut head, body) = request.into_parts();
         let caller = (self.layer.caller)(&head);
         let key = self.layer.key(&head);
         let caller = caller.ok_or_else(|| self.layer.challenge.clone());
         let reading = Limited::new(body, BODY_BYTES_MAX).collect();
         let reading: BoxFuture<'static, _> = Box::pin(reading);
+
         Box::pin(async move {
             let caller = match caller {
                 Ok(caller) => caller,
@@ -144,6 +147,7 @@ where
                     return Ok(response);
                 }
             };
+
             let body = match reading.await {
                 Ok(body) => body.to_bytes(),
                 Err(error) if error.is::<LengthLimitError>() => {
@@ -159,6 +163,7 @@ where
                     ));
                 }
             };
+
             match key.and_then(|key| Call::new(caller, key, fingerprint(&head, &body))) {
                 Ok(call) => head.extensions.insert(call),
                 Err(refusal) => return Ok(refused(&refusal)),

@@ -62,6 +62,7 @@ pub(crate) fn measured_with_routes<S, D>(
 ) -> (MeasuredStore<S>, BTreeMap<DestinationName, Arc<MeasuredDestination<D>>>) {
     let outbox_label = [("outbox", outbox)];
     let database_clock = Arc::new(DatabaseClock { origin: Instant::now(), origin_micros: AtomicI64::new(0) });
+
     let destinations = destinations.iter().map(|(name, destination)| {
         let both_labels = [("outbox", outbox), ("destination", name.as_str())];
         let destination_label = [("destination", name.as_str())];
@@ -86,6 +87,7 @@ pub(crate) fn measured_with_routes<S, D>(
         (name.clone(), Arc::new(measured))
     });
     let destinations = destinations.collect();
+
     let store = MeasuredStore {
         store,
         database_clock,

@@ -38,6 +38,7 @@ fn series(labels: &Labels, value: &Value) -> proto::Metric {
         label
     });
     let mut series = proto::Metric::from_label(labels.collect());
+
     match value {
         Value::Counter(total) => {
             let mut counter = proto::Counter::default();

@@ -192,6 +192,7 @@ impl<D: Backend> RelayOutbox<D> {
             let mut watch = DeleteWatch::default();
             let mut stop = stop.clone();
             let mut last_logged = None::<Instant>;
+
             loop {
                 match watch.look(source).await {
                     Ok(rows @ 1..) if last_logged.is_none_or(|at| at.elapsed() >= Duration::from_mins(1)) => {
@@ -207,11 +208,13 @@ impl<D: Backend> RelayOutbox<D> {
                         tracing::debug!(outbox, %error, "cannot read the server's count of deletes");
                     }
                 }
+
                 if timeout(DeleteWatch::EVERY, stop.requested()).await.is_ok() {
                     return;
                 }
             }
         };
+
         tokio::join!(faults::report(outbox, || self.faults(), stop.clone()), deletes);
     }
 

@@ -47,12 +47,14 @@ impl<D: Destination> OutageWatch<D> {
         if let Some(source) = &self.source {
             self.outbox = self.outbox.with_kept_rows(source);
         }
+
         let mut down_since = BTreeMap::new();
         loop {
             sleep(REPORT_INTERVAL).await;
             if let Some(changes) = self.reload.taken().now_or_never() {
                 self.routes = changes.routes;
             }
+
             let mut found = None;
             for (name, destination) in &self.destinations {
                 let Some(error) = error_of(&**destination) else {
@@ -73,6 +75,7 @@ impl<D: Destination> OutageWatch<D> {
                     ));
                 }
             }
+
             detail.send_replace(found);
         }
     }

@@ -64,6 +64,7 @@ impl SourceRelay<'_> {
                 compared = comparing => compared,
                 () = stop.requested() => break,
             };
+
             match compared {
                 Ok(found) if found != *conflict.borrow() => {
                     self.log(found.as_deref());
@@ -74,10 +75,12 @@ impl SourceRelay<'_> {
                     tracing::debug!(outbox = self.outbox, %error, "cannot compare `pending` with other relays");
                 }
             }
+
             if timeout(COMPARE_INTERVAL, stop.requested()).await.is_ok() {
                 break;
             }
         }
+
         if let Some(Announcement { setting, registry, shard }) = announcement {
             // The announcement also expires by itself, so an unavailable database must not delay the shutdown.
             let _ =

@@ -53,6 +53,7 @@ pub(super) async fn follow<B: Backend>(
 ) {
     // Wait until the pauses have been read once.
     pauses.until(|_| true).await;
+
     loop {
         // `paused` has only this relay's destinations. `all_paused` also has those that the config no longer names:
         // their events may now have another route, and must become due when that pause ends.
@@ -61,6 +62,7 @@ pub(super) async fn follow<B: Backend>(
         let can_wake = !paused.is_empty() && outbox.can_wake(order).await == Ok(true);
         let delay = if can_wake { DELAY } else { DELAY_WITHOUT_WAKING };
         let _ = changes.send(Paused { destinations: paused.clone(), delay }).await;
+
         let changed = |now: &[Pause]| paused_destinations(now) != all_paused;
         // This also runs at startup, because the resume may have come while no relay ran.
         let waking = async {

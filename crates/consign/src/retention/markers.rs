@@ -28,6 +28,7 @@ pub async fn purge_markers(inbox: &Inbox, home: &Database, table: &str, retentio
     let process = new_reporter();
     let take_lease = || home.hold(&subject, &process, "", INTERVAL);
     let purge = PurgeMarkers { retention, page: STEP_ROWS_MAX, limit: None };
+
     loop {
         // Check the clocks before taking the lease. If this host's clock is wrong, it cannot purge, and its lease
         // would block the processes that can. If the database's clock is ahead, the lease would expire far too
@@ -36,11 +37,13 @@ pub async fn purge_markers(inbox: &Inbox, home: &Database, table: &str, retentio
             wait_after_failure(table, &error).await;
             continue;
         }
+
         // The lease only saves work, so the pass also runs if the lease cannot be stored.
         if take_lease().await == Ok(false) {
             sleep(LEASE_INTERVAL).await;
             continue;
         }
+
         let renewing = async {
             loop {
                 sleep(LEASE_INTERVAL).await;
@@ -51,6 +54,7 @@ pub async fn purge_markers(inbox: &Inbox, home: &Database, table: &str, retentio
             purged = purge_markers_with_pauses(inbox, &purge, pause_after) => purged,
             never = renewing => never,
         };
+
         match purged {
             Ok(report) => {
                 tracing::info!(

@@ -42,6 +42,7 @@ impl Tables {
             let schema = if consumes { schema.with_markers(self.markers.clone()) } else { schema };
             schema.apply().await.map_err(StartError::Store)?;
         }
+
         let to_start_error = |error| match error {
             StoreError::Schema(_) if !self.creates => StartError::Tables(error),
             _ => StartError::Store(error),
@@ -52,8 +53,10 @@ impl Tables {
             // The query fails if a table is missing, whichever destination it names.
             outbox.table().open_effects("", Duration::ZERO, 0).await.map_err(to_start_error)?;
         }
+
         let database: Database = store.clone().into();
         database.warn_of_exposure();
+
         if !consumes {
             return Ok((outbox, None));
         }

@@ -193,6 +193,7 @@ where
                 return Err(RunError::Connection(error));
             }
         };
+
         let marked = prepared.mark(&mut tx).await?;
         match local(&mut tx).await {
             Ok(value) => Ok((value, marked.commit(tx).await?)),

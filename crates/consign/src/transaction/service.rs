@@ -162,6 +162,7 @@ where
         let question = orphan.question();
         let key = question.key.clone();
         let verdict = check(&self.markers, &question, &self.settings.spans).await;
+
         let answer = match &verdict {
             Verdict::Commit(_) => {
                 count(&counters.commits, 1);
@@ -194,6 +195,7 @@ where
                 "unknown"
             }
         };
+
         match orphan.answer(verdict).await {
             Ok(()) => tracing::debug!(transaction = %key, answer, "check-back answered"),
             Err(error) => {
@@ -249,6 +251,7 @@ where
         if page.is_empty() {
             return;
         }
+
         let Looked { confirmed, missing, unanswered } = match look(&self.markers, ledger, page).await {
             Ok(looked) => looked,
             Err(error) => {
@@ -264,6 +267,7 @@ where
                 "cannot search the broker for committed messages"
             );
         }
+
         let repairs = missing.into_iter().map(|missing| self.resend(ledger, missing, counters));
         let repairs = stream::iter(repairs).buffer_unordered(self.settings.checks_at_once.max(1));
         let too_old: Vec<TransactionKey> = repairs.filter_map(ready).collect().await;
@@ -285,6 +289,7 @@ where
         let key = key.clone();
         let topic = topic.clone();
         let attempts = *attempts;
+
         match repair(&self.markers, ledger, &*self.broker, missing, self.settings.send_again).await {
             Ok(Repaired::SentAgain) => {
                 count(&counters.sent_again, 1);
@@ -318,6 +323,7 @@ where
                 () = shutdown.requested() => return,
                 () = tokio::time::sleep(forget_every) => {}
             }
+
             loop {
                 match self.markers.forget(&spans, forget_rows).await {
                     Ok(forgotten) => {

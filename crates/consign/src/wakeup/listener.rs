@@ -131,6 +131,7 @@ impl Listener {
                 Self::Unix { socket, .. } => socket.recv(&mut packet).await,
                 Self::Udp(socket) => socket.recv(&mut packet).await,
             };
+
             let mut received = first;
             let mut packets = 0;
             loop {
@@ -139,11 +140,13 @@ impl Listener {
                     Err(error) if packets > 0 && error.kind() == io::ErrorKind::WouldBlock => break,
                     Err(error) => return error,
                 }
+
                 packets += 1;
                 if packets == PACKETS_PER_TURN {
                     tokio::time::sleep(FLOOD_PAUSE).await;
                     break;
                 }
+
                 received = match &self {
                     #[cfg(unix)]
                     Self::Unix { socket, .. } => socket.try_recv(&mut packet),

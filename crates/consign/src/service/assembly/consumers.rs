@@ -121,6 +121,7 @@ impl<B: Backend> InboxSpec<B> {
                 settings,
                 clock,
             };
+
             let monitor = Arc::clone(monitor);
             let start: Start = Box::new(move |source, shutdown| {
                 let consuming = (consumer.0)(&dependencies, source, shutdown);
@@ -128,6 +129,7 @@ impl<B: Backend> InboxSpec<B> {
             });
             consumers.push((reader, start));
         }
+
         let parking = (&self.store, self.unhandled_patience);
         for queue in consume(consumers, parking, clock, &self.pauses, shutdown).await? {
             service.spawn(TaskKind::Consumers, queue.map(Ended::Consumers).boxed());

@@ -110,6 +110,7 @@ impl<B: Backend> RelaySpec<B> {
             self.outbox.table().label_publications();
         }
         set_makes_calls(self.outbox.table(), self.destinations.values().any(|it| it.is_http()));
+
         self.start_purge(service, shutdown.clone());
         #[cfg(feature = "postgres")]
         self.start_listening(service, shutdown.clone());
@@ -117,6 +118,7 @@ impl<B: Backend> RelaySpec<B> {
         let stalls = Arc::new(Stalls::default());
         monitor.watch_stalls(&self.options.outbox_name, Arc::clone(&stalls));
         self.start_reporting(service, Arc::clone(&stalls), shutdown.clone());
+
         let name = self.options.outbox_name;
         let table = self.outbox.table().clone();
         let has_leases = !matches!(self.outbox, RelayOutbox::Competing(_));
@@ -129,6 +131,7 @@ impl<B: Backend> RelaySpec<B> {
             &self.destinations,
             &self.routes,
         );
+
         let runtime = RelayRuntime {
             name: name.clone(),
             store: Arc::new(store),
@@ -192,6 +195,7 @@ impl<B: Backend> RelaySpec<B> {
             routes: self.routes.clone(),
             reload: self.reload.clone(),
         };
+
         let reporting = async move {
             let table = outbox.table().mapping().table().as_str();
             // Two watchers keep their latest result in a channel, from which `current_problems` reads it. The first
@@ -203,6 +207,7 @@ impl<B: Backend> RelaySpec<B> {
                 let relay = SourceRelay { outbox: &name, table: source, database: &database, home: &home };
                 relay.compare_pending(&pending_conflict, shutdown.clone()).await;
             };
+
             let outage = watch::Sender::new(None::<String>);
             let watching_outages = async {
                 // In these modes, rows wait out an outage without a write, so no table shows their error.
@@ -213,6 +218,7 @@ impl<B: Backend> RelaySpec<B> {
                     () = stop.requested() => {}
                 }
             };
+
             let current_problems = || {
                 let outage = outage.borrow().clone();
                 let outage = outage.map(|detail| Problem::new(ProblemKind::WaitingRows, table, detail));
@@ -231,6 +237,7 @@ impl<B: Backend> RelaySpec<B> {
                 let home = &home;
                 async move { home.report_problem(&reporter, &problem, duration).await }
             };
+
             let report =
                 |(name, destination)| report_unbound_queues(name, destination, &home, shutdown.clone());
             tokio::join!(

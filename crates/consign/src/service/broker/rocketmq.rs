@@ -32,6 +32,7 @@ pub async fn open(
         Box::new(Admin::new(AdminOptions { credentials, tls, ..options }))
     });
     check_name(topic)?;
+
     let mut event_types: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
     for (_, wanted) in subscriptions {
         event_types.entry(&wanted.queue).or_default().extend(wanted.event_types.iter().map(String::as_str));
@@ -42,6 +43,7 @@ pub async fn open(
         let subscription = Subscription { topic: topic.into(), filter: filter(group, event_types)? };
         groups.push(SourceOptions { ordered, ..SourceOptions::new(connect.clone(), group, subscription) });
     }
+
     let (kind, message_type) =
         if ordered { (TopicKind::Fifo, MessageType::Fifo) } else { (TopicKind::Normal, MessageType::Normal) };
     if declares {
@@ -57,6 +59,7 @@ pub async fn open(
             .await
             .map_err(OpenError::new)?;
     }
+
     let options =
         DestinationOptions { topics: vec![topic.into()], message_type, ..DestinationOptions::new(connect) };
     Ok(AnyBroker::RocketMq(Box::new(options), groups, admin))
