@@ -116,6 +116,7 @@ impl Ending {
         let Self { event, answer, key, .. } = self;
         let text = |text: Option<&str>| text.map_or(Json::Null, |text| Json::Text(text.into())).canonical();
         let event_type = answer.follow_up.clone()?;
+
         let body = Json::parse(&answer.body).ok().filter(|body| !answer.body_cut && fits_any_column(body, 0));
         let payload = format!(
             r#"{{"effect":{},"aggregate_id":{},"outcome":"{}","status":{},"reference":{},"answer":{}}}"#,
@@ -126,6 +127,7 @@ impl Ending {
             text(answer.reference.as_deref()),
             body.unwrap_or(Json::Null).canonical(),
         );
+
         Some(NewEvent {
             id: Some(EventId::stored(uuid_of(&format!("{key} {}", answer.verdict.word())))),
             aggregate: Aggregate { version: None, ..event.aggregate.clone() },

@@ -136,6 +136,7 @@ impl DeclaredConsumer {
         let mut problems = Vec::new();
         problems.extend(key.check(&bindings).err().map(InvalidConsumer::from));
         problems.extend(comparison.check(&bindings).err().map(InvalidConsumer::from));
+
         if problems.is_empty() {
             Ok(Self {
                 name: name.into(),
@@ -342,6 +343,7 @@ impl DeclaredConsumer {
             return self.tombstone_operation(on_tombstone, message);
         }
         self.check_readable(message).map_err(Refusal::Undecodable)?;
+
         let skipped = self.skips(message)?;
         // A skipped message must advance a sequential guard, because the next version waits for it. It must
         // not advance another guard, which would make an older message look stale.
@@ -351,6 +353,7 @@ impl DeclaredConsumer {
         let header_version = binding::header(message, AGGREGATE_VERSION_HEADER)
             .map(|text| text.parse().map_err(|_| Refusal::AggregateVersion))
             .transpose()?;
+
         let compared = |comparison: &DeclaredComparison| {
             if skipped { Comparison::Columns(Vec::new()) } else { comparison.of(&fields) }
         };
@@ -372,6 +375,7 @@ impl DeclaredConsumer {
             aggregate_version: header_version,
             guard: guard.map(|guard| guard.of(&fields, header_version)).transpose()?,
         };
+
         let statements = if skipped { Arc::default() } else { Arc::clone(&self.statements) };
         let values = statements.iter().map(|statement| statement.values(&fields)).collect();
         let pushed = match &self.handling {
@@ -380,6 +384,7 @@ impl DeclaredConsumer {
             }
             Handling::Statements | Handling::External => None,
         };
+
         Ok((
             operation,
             DeclaredChange {
@@ -429,6 +434,7 @@ impl DeclaredConsumer {
             aggregate_version: None,
             guard: None,
         };
+
         let fields = on_tombstone.fields(message)?;
         let statements = Arc::clone(&on_tombstone.statements);
         let change = DeclaredChange {
@@ -481,6 +487,7 @@ impl<Tx: InboxTransaction> Handler<Tx> for DeclaredChange {
             let pushed = tx.push_all(events).await;
             return pushed.map_err(|error| EachFailed { at: None, error: error.into() });
         }
+
         // Otherwise apply the operations one by one, unless they share a single statement.
         let statements = work.first().map(|work| Arc::clone(&work.handler.statements)).unwrap_or_default();
         let shared = work
@@ -493,6 +500,7 @@ impl<Tx: InboxTransaction> Handler<Tx> for DeclaredChange {
             }
             return Ok(());
         };
+
         let values: Vec<&[Value]> = work.iter().map(|work| work.handler.values[0].as_slice()).collect();
         let rows = tx.execute_each(statement, &values).await;
         let rows = rows.map_err(|EachError { at, error }| {
@@ -502,6 +510,7 @@ impl<Tx: InboxTransaction> Handler<Tx> for DeclaredChange {
             };
             EachFailed { at, error: error.into() }
         })?;
+
         for (at, (work, rows)) in work.iter().zip(rows).enumerate() {
             work.handler.check_row_count(0, rows).map_err(|error| EachFailed { at: Some(at), error })?;
         }

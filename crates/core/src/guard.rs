@@ -168,6 +168,7 @@ impl Guard {
                 if allowed.allows(from, to) {
                     return Verdict::Apply(Progress { version: None, state: Some(to.clone()) });
                 }
+
                 match from {
                     // The aggregate has reached or passed the requested state, so the message is late.
                     Some(from) if from == to || allowed.leads(to, from) => Verdict::Stale,

@@ -294,18 +294,21 @@ impl Parser<'_> {
             self.at += 1;
             return Ok(Json::Object(Vec::new()));
         }
+
         loop {
             self.space();
             if self.peek() != Some(b'"') {
                 return Err(self.fail("expected a key"));
             }
             let key = self.string()?;
+
             self.space();
             if self.peek() != Some(b':') {
                 return Err(self.fail("expected a colon"));
             }
             self.at += 1;
             entries.insert(key, self.value(depth + 1)?);
+
             self.space();
             match self.peek() {
                 Some(b',') => self.at += 1,

@@ -208,6 +208,7 @@ impl<D: RandomSource> Relay<D> {
         let destinations = routes.destinations().iter().map(|name| (name.clone(), state_of(name))).collect();
         let poll = settings.poll_min;
         let chains = Chains::new(settings.order);
+
         let mut relay = Self {
             settings,
             routes,
@@ -253,6 +254,7 @@ impl<D: RandomSource> Relay<D> {
             commands: VecDeque::new(),
             totals: Totals::default(),
         };
+
         relay.advance(now);
         relay
     }
@@ -262,6 +264,7 @@ impl<D: RandomSource> Relay<D> {
         if self.phase == Phase::Stopped {
             return;
         }
+
         match input {
             Input::Claimed(claimed) => self.handle_claimed(now, claimed),
             Input::ClaimFailed(error) => self.claim_failed(now, error),
@@ -276,6 +279,7 @@ impl<D: RandomSource> Relay<D> {
                     known.into_iter().partition(SystemicFailure::is_handover);
                 self.handover.read(now, &self.routes, &entries);
                 self.compare_reach(now, &entries);
+
                 for route in self.route_circuits.merge(now, failures) {
                     self.resume_route(route);
                 }
@@ -290,6 +294,7 @@ impl<D: RandomSource> Relay<D> {
             Input::Reconfigure(settings, routes) => self.reconfigure(&settings, routes),
             Input::Drain => self.drain(now),
         }
+
         self.advance(now);
     }
 
@@ -387,6 +392,7 @@ impl<D: RandomSource> Relay<D> {
         for destination in self.destinations.values_mut() {
             destination.policy.expire(now);
         }
+
         self.abandon_drain(now);
         self.start_publishes(now);
         self.rewind(now);
@@ -394,6 +400,7 @@ impl<D: RandomSource> Relay<D> {
         self.sweep(now);
         self.handover.expire(now);
         self.claim(now);
+
         if let Some(at) = self.handover.exchange_at() {
             self.route_circuits.exchange_by(at);
         }
@@ -404,6 +411,7 @@ impl<D: RandomSource> Relay<D> {
             notes.extend(self.reach_entries(now));
             self.commands.push_back(Command::ShareTrouble(notes));
         }
+
         let busy = self.claiming || self.sweeping || self.held() > 0;
         if self.phase != Phase::Running && !busy {
             self.phase = Phase::Stopped;

@@ -342,6 +342,7 @@ impl Template {
             if !literal.is_empty() {
                 parts.push(Part::Literal(literal.into()));
             }
+
             let close =
                 tail.find('}').ok_or_else(|| InvalidTemplate::Unclosed { template: template.into() })?;
             parts.push(match &tail[1..close] {
@@ -359,6 +360,7 @@ impl Template {
             });
             rest = &tail[close + 1..];
         }
+
         if !rest.is_empty() {
             parts.push(Part::Literal(rest.into()));
         }

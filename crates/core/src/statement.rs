@@ -166,6 +166,7 @@ impl Statement {
         let mut parameters = Vec::new();
         let mut first_word = None;
         let mut is_after_semicolon = false;
+
         let pieces = pieces(sql, syntax)?;
         for &piece in &pieces {
             match piece {
@@ -193,11 +194,13 @@ impl Statement {
                 Piece::Quoted(text) | Piece::Space(text) => rewritten.push_str(text),
             }
         }
+
         let word = first_word.ok_or(InvalidStatement::Empty)?.to_uppercase();
         let is_merge = syntax == Syntax::Postgres && word == "MERGE";
         if !is_merge && !matches!(word.as_str(), "INSERT" | "UPDATE" | "DELETE" | "REPLACE" | "WITH") {
             return Err(InvalidStatement::Kind { word });
         }
+
         let shape = shape::recognize(&pieces);
         let upsert = upsert::recognize(&pieces);
         Ok(Self { sql: rewritten.trim().to_owned(), parameters, shape, upsert, expect_rows })

@@ -229,6 +229,7 @@ impl Attribution {
         if !is_enabled(Safeguard::OthersSucceed) {
             return Verdict::Poison;
         }
+
         let applied_at_first_failure = self.failed.get(&id.hash).copied();
         let applied = self.applied;
         let record = self.type_record(id.event_type);
@@ -252,6 +253,7 @@ impl Attribution {
                 Verdict::Systemic
             }
         };
+
         if applied_at_first_failure.is_none() {
             // A concurrent success is evidence against a single failing delivery. If several are failing, a
             // shared dependency may have broken since that success.
@@ -306,6 +308,7 @@ impl Attribution {
         if had_failed {
             self.outages.remove(&id.hash);
         }
+
         let applied = self.applied + u64::from(processed == Processed::Applied);
         self.applied = applied;
         let record = self.type_record(id.event_type);
@@ -314,6 +317,7 @@ impl Attribution {
         if processed == Processed::Applied {
             record.last_applied = applied;
         }
+
         let circuit = record.circuit.take()?;
         self.steady_since = now;
         if !self.any_open() {
@@ -324,6 +328,7 @@ impl Attribution {
             self.failed.clear();
             self.outages.clear();
         }
+
         let OpenCircuit { timer, reason, .. } = circuit;
         Some(CircuitReport { event_type: id.event_type.to_owned(), reason, since: timer.open_since })
     }

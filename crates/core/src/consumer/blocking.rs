@@ -40,11 +40,13 @@ where
         // The broker does not flag a retry from memory. Set the flag here, so that `may_have_copy` is true
         // afterwards and the copy gets deleted.
         failed.message.redelivered = true;
+
         // An operator may have run `consign skip`. Storing the dead letter again then removes the message from its
         // queue.
         if store.has_dead_letter(&self.name, &failed.message).await == Ok(true) {
             failed = self.store_dead_letter(failed, key, report).await.err()?;
         }
+
         let detail = failed.error.to_string();
         let copy = ParkDelivery {
             consumer: &self.name,
@@ -62,6 +64,7 @@ where
             Err(error) => format!("{detail}; its copy cannot be stored: {error}"),
         };
         self.surroundings.report_blocking(name_of(&failed.message, key), &reported);
+
         // `hand_back` is safe if the source itself keeps the message in this process until its retry. Any other
         // source returns it to the broker, which would count each return, and drop the message at its limit.
         if !failed.retries_locally() {

@@ -68,11 +68,13 @@ where
         if failed.refusals().is_some() {
             self.charge_retries(1, self.surroundings.now());
         }
+
         let Some(mut failed) = self.park_invalid(failed, &mut report).await else {
             self.refresh_parked_count().await;
             self.report_open_circuit();
             return report;
         };
+
         for tries in 1.. {
             let dead_lettered = if tries < TRIES_IN_MEMORY {
                 self.dead_letter(failed, None, &mut report).await
@@ -81,6 +83,7 @@ where
                 self.store_dead_letter(failed, None, &mut report).await
             };
             let Err(unacked) = dead_lettered else { break };
+
             // Stop trying if the delivery is parked, because it is stored and will come again. Also stop at
             // shutdown, when `pause` returns false.
             if unacked.refusals().is_some() || !self.surroundings.pause(self.retry_delay(tries)).await {
@@ -102,6 +105,7 @@ where
             // Parking would lose the decoding error.
             return Some(failed);
         }
+
         let reason = failed.error.to_string();
         let now = self.surroundings.now();
         let verdict = {
@@ -118,10 +122,12 @@ where
         if verdict == Verdict::Poison {
             return Some(failed);
         }
+
         self.attribution().record_held_delivery();
         let attempt = failed.message.delivery_count;
         self.surroundings
             .tell_about(failed.message.id.as_deref(), &News::Unread { reason: &reason, attempt });
+
         // Parking would acknowledge the delivery, which a FIFO group, for example, does not allow; see
         // `blocking.rs`.
         if failed.stays_with_broker() {
@@ -129,6 +135,7 @@ where
             self.hand_back(failed, HELD_FOR, report).await;
             return None;
         }
+
         let delay = match verdict {
             Verdict::Systemic => self.systemic_delay(&failed),
             Verdict::Poison | Verdict::Undecided => HELD_FOR,
@@ -161,9 +168,11 @@ where
         let DeadLetters::Destination(destination, route) = self.dead_letters.as_ref() else {
             return self.store_dead_letter(failed, key, report).await;
         };
+
         let publish = self.dead_letter_publish(&failed.message, &reason, route.clone());
         let letter = Letter::of(&failed, key);
         let outcome = destination.publish(PublishMode::Window, publish).await;
+
         let ack = match &outcome {
             Outcome::Confirmed(proof) => failed.dead_lettered(proof).await,
             #[cfg(feature = "mutants")]
@@ -187,6 +196,7 @@ where
                 return Err(failed);
             }
         };
+
         self.record_dead_letter(letter, ack.is_ok(), report).await;
         Ok(())
     }
@@ -230,6 +240,7 @@ where
     fn dead_letter_publish(&self, message: &Message, reason: &str, route: Route) -> Publish {
         const REASON_BYTES_MAX: usize = 1000;
         let cut = reason.floor_char_boundary(REASON_BYTES_MAX);
+
         let mut headers = message.headers.clone();
         if let Some(position) = message.position() {
             // The source of a dead-letter topic overwrites the record headers, so the position gets other names.
@@ -240,6 +251,7 @@ where
         headers.push(("consign-dead-consumer".into(), self.name.clone()));
         headers.push(("consign-dead-source".into(), message.source.clone()));
         headers.push(("consign-dead-reason".into(), reason[..cut].into()));
+
         let id = message.id.clone().unwrap_or_else(|| self.surroundings.fresh_id());
         let event = Event {
             id: EventId::stored(id),
@@ -253,6 +265,7 @@ where
             route_key: None,
             created_at_micros: None,
         };
+
         let deadline = self.surroundings.now().plus(self.settings.publish_deadline);
         Publish { event: Arc::new(event), route, deadline }
     }

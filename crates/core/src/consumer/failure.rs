@@ -49,6 +49,7 @@ where
         if !self.attribution().any_open() {
             return units;
         }
+
         let mut admitted = Vec::with_capacity(units.len());
         let now = self.surroundings.now();
         for unit in units {
@@ -57,12 +58,14 @@ where
                 admitted.push(unit);
                 continue;
             };
+
             let Unit { delivery, operation, handler } = unit;
             let failed = Failed::refused(delivery, reason);
             if failed.stays_with_broker() {
                 self.hand_back(failed, delay, report).await;
                 continue;
             }
+
             let attempts = self.failed_attempts(&failed, Some(&operation.key));
             let plan = RetryPlan { reason: ParkReason::Held, attempts, delay, in_memory: true };
             if let Err((failed, _)) = self.park(failed, Some(&operation), plan, report).await {
@@ -106,12 +109,14 @@ where
     ) -> Option<Failed<R>> {
         report.course.refused += 1;
         self.report_news(&News::Refused { operation, error: &failed.error, message: &failed.message });
+
         let mut failed = self.with_attempt_number(failed, Some(&operation.key));
         if failed.cause == Cause::BeforeCutoff {
             // The event is older than the last marker purge, so it may have been applied before. Always use
             // the dead-letter table: an operator can release the message only from there.
             return self.store_dead_letter(failed, Some(&operation.key), report).await.err();
         }
+
         let attempt = failed.message.delivery_count;
         let now = self.surroundings.now();
         if matches!(failed.error, ProcessError::Gap { .. }) {
@@ -121,6 +126,7 @@ where
             }
             return self.postpone_delivery(failed, operation, self.plan_for_gap(attempt), report).await;
         }
+
         let verdict = self.attribute_failure(&mut failed, &operation.key, round);
         let is_last_attempt = attempt >= self.settings.attempts_max && is_enabled(Safeguard::LastAttempt);
         // A database error does not count as an attempt: the delivery waits for a recovery, a migration or a
@@ -129,6 +135,7 @@ where
         let attempts = attempt - u32::from(!handler_failed);
         let held =
             RetryPlan { reason: ParkReason::Held, attempts, delay: HELD_FOR, in_memory: !handler_failed };
+
         let plan = match verdict {
             Verdict::Poison if is_last_attempt && handler_failed => {
                 return self.dead_letter_or_retry(failed, operation, report).await;
@@ -182,6 +189,7 @@ where
             Probing::after(failed),
             now,
         );
+
         // Only one case needs more evidence: an error that looks like an outage or a schema error, although
         // just the handler's statement failed.
         let (
@@ -193,6 +201,7 @@ where
         else {
             return verdict;
         };
+
         // It was no outage if a message of the same type has been applied since this one first had such an error.
         let disproved = attribution.outage_is_disproved(id, round);
         if verdict == Verdict::Poison && disproved || !is_enabled(Safeguard::OutageNeedsLaterSuccess) {
@@ -257,6 +266,7 @@ where
             }
             ParkReason::Held | ParkReason::Retry | ParkReason::Gap | ParkReason::Requeued => {}
         }
+
         let detail = failed.error.to_string();
         let RetryPlan { reason, attempts, .. } = plan;
         self.report_news(&News::Parking { operation, reason, detail: &detail, attempts });
@@ -308,6 +318,7 @@ where
             step: operation.and_then(sequential_version),
             delay: plan.delay,
         };
+
         let counted_as = key.map(|key| attempts::key_of(&failed.message, key));
         let was_parked = failed.refusals().is_some();
         let acknowledged = failed.park(self.inbox.store(), delivery).await?;
@@ -317,6 +328,7 @@ where
         if let Some(key) = counted_as {
             self.attempts().forget(&key);
         }
+
         report.totals.parked += 1;
         // Parking a delivery again ends its lease, so its receipt has nothing left to acknowledge.
         report.totals.receipts_lost += u64::from(acknowledged.is_err() && !was_parked);

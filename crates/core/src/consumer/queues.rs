@@ -140,6 +140,7 @@ impl<R, H> WorkerQueues<R, H> {
         let index = self.queues.iter().position(ready)?;
         let bytes_max = self.bounds.bytes;
         let queue = &mut self.queues[index];
+
         let mut units = Vec::with_capacity(queue.target.min(queue.waiting.len()));
         let mut bytes = 0;
         let mut redelivered = false;
@@ -150,6 +151,7 @@ impl<R, H> WorkerQueues<R, H> {
             if !units.is_empty() && !fits {
                 break;
             }
+
             let next = queue.waiting.pop_front().expect("the queue is not empty");
             bytes += size;
             redelivered |= next.redelivered;
@@ -160,6 +162,7 @@ impl<R, H> WorkerQueues<R, H> {
                 break;
             }
         }
+
         queue.busy = true;
         let look_first = redelivered || queue.duplicate_share > DUPLICATE_SHARE_TO_PREREAD;
         Some(Batch { lane: index, units, look_first, overdue })

@@ -169,6 +169,7 @@ where
         let Batch { mut units, mut look_first, overdue, .. } = batch;
         drop_stale(&mut units, report);
         let mut units = self.filter_admitted(units, report).await;
+
         let mut tries = 0;
         let mut began = None;
         // True if the deliveries have failed for `STUCK_AFTER` although the database answers.
@@ -177,12 +178,14 @@ where
         if !is_enabled(Safeguard::CommitBeforeAck) {
             mutants::acknowledge_early(&mut units).await;
         }
+
         loop {
             // Drop parked deliveries whose lease has expired. Their result could not be recorded under that
             // lease, so they would be processed forever.
             let now = self.surroundings.now();
             let stuck_at = began.get_or_insert(now).plus(STUCK_AFTER);
             units.retain(|unit| !unit.delivery.receipt.is_expired(now));
+
             // Apply the deliveries, and act on each result.
             let mut in_memory = Vec::new();
             let mut round = self.attribution().begin_round();
@@ -212,15 +215,18 @@ where
                 };
                 in_memory.extend(kept.map(|failed| (failed, operation, handler)));
             }
+
             tries += 1;
             if tries >= TRIES_IN_MEMORY || stuck {
                 in_memory = self.park_stuck(in_memory, tries, report).await;
             }
             let Some((failed, operation, _)) = in_memory.first() else { return };
+
             // Keep the deliveries in memory, so that the broker does not raise their delivery count.
             self.report_news(&News::InHand { operation, error: &failed.error, rows: in_memory.len(), tries });
             // If the first delivery can be parked, reading its marker will test whether the database answers.
             let probe = (!failed.stays_with_broker()).then(|| operation.clone());
+
             let until_stuck = stuck_at.since(self.surroundings.now());
             let pause = if until_stuck.is_zero() {
                 self.retry_delay(tries)
@@ -234,11 +240,13 @@ where
                 }
                 return;
             }
+
             // Check before the retry, so that deliveries that only waited for an outage are applied in order.
             stuck = match probe.filter(|_| self.surroundings.now() >= stuck_at) {
                 Some(operation) => self.inbox.store().marker(&operation).await.is_ok(),
                 None => false,
             };
+
             let again = |(failed, operation, handler): KeptInMemory<AnyReceipt<R, S>, H>| Unit {
                 delivery: failed.again(),
                 operation,
@@ -280,6 +288,7 @@ where
                 kept.push((failed, operation, handler));
                 continue;
             }
+
             let key = operation.key.as_str();
             // Retry soon if the delivery only shared a stuck batch, and late if it is stuck again.
             // Only the receipt of a parked delivery counts `refusals`, its failed attempts.
@@ -287,6 +296,7 @@ where
             let delay = self.retry_delay(if parked_before { TRIES_IN_MEMORY } else { tries });
             let attempts = self.failed_attempts(&failed, Some(key));
             let wait = RetryPlan { reason: ParkReason::Retry, attempts, delay, in_memory: true };
+
             let not_parked = match self.park(failed, Some(&operation), wait, report).await {
                 Ok(()) => continue,
                 // The message or the parking table does not allow parking. Use the remaining tries first.
@@ -315,6 +325,7 @@ where
             };
             kept.push((not_parked, operation, handler));
         }
+
         if unavailable {
             // Stop fetching. `process` resumes it once this batch is done.
             self.surroundings.rest();
@@ -338,6 +349,7 @@ where
                 Hint::Repeat | Hint::Contradiction => likely_duplicates.push(unit),
             }
         }
+
         let mut concluded = self.inbox.process_all(unknown, look_first).await;
         #[cfg(feature = "mutants")]
         if !is_enabled(Safeguard::HintIsChecked) {
@@ -346,6 +358,7 @@ where
         if !likely_duplicates.is_empty() {
             concluded.extend(self.inbox.process_all(likely_duplicates, true).await);
         }
+
         let applied = |concluded: &&Concluded<R, H>| {
             let processed = concluded.result.as_ref().map(|committed| committed.processed);
             matches!(processed, Ok(Processed::Applied | Processed::Duplicate))
@@ -373,11 +386,13 @@ where
         if let Some(warning) = committed.warning {
             self.surroundings.report_skip(operation, warning);
         }
+
         // While a message kept failing at its broker, `blocking.rs` may have parked a copy to outlast the
         // broker's retention.
         if may_have_copy(&committed.message, committed.stays_with_broker()) {
             self.remove_copy(&committed.message, Some(key)).await;
         }
+
         match processed {
             Processed::Applied => report.totals.applied += 1,
             Processed::Duplicate => report.totals.duplicates += 1,
@@ -385,10 +400,12 @@ where
             Processed::Conflict => report.totals.conflicts += 1,
         }
         report.course.repeats += usize::from(matches!(processed, Processed::Duplicate | Processed::Conflict));
+
         if processed == Processed::Applied && operation.guard.is_some() {
             // The aggregate's next version may be parked.
             self.surroundings.wake_parked();
         }
+
         if processed == Processed::Conflict {
             match self.settings.on_conflict {
                 ConflictPolicy::RecordAndAck => {}
@@ -406,6 +423,7 @@ where
                 }
             }
         }
+
         match committed.ack().await {
             Ok(_) => self.report_news(&News::Acknowledged { operation }),
             Err(_) => report.totals.receipts_lost += 1,

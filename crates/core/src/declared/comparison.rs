@@ -138,6 +138,7 @@ impl DeclaredComparison {
                 return Err(InvalidComparison::Repeated { name: (*column).to_owned() });
             }
         }
+
         for name in names {
             if name == "event_id" {
                 return Err(InvalidComparison::EventId { name: name.into() });

@@ -65,6 +65,7 @@ pub(super) fn pushed(
     let omits_comparison = comparison.is_content() && header(message, REPROCESSED_HEADER).is_none();
     let compared = if omits_comparison { String::new() } else { comparison.text() };
     let id = uuid_of(&format!("push {consumer} {} {key} {compared}", key.len()));
+
     let copied = COPIED_HEADERS.iter().filter_map(|(name, sources)| {
         let is_source = |found: &str| sources.iter().any(|source| source.eq_ignore_ascii_case(found));
         let (_, value) = message.headers.iter().find(|(found, _)| is_source(found))?;
@@ -73,6 +74,7 @@ pub(super) fn pushed(
     // A dead push blocks the later pushes of its aggregate. consign's own header always names an aggregate, but a
     // Kafka record's key counts as one only if the consumer has asked for order (`is_ordered`).
     let key_as_aggregate = message.key().filter(|_| is_ordered);
+
     NewEvent {
         id: Some(EventId::stored(id)),
         // With its own aggregate type, a failing push does not block the original aggregate in ordered mode.

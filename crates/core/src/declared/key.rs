@@ -137,6 +137,7 @@ impl KeyTemplate {
         if !rest.is_empty() {
             parts.push(Part::Literal(rest.into()));
         }
+
         let unpaired = parts.iter().any(|part| match part {
             Part::Literal(text) | Part::Placeholder(text) => text.contains(['{', '}']),
         });
@@ -146,6 +147,7 @@ impl KeyTemplate {
         if !parts.iter().any(|part| matches!(part, Part::Placeholder(_))) {
             return Err(InvalidKey::Constant { template: template.into() });
         }
+
         Ok(Self { text: template.into(), parts })
     }
 

@@ -58,6 +58,7 @@ impl Attempt {
     ) -> Result<Outcome, Outcome> {
         // Connect first, so that an unreachable provider leaves no in-doubt record after a crash.
         provider.connect().await?;
+
         let call = OutgoingCall {
             id: self.event.id.clone(),
             destination: self.destination.clone(),
@@ -72,6 +73,7 @@ impl Attempt {
         if past != Past::Clear {
             provider.follows_earlier_copy();
         }
+
         // Send the request, unless an earlier call's answer is used instead. A confirmed call is repeated
         // only if a duplicate is safe.
         let earlier_answer = match past {
@@ -85,6 +87,7 @@ impl Attempt {
             Some(answer) => Reply::Decided(answer),
             None => provider.send(&key).await,
         };
+
         let (outcome, effect) = match reply {
             Reply::Decided(answer) => return Ok(self.final_outcome(key, answer)),
             Reply::Invalid(answer) => {
@@ -98,6 +101,7 @@ impl Attempt {
             Reply::Undone(outcome) => (outcome, Effect::RuledOut),
             Reply::Open(outcome) => (outcome, Effect::Possible),
         };
+
         // A rejected retry says nothing about the earlier calls, so they stay in doubt.
         let stays_in_doubt = effect == Effect::Possible
             || (has_earlier_call_in_doubt && is_enabled(Safeguard::DoubtOutlivesRefusal));
@@ -121,6 +125,7 @@ impl Attempt {
         if let Some(late_answer) = earlier.heard {
             return Ok(Some(late_answer));
         }
+
         // `settled` is set only if the provider has a lookup.
         if let Some(lookup_delay) = self.terms.settled {
             if let Some(found) = provider.look_up(key).await? {
@@ -130,6 +135,7 @@ impl Attempt {
                 return Err(wait);
             }
         }
+
         // This is a compare-and-swap on the earlier call's token, so only one relay sends the retry.
         let is_retry_recorded =
             log.depart_again(call, &earlier.token).await.map_err(|error| unrecorded(&error))?;

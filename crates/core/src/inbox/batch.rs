@@ -111,6 +111,7 @@ where
         if group.members.is_empty() {
             return Ok(());
         }
+
         let work: Vec<Work<'_, H>> = group.members.iter().map(|&index| self.work[index]).collect();
         match transaction::apply(self.store, &work).await {
             Ok(()) => {
@@ -143,12 +144,14 @@ where
                 transaction::halt_for_error(operations.len(), None, classify(error))
             }
         })?;
+
         let mut without_marker = Vec::with_capacity(group.members.len());
         for (&index, marker) in group.members.iter().zip(markers) {
             let Some(marker) = marker else {
                 without_marker.push(index);
                 continue;
             };
+
             let Work { operation, message, .. } = self.work[index];
             let result = match operation.same_as(&marker) {
                 Ok(true) => Ok(Processed::Duplicate),
@@ -163,6 +166,7 @@ where
             };
             self.results[index] = Some(result.map(Success::from).map_err(Failure::from));
         }
+
         group.members = without_marker;
         Ok(())
     }

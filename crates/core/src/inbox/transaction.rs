@@ -84,6 +84,7 @@ async fn apply_changes<Tx: InboxTransaction, H: Handler<Tx>>(
 ) -> Result<(), Halt> {
     let advances = check_guards(tx, work).await?;
     check_cutoff(tx, work).await?;
+
     if let Err(EachFailed { at, error }) = H::apply_each(tx, work).await {
         // `Met` wraps any error type that a handler returns, whether or not it comes from the database.
         let is_type_erased = matches!(error, HandlerError::Met(_));
@@ -92,10 +93,12 @@ async fn apply_changes<Tx: InboxTransaction, H: Handler<Tx>>(
             HandlerError::Store(error) => classify(error),
             HandlerError::Met(met) => classify(tx.meaning(met.error())),
         };
+
         // An error of the application's own, such as a timeout, does not show that the message's data is wrong.
         if is_type_erased && matches!(error, ProcessError::Handler(_)) && !tx.only_statement_failed().await {
             return Err(blame_operation(work.len(), at, Failure { error, cause: Cause::Application }));
         }
+
         // An error that looks like an outage may come from one handler's statement, if the transaction still
         // works.
         if matches!(
@@ -110,6 +113,7 @@ async fn apply_changes<Tx: InboxTransaction, H: Handler<Tx>>(
         }
         return Err(halt_for_error(work.len(), at, error));
     }
+
     save_progress(tx, work, &advances).await
 }
 
@@ -152,17 +156,20 @@ async fn check_guards<'a, Tx: InboxTransaction, H: Handler<Tx>>(
         guards.map(|guard| (guard.aggregate.as_str(), None)).collect();
     let mut advances = Advances::new();
     let Some(first) = work.first().filter(|_| !stored.is_empty()) else { return Ok(advances) };
+
     let aggregates: Vec<&str> = stored.keys().copied().collect();
     let locked = tx.lock_progress(&first.operation.consumer, &aggregates).await;
     let locked = locked.map_err(|error| halt_for_error(work.len(), None, classify(error)))?;
     for (progress, found) in stored.values_mut().zip(locked) {
         *progress = found;
     }
+
     for (at, work) in work.iter().enumerate() {
         let Some(guard) = &work.operation.guard else { continue };
         let aggregate = guard.aggregate.as_str();
         let found = stored.get(aggregate).and_then(Option::as_ref);
         let current = advances.get(aggregate).map(|(progress, _)| progress).or(found);
+
         let result = match guard.judge(current) {
             Verdict::Apply(progress) => {
                 advances.insert(aggregate, (progress, found.is_none()));

@@ -192,6 +192,7 @@ impl InSequence<'_> {
         if now < reading.pacing.next_read {
             return Plan::Wait(Claimed::default());
         }
+
         if reading.pass.is_over() {
             let wants_horizon = reading.pass.has_seen_backlog;
             reading.pass = reading.pass.next(now);
@@ -201,6 +202,7 @@ impl InSequence<'_> {
                 return Plan::FindHorizon;
             }
         }
+
         // The query leaves out the types whose destination is unavailable or paused, and those may have due rows.
         reading.has_skipped_rows |= !request.stalled_types.is_empty();
         let Pass { cursor: after, horizon, .. } = reading.pass;
@@ -212,6 +214,7 @@ impl InSequence<'_> {
             // The list is too long for one query. Settles and the next rewind shorten it.
             return Plan::Wait(Claimed { more: true, ..Claimed::default() });
         }
+
         Plan::Read(Read {
             horizon,
             after,

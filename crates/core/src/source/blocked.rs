@@ -201,12 +201,14 @@ impl Aggregates {
         for (name, state) in &blockers.in_retry_table {
             in_retry_table.entry(name).and_modify(|known| *known = (*known).max(*state)).or_insert(*state);
         }
+
         let intervals = u32::try_from(1 + self.blocked.len() / RECHECKS_PER_INTERVAL).unwrap_or(u32::MAX);
         let recheck = Until::Time(now.plus(RECHECK * intervals));
         let mut admitted = Admitted::default();
         let mut in_page = HashMap::<OrderKey, usize>::with_capacity(rows.len());
         let mut replacing_dead_copy = HashSet::new();
         let mut newly_blocked = HashMap::new();
+
         for row in rows {
             let Some(aggregate) = row.key.aggregate.clone() else {
                 admitted.rows.push(row);
@@ -223,6 +225,7 @@ impl Aggregates {
                 }
                 continue;
             }
+
             // Leave this row in the table. The replacement of a dead copy makes the pass begin again, so it holds
             // back only the rest of this page, and does not block its aggregate.
             if replacing_dead_copy.contains(&aggregate)
@@ -231,6 +234,7 @@ impl Aggregates {
             {
                 continue;
             }
+
             let name =
                 row.event.as_ref().ok().filter(|_| !in_retry_table.is_empty()).and_then(aggregate_name);
             // The retry table may have no column for the aggregate's type.
@@ -242,6 +246,7 @@ impl Aggregates {
             let joins_retry_table = !table.keeps_rows && retry_state == Some(RetryState::Dead);
             let page_rows = in_page.entry(Arc::clone(&aggregate)).or_default();
             let held = *page_rows + self.held.get(&aggregate).copied().unwrap_or(0);
+
             if overtaking.contains(&*row.key.id) {
                 newly_blocked.insert(aggregate, recheck);
             } else if row.event.is_err() {
@@ -265,6 +270,7 @@ impl Aggregates {
                 admitted.rows.push(row);
             }
         }
+
         // Each read lists the blocked aggregates. If they do not fit, `page.rs` searches for earlier rows instead.
         if self.blocked.len() + newly_blocked.len() <= LISTED_MAX {
             self.blocked.extend(newly_blocked);

@@ -253,6 +253,7 @@ impl SourceLeader {
         self.turns.end_retry_turn(now, self.order, &mut claimed);
         let claims = std::mem::take(&mut claimed.claims);
         let mut review = Review { claimed, ..Review::default() };
+
         // The engine settles whatever is in `claimed.malformed` without publishing it, so postponed claims go there.
         let mut found = match found {
             Ok(found) => found,
@@ -265,6 +266,7 @@ impl SourceLeader {
                 return review;
             }
         };
+
         // In ordered mode, the later claims of these aggregates must wait too.
         let mut stopped_aggregates = HashSet::new();
         let mut published = HashSet::new();
@@ -275,10 +277,12 @@ impl SourceLeader {
                 review.claimed.malformed.push(claim.release(LOOKUP_DELAY, FailureReason::BehindEarlierEvent));
                 continue;
             }
+
             let facts = found.remove(&id);
             let is_misplaced = |facts| is_out_of_place(facts, aggregate.as_ref(), &published);
             let is_out_of_place = self.is_ordered() && facts.as_ref().is_some_and(is_misplaced);
             let verdict = facts.as_ref().map_or(Verdict::Publish, |facts| judge(facts, is_out_of_place));
+
             match verdict {
                 Verdict::Publish | Verdict::Detach => {
                     published.extend(aggregate.is_some().then(|| id.clone()));
@@ -312,6 +316,7 @@ impl SourceLeader {
                 }
             }
         }
+
         // These claims do not reach the engine. Count them as progress, so that it does not pause in a backlog.
         review.claimed.deferred += review.decided.len();
         review
@@ -334,12 +339,14 @@ impl SourceLeader {
             } else {
                 checksum = Some(current);
             }
+
             // The old message may have reached the broker.
             event.mark_repeat();
             let publication = claim.event().publication().map(str::to_owned);
             claim.event = Arc::new(event);
             claim = claim.with_publication(publication);
         }
+
         if aggregate.is_some() || checksum.is_some() {
             let held = HeldCopy { token: claim.lease.token.bits(), aggregate, checksum };
             self.copies.held.insert(claim.event().id.clone(), held);

@@ -193,6 +193,7 @@ impl Scan<'_> {
         let mut event = event.ok()?;
         let term = &mut *self.term;
         let claim_token = self.request.token().bits();
+
         let earlier_attempt = term.duplicates.take_attempt(&key.id);
         let is_possible_duplicate = term.duplicates.includes_all_rows()
             || key.aggregate.as_ref().is_some_and(|it| term.aggregates.maybe_published.contains(it))
@@ -202,6 +203,7 @@ impl Scan<'_> {
         if is_possible_duplicate || was_skipped {
             event.mark_repeat();
         }
+
         // Some brokers drop repeats by this label. It is not derived from the row, because a row that the application
         // has made pending again looks like one that a crashed leader had published.
         let publication = match earlier_attempt {
@@ -211,6 +213,7 @@ impl Scan<'_> {
         if self.table.labels_publications {
             event.set_publication(format!("{publication:032x}"));
         }
+
         term.hold(Held {
             key,
             claim_token,

@@ -126,6 +126,7 @@ impl Scan<'_> {
         let ahead = term.held.values().filter(|held| held.pass < pass.number || !self.table.has_unique_id);
         let excluded_ids: Vec<_> =
             ahead.map(|held| &held.key.id).chain(&term.returned.ids).cloned().collect();
+
         // In ordered mode, the search for earlier rows lists all held rows.
         let listed = excluded_ids.len().max(if self.is_ordered { term.held.len() } else { 0 });
         // `hold_max` limits a leader only while it looks for a row that has crashed its predecessors
@@ -134,6 +135,7 @@ impl Scan<'_> {
         if listed > LISTED_MAX || room == 0 {
             return self.finish(await_settles());
         }
+
         let mut read = Read {
             after: pass.cursor.clone(),
             horizon: pass.horizon.clone(),

@@ -126,11 +126,13 @@ impl SourceLeader {
                 .collect(),
             if_still_pending: if is_ordered { Settled::Fenced } else { Settled::Applied },
         };
+
         batch.settlements.iter().for_each(|settlement| self.copies.begin_settle(settlement));
         let Some(term) = self.term.as_mut().filter(|term| Some(term.lease_token) == lease_token) else {
             // This relay is no longer the leader, so it plans no write to the source table.
             return settling;
         };
+
         let mut sent = Write::new(Action::Finish);
         // A row in a receipt still looks pending, so it must lie behind the cursor of the current scan (`pass.rs`). A
         // row of an earlier pass may lie ahead of the cursor, where it would be read again.
@@ -141,6 +143,7 @@ impl SourceLeader {
                 term.held.get_mut(one.id().as_str()).filter(|held| held.claim_token == one.token().bits());
             // The event was claimed from the retry table, or its claim has expired. The retry table answers for it.
             let Some(held) = held else { continue };
+
             // Even a sent row is transferred if the retry table must record an HTTP provider's answer (`ending`), or
             // has a dead letter that this row replaces.
             let is_sent = matches!(one.to(), Transition::Sent(_));
@@ -155,6 +158,7 @@ impl SourceLeader {
             write.rows.push(held.key.clone());
             write.batch_indexes.push(index);
         }
+
         // An earlier try of this settle may have failed.
         term.receipts.end_write();
         if !sent.rows.is_empty() {

@@ -106,6 +106,7 @@ fn next_in_postgres(rest: &str, first: char) -> Result<Piece<'_>, InvalidStateme
         |end: Option<usize>, what| end.map(|end| &rest[..end]).ok_or(InvalidStatement::Unclosed { what });
     let following = &rest[first.len_utf8()..];
     let tag = leading(following, is_word);
+
     match first {
         '\'' => up_to(quoted_length(rest, first, Backslash::Literal), "single quote").map(Piece::Quoted),
         '"' => up_to(quoted_length(rest, first, Backslash::Literal), "double quote").map(Piece::Word),

@@ -333,6 +333,7 @@ fn plain_name(piece: Piece<'_>) -> Option<&str> {
 fn insert(mut tokens: Tokens<'_, '_>) -> Option<InsertShape> {
     tokens.expect_word("INTO")?;
     let (table, written) = tokens.table()?;
+
     tokens.expect("(")?;
     let mut columns = Vec::new();
     loop {
@@ -343,6 +344,7 @@ fn insert(mut tokens: Tokens<'_, '_>) -> Option<InsertShape> {
             _ => return None,
         }
     }
+
     tokens.expect_word("VALUES")?;
     tokens.expect("(")?;
     // Nothing may follow the row: the parenthesis that closes it is the last piece.
@@ -353,6 +355,7 @@ fn insert(mut tokens: Tokens<'_, '_>) -> Option<InsertShape> {
     // This takes everything, and fails for the unbalanced `a), (b` that is left of several rows.
     let (row, _) = inside_row.take_until(|_| false)?;
     check_row(&row.significant_pieces())?;
+
     Some(InsertShape {
         table,
         head: format!("INSERT INTO {written} ({}) VALUES", columns.join(", ")),
@@ -389,6 +392,7 @@ fn update(mut tokens: Tokens<'_, '_>) -> Option<UpdateShape> {
     if !found {
         return None;
     }
+
     let mut shape = UpdateShape {
         table,
         quoted_table,
@@ -401,6 +405,7 @@ fn update(mut tokens: Tokens<'_, '_>) -> Option<UpdateShape> {
         parts: body.text(),
     };
     shape.parts.first_mut()?.insert_str(0, "SET");
+
     let values = read_assignments(assignments, &mut shape, set_list_start)?;
     // No assignment may read a column that another one writes. MySQL evaluates assignments from left to right only
     // in a single-table UPDATE, and the merged one is a join.
@@ -410,6 +415,7 @@ fn update(mut tokens: Tokens<'_, '_>) -> Option<UpdateShape> {
             return None;
         }
     }
+
     read_conditions(tokens, &mut shape, set_list_start)?;
     Some(shape)
 }
@@ -469,6 +475,7 @@ fn read_conditions(mut tokens: Tokens<'_, '_>, shape: &mut UpdateShape, set_list
 fn check_expression(tokens: Tokens<'_, '_>, operands: &mut Vec<String>) -> Option<()> {
     let significant = tokens.significant_pieces();
     ends_operand(*significant.last()?).then_some(())?;
+
     for (at, piece) in significant.iter().enumerate() {
         let before = at.checked_sub(1).map(|at| significant[at]);
         let after = significant.get(at + 1).copied();
@@ -495,6 +502,7 @@ fn check_expression(tokens: Tokens<'_, '_>, operands: &mut Vec<String>) -> Optio
             Piece::Space(_) | Piece::Semicolon | Piece::Other(_) => return None,
         }
     }
+
     if significant.iter().any(|piece| matches!(piece, Piece::Parameter(_))) {
         for (at, piece) in significant.iter().enumerate() {
             let function = significant.get(at + 1) == Some(&Piece::Other("("));

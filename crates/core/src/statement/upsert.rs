@@ -27,6 +27,7 @@ pub(super) fn recognize(pieces: &[Piece<'_>]) -> Option<Upsert> {
             _ => {}
         }
     }
+
     let is_one_of = |piece: &Piece<'_>, words: &[&str]| match piece {
         Piece::Word(word) => words.iter().any(|known| word.eq_ignore_ascii_case(known)),
         _ => false,
@@ -37,6 +38,7 @@ pub(super) fn recognize(pieces: &[Piece<'_>]) -> Option<Upsert> {
     if !replaces && !updates {
         return None;
     }
+
     // Find the keyword that introduces the rows. There is one row after SET, or after VALUES without a comma.
     let rows_keyword = outside
         .iter()

@@ -122,6 +122,7 @@ where
     if age >= within {
         return Ok(Repaired::TooOld);
     }
+
     let message = match message {
         Some(message) => Some(message),
         None => ledger.given_up(&key).await?,
@@ -129,6 +130,7 @@ where
     let Some(message) = message.filter(|message| message.topic == topic && message.digest() == digest) else {
         return Ok(Repaired::Lost);
     };
+
     let begun_at_micros = store.now().await?;
     let half = HalfMessage { key, store: store.name().clone(), begun_at_micros, message };
     let sent = broker.send_half(&half).await?;

@@ -33,6 +33,7 @@ pub(super) async fn supersede<S: SentEvents>(
 ) -> Result<u64, S::Error> {
     let mut after = page.events.last().map(|(position, _)| position.clone());
     let mut absent = AbsentRecords::default();
+
     // Search the page itself. It is in order, so each event can supersede only those that were collected before it.
     for (_, Observation { compaction_key, record, .. }) in &mut page.events {
         match compaction_key {
@@ -43,6 +44,7 @@ pub(super) async fn supersede<S: SentEvents>(
             None => {}
         }
     }
+
     // Search the events after the page, up to the newest.
     let mut rows_read = 0;
     while !absent.by_key.is_empty() && rows_read < LATER_ROWS_MAX {
@@ -59,6 +61,7 @@ pub(super) async fn supersede<S: SentEvents>(
             return Ok(rows_read);
         }
     }
+
     // If records remain, the search has reached its limit, and proves nothing. `Unmatchable` keeps their events
     // from being reported as lost. A loss that is already reported must not disappear for that reason.
     if !span.is_lost() {

@@ -199,10 +199,12 @@ impl ProgressHistory {
         if sent_before >= reading.now {
             return Evidence::None;
         }
+
         let was_drained = self.drained_until > Some(sent_before);
         let was_overtaken = self.newest_applied > Some(sent_before);
         let is_being_overtaken = reading.newly_applied > Some(sent_before);
         let is_past_grace = reading.now >= sent_before + reading.settings.grace;
+
         let suggests_loss = match *reading.progress {
             // The messages that a stopped consumer held are back in the queue.
             Progress::Unknown | Progress::Queue { is_empty: false, may_have_consumers: false, .. } => {
@@ -230,6 +232,7 @@ impl ProgressHistory {
                 is_being_overtaken && if in_order { !self.has_priorities } else { was_drained }
             }
         };
+
         match earlier {
             Evidence::None if suggests_loss => Evidence::Suspected,
             Evidence::Suspected if suggests_loss => Evidence::Probable,

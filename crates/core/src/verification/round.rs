@@ -204,6 +204,7 @@ impl Round {
             let range = Range { after: ledger.cursor().cloned(), through: newest.clone() };
             let mut whole = Span::empty(newest.clone(), State::WAITING, ledger.caught_up_at, self.now);
             let page = outbox.events.read(&range).await?;
+
             // If the range is empty, the newest event precedes the cursor: the table's ids or its clock have gone back,
             // or the later rows are gone. The cursor follows, or it would miss the next events.
             if page.events.is_empty() {
@@ -211,6 +212,7 @@ impl Round {
                 ledger.spans.push(whole);
                 break;
             }
+
             let mut pieces = Pieces::default();
             self.divide(outbox.name, &range, &page, &whole, &mut pieces);
             ledger.spans.extend(pieces.spans);
@@ -219,6 +221,7 @@ impl Round {
                 return Ok(());
             }
         }
+
         ledger.caught_up_at = self.now;
         Ok(())
     }

@@ -126,6 +126,7 @@ impl Verification {
             lost_since: self.spans().filter(|span| span.is_lost()).map(|span| span.sent_after).min(),
             ..Summary::default()
         };
+
         for span in self.spans() {
             match span.state {
                 State::Skipped => continue,
@@ -138,6 +139,7 @@ impl Verification {
                 State::Lost { is_certain: true } => summary.missing += span.absent,
                 State::Lost { is_certain: false } => summary.overdue += span.absent,
             }
+
             summary.not_needed += span.found.not_needed;
             summary.failed += span.found.failed;
             // The unmatched events of a waiting span were counted as waiting.

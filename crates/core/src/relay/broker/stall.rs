@@ -345,10 +345,12 @@ impl Stall {
             types: HashSet::new(),
         });
         series.record_type(event);
+
         let age = now.since(series.began);
         // A failure in another lane does not show that `first` still fails.
         let is_events_fault = series.lane == lane(event, route)
             && series.others_succeeded.is_some_and(|(first, last)| last.since(first) >= PATIENCE);
+
         if !self.has_stalled_lanes() {
             self.retry_lanes_at = now.plus(pause(age));
         }
@@ -356,6 +358,7 @@ impl Stall {
         if let Some(probe_at) = probe_at.filter(|_| age >= PATIENCE / 2) {
             self.retry_lanes_at = probe_at.plus(PROBE_HEAD_START);
         }
+
         self.lanes.insert(lane(event, route).to_owned());
         if is_events_fault && SourceSafeguard::StallYields.is_enabled() {
             self.yield_series(now);

@@ -252,6 +252,7 @@ impl Throttle {
                 self.period_ends = now.plus(PROBE_PERIOD);
             }
         }
+
         let earlier = self.events.get(&event.id).copied();
         let refused = RefusedEvent {
             since: earlier.map_or(now, |earlier| earlier.since),
@@ -259,6 +260,7 @@ impl Throttle {
             refusals: earlier.map_or(1, |earlier| earlier.refusals.saturating_add(1)),
         };
         self.events.record(now, event.id.clone(), refused);
+
         let throttled = match self.routes.get(&id).copied() {
             None => ThrottledRoute::paused(now, PAUSE_MIN, now),
             Some(throttled) if publish.started < throttled.resumes_at => throttled,

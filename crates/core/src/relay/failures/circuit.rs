@@ -153,6 +153,7 @@ impl Circuit {
                 false
             }
         };
+
         if opens {
             if self.state == State::Closed {
                 self.timer = ProbeTimer::start(now, now);

@@ -175,6 +175,7 @@ impl FailureDomain {
             circuit.mark_available(now);
             circuit
         };
+
         Self {
             event_type,
             evidence: Evidence::default(),

@@ -108,12 +108,14 @@ impl<D: RandomSource> Relay<D> {
         if self.recall == RecallState::Unclaimed {
             self.recall = RecallState::Ready;
         }
+
         for destination in self.destinations.values_mut() {
             destination.policy.record_claim(self.claim_limit.began, &claimed);
         }
         self.route_waits.record_claim();
         self.claim_limit.record_rows(&claimed, self.settings.batch_bytes);
         self.claim_backoff.record_success();
+
         let rows = claimed.claims.len() + claimed.malformed.len();
         self.totals.claimed += rows as u64;
         // Postponed rows count as progress, because they uncover the rows behind them.
@@ -122,10 +124,12 @@ impl<D: RandomSource> Relay<D> {
             if progress == 0 { self.settings.bounded_poll(self.poll * 2) } else { self.settings.poll_min };
         // If rows are due but none were returned, other relays have locked them. Wait for the poll interval.
         self.claim_due = if claimed.more && progress > 0 { now } else { now.plus(self.poll) };
+
         for settlement in claimed.malformed {
             let settlement = self.postpone_if_systemic(now, settlement);
             self.push_settlement(now, settlement);
         }
+
         // Build the chains before publishing, so that releasing a head also releases all of its followers.
         let mut publishable = Vec::with_capacity(claimed.claims.len());
         for claim in claimed.claims {

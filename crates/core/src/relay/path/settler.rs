@@ -148,6 +148,7 @@ impl<D: RandomSource> Relay<D> {
         assert_eq!(batch.settlements.len(), answers.len(), "the store must answer every settlement");
         self.settling = 0;
         self.settle_backoff.record_success();
+
         for (settlement, answer) in batch.settlements.iter().zip(answers) {
             match answer {
                 Settled::Applied | Settled::AlreadyApplied => match settlement.to() {
@@ -175,6 +176,7 @@ impl<D: RandomSource> Relay<D> {
                     }
                 }
             }
+
             if !is_enabled(Safeguard::ChainGoesBack) {
                 self.start_next_in_chain(now, settlement);
             }
@@ -187,6 +189,7 @@ impl<D: RandomSource> Relay<D> {
         self.settling = 0;
         batch.repeat |= matches!(error, StoreError::CommitUnknown(_)) && is_enabled(Safeguard::RepeatIsKnown);
         let next_try = now.plus(self.settle_backoff.record_failure(&error, &mut self.draw));
+
         if self.phase == Phase::Abandoning {
             // Leave these rows to the sweep. Results that were not written yet still get one attempt.
             self.unsettled.clear();
@@ -208,6 +211,7 @@ impl<D: RandomSource> Relay<D> {
             }
             self.unsettled.push_front(batch);
         }
+
         self.settle_due = self.something_to_settle().then_some(next_try);
         self.report(Report::Store("settle", error));
     }
@@ -241,6 +245,7 @@ impl<D: RandomSource> Relay<D> {
         if self.unsettled_log_limiter.should_log(now, None, rejected.id().as_str()) {
             self.report(Report::Unsettled(rejected.id().clone(), status, error.clone()));
         }
+
         let (attempts_max, age_min) = self.routes.most_lenient_limits(&self.settings.retry);
         let exhausted = tries.attempt >= attempts_max && tries.age >= age_min;
         let retry_interval = UNSETTLEABLE_DELAY.min(self.settings.retry.cap);
@@ -249,6 +254,7 @@ impl<D: RandomSource> Relay<D> {
             && self.rejects_all(now, rejected.id(), retry_interval);
         // The row is at fault only if another row was marked SENT within its lifetime.
         let accepts_others = self.sent_at >= Some(now.minus(tries.age)) && !rejects_all;
+
         let why = format!("the database rejected the status {status}: {error}");
         let to = match rejected.to() {
             Transition::Retry { .. } | Transition::Release { .. } => return self.cut_chain(now, &rejected),

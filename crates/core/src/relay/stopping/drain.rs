@@ -21,6 +21,7 @@ impl<D: RandomSource> Relay<D> {
         if !is_enabled(Safeguard::DrainReleases) {
             return;
         }
+
         let mut released = Vec::new();
         for destination in self.destinations.values_mut() {
             while let Some((claim, _)) = destination.dequeue() {
@@ -32,10 +33,12 @@ impl<D: RandomSource> Relay<D> {
             });
             released.extend(suspects);
         }
+
         // Also the rows that wait for an earlier event, and a suspected poison message that waits to run
         // alone.
         released.extend(self.chains.release_followers());
         released.extend(self.alone.take().map(|(claim, _)| claim.release(Duration::ZERO, "")));
+
         for settlement in released {
             self.push_settlement(now, settlement);
         }

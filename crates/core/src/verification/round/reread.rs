@@ -74,6 +74,7 @@ impl Round {
         let before = outbox.ledger.spans[index].clone();
         let Pieces { mut spans, newest_applied } = self.read_pieces(outbox, index).await?;
         let change = Change::between(&before, &spans);
+
         if change.has_lost_records {
             // Lost records mean that the consumer's database was restored, with two exceptions. A span from before
             // `since`, the latest start of the verification, may have been read with another business key. And a
@@ -86,6 +87,7 @@ impl Round {
                 return Ok(false);
             }
         }
+
         self.state.closed.add_dropped(change.count_dropped(&before, outbox.events).await?, self.now);
         for span in spans.iter_mut().filter(|span| span.without_record() > 0) {
             span.had_records |= change.has_lost_records;
@@ -94,6 +96,7 @@ impl Round {
                 self.wait_anew(span, &before);
             }
         }
+
         self.record_work(&before, &change, newest_applied);
         outbox.ledger.spans.splice(index..=index, spans);
         Ok(change.resolved > 0)
