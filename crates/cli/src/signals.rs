@@ -84,10 +84,12 @@ fn watch_with(
             trigger.request();
         });
     }
+
     tokio::spawn(async move {
         wait_for_either(&mut terminate, &mut interrupt).await;
         tracing::info!("{first}");
         trigger.request();
+
         // Discard the signals that arrive within `DEBOUNCE` of the first.
         let again = async {
             loop {
@@ -96,6 +98,7 @@ fn watch_with(
         };
         let _: Result<(), _> = timeout(DEBOUNCE, again).await;
         tracing::debug!("the next signal will force an exit");
+
         wait_for_either(&mut terminate, &mut interrupt).await;
         tracing::warn!("{second}");
         std::process::exit(FORCED);

@@ -52,6 +52,7 @@ impl Work {
         let path = parent
             .unwrap_or_else(std::env::temp_dir)
             .join(format!("consign-reconcile-{user}-{database:016x}"));
+
         let unusable =
             || format!("cannot work in {}: set another work_folder in [reconcile]", path.display());
         DirBuilder::new().recursive(true).mode(0o700).create(&path).with_context(unusable)?;
@@ -61,6 +62,7 @@ impl Work {
             "{}, because this one belongs to another user",
             unusable()
         );
+
         let lock = File::open(&path).with_context(unusable)?;
         match lock.try_lock() {
             Ok(()) => Ok(Self { folder: Folder(path), _lock: lock }),
