@@ -68,6 +68,7 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
     let serving = if arguments.serve { Some(serve::prepare(arguments.listen).await?) } else { None };
     let world = World::create(arguments.dir.as_deref(), arguments.keep).await?;
     let mut processes = Processes::start(&world, arguments.serve)?;
+
     let outcome = if let Some(serving) = serving {
         serve::run(&arguments, serving, &world, &mut processes).await
     } else {
@@ -84,11 +85,13 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
         }
     };
     processes.stop_all().await?;
+
     let audit = Audit::take(&world).await?;
     let kills = (processes.kills(Kind::Relay), processes.kills(Kind::Consumer));
     // Only `--serve` causes dead letters on purpose.
     let finished = finished && (arguments.serve || audit.dead_letters() == 0);
     let good = finished && audit.lost == 0 && audit.doubled == 0 && audit.sent == audit.events;
+
     if arguments.json {
         let mut document = audit.json();
         let extra = serde_json::json!({
@@ -103,6 +106,7 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
     } else {
         audit.print(kills, started.elapsed())?;
     }
+
     if !good {
         let folder = world.keep_for_inspection();
         eprintln!(
@@ -111,6 +115,7 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
         );
         return Ok(Exit::Failed);
     }
+
     if arguments.keep || arguments.dir.is_some() {
         eprintln!("demo: databases and logs are in {}", world.folder().display());
     }
@@ -132,6 +137,7 @@ async fn produce_and_kill(
     let endless = false;
     let mut purchases = Purchases::new(arguments.seed, endless);
     let until = arguments.seconds.map(|seconds| Instant::now() + Duration::from_secs(seconds));
+
     let (produced_sender, mut produced) = tokio::sync::watch::channel(0_u64);
     let events = arguments.events;
     let producer = tokio::spawn(async move {
@@ -147,6 +153,7 @@ async fn produce_and_kill(
             produced_sender.send_replace(purchases.produced());
         }
     });
+
     let mut plan = KillPlan::new(arguments.seed);
     let mut progress = Progress::start();
     let mut deadline = None;
@@ -157,12 +164,14 @@ async fn produce_and_kill(
         let made = *produced.borrow_and_update();
         // Kills are planned at fractions of this number. With `--seconds`, the total is not known in advance.
         let goal = if until.is_some() { made.max(1) } else { u64::from(events) };
+
         processes.replace_killed(world)?;
         for (kind, done) in [(Kind::Relay, seen.sent), (Kind::Consumer, seen.applied)] {
             if plan.is_kill_due(kind, fraction_done(done, goal)) {
                 processes.kill(kind, &mut plan, world).await?;
             }
         }
+
         progress.update(|| {
             let relays = processes.kills(Kind::Relay);
             let consumers = processes.kills(Kind::Consumer);
@@ -172,6 +181,7 @@ async fn produce_and_kill(
                  kills {relays} relay, {consumers} consumer"
             )
         });
+
         if !all_produced {
             continue;
         }

@@ -184,6 +184,7 @@ fn main() -> ExitCode {
             return exit.into();
         }
     };
+
     cli.log_format.start(match cli.command {
         // These commands open many clients, and each would log that it has connected.
         #[cfg(feature = "tools")]
@@ -191,6 +192,7 @@ fn main() -> ExitCode {
         _ => None,
     });
     lookup::configure(cli.command.process(), cli.lookup_timeout.unwrap_or(lookup::DEFAULT_TIMEOUT));
+
     let runtime = match tokio::runtime::Builder::new_multi_thread().enable_all().build() {
         Ok(runtime) => runtime,
         Err(error) => {
@@ -198,6 +200,7 @@ fn main() -> ExitCode {
             return Exit::Failed.into();
         }
     };
+
     let exit = match runtime.block_on(dispatch(cli.command)) {
         Ok(exit) => exit,
         // As in `consign status | head`. A shell gives this code to a program that SIGPIPE ended.

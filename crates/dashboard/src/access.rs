@@ -87,6 +87,7 @@ impl Gate {
             let permission = if is_local { Permission::Operator } else { Permission::Viewer };
             return Ok(Visitor { name: "anonymous".into(), permission, by: AuthMethod::Open });
         }
+
         if let Some(proxy) = proxy.as_ref().filter(|proxy| proxy.is_at(peer))
             && let Some(user) = single_header(headers, &proxy.user).filter(|user| !user.is_empty())
         {
@@ -97,6 +98,7 @@ impl Gate {
             let permission = if is_operator { Permission::Operator } else { Permission::Viewer };
             return Ok(Visitor { name: user.into(), permission, by: AuthMethod::Proxy });
         }
+
         let presented =
             single_header(headers, AUTHORIZATION.as_str()).and_then(|presented| presented.split_once(' '));
         let (token, by) = match presented.filter(|(scheme, _)| scheme.eq_ignore_ascii_case("bearer")) {

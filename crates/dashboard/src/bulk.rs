@@ -76,6 +76,7 @@ impl Task {
         let deployment = dashboard.deployment();
         let decider = Decider { store: deployment.store().await?, config: &deployment.config, audit };
         let inbox = decider.store.inbox(decider.config)?;
+
         let mut unhandled = self.letters.as_slice();
         let mut sizes = FIRST_STEP_SIZES.into_iter();
         while !unhandled.is_empty() {
@@ -95,6 +96,7 @@ impl Task {
                     "{refusal} (--force needs the command `consign dead requeue`)"
                 )));
             }
+
             let mut requeued = Vec::new();
             for batch in batches(&step, LATER_STEP_SIZE).collect::<Vec<_>>() {
                 for (id, result) in batch.iter().zip(decide_unforced(&decider, self.verb, batch).await?) {
@@ -102,6 +104,7 @@ impl Task {
                     lock(&self.lines).push((id.clone(), result.map_err(|error| format!("{error:#}"))));
                 }
             }
+
             // Wait until every requeued dead letter of this step has succeeded.
             let deadline = Instant::now() + STEP_TIMEOUT;
             for id in requeued {

@@ -262,6 +262,7 @@ impl Health {
         problems.extend(
             lock(&self.relay_stalls).iter().filter_map(|(part, it)| Some((part.clone(), it.current()?))),
         );
+
         let failing: BTreeSet<&str> = problems.iter().map(|(part, _)| part.as_str()).collect();
         let Outboxes { databases, consumer_database } = &*lock(&self.outboxes);
         let mut failing_outbox_parts = BTreeSet::new();
@@ -277,6 +278,7 @@ impl Health {
                 && failing_outbox_parts.contains(part)
                 && Some(part.as_str()) != *consumer_database
         };
+
         let mut lines = ProblemLines { unready: Vec::new(), unserved: Vec::new() };
         for (part, why) in &problems {
             let list = if stops_only_some_outboxes(part) { &mut lines.unserved } else { &mut lines.unready };

@@ -61,6 +61,7 @@ pub async fn record_periodically(dashboard: Arc<Dashboard>) {
     if serves_pages {
         read(&dashboard).await;
     }
+
     let wait = time_until_first_step(&dashboard);
     let mut steps = interval_at(Instant::now() + wait, STEP);
     steps.set_missed_tick_behavior(MissedTickBehavior::Skip);
@@ -71,6 +72,7 @@ pub async fn record_periodically(dashboard: Arc<Dashboard>) {
         if last_statement.elapsed() < STATEMENT_GAP_MIN {
             continue;
         }
+
         last_statement = Instant::now();
         let is_watched = lock(&history.watched).is_some_and(|at| at.elapsed() < WATCHED_FOR);
         // Read once a minute while the charts are not watched. Otherwise read in every step, or in every second
@@ -181,6 +183,7 @@ fn sum_by_column(config: &Config, snapshot: &Snapshot) -> Numbers {
             consumer.and_then(ConsumerConfig::push_to).is_some_and(|to| receives_only_pushes(to.as_str()));
         // The last label of these counters is the outcome or result.
         let outcome = labels.last().map_or("", |(_, last)| last.as_str());
+
         // A direct consumer has `push_to` and no queue, so one request both applies an event and publishes it. The
         // match below counts the publish.
         if let Value::Counter(count) = value
@@ -189,6 +192,7 @@ fn sum_by_column(config: &Config, snapshot: &Snapshot) -> Numbers {
         {
             add(if outcome == "confirmed" { "applied" } else { "apply_failed" }, *count);
         }
+
         match (value, outcome) {
             (Value::Counter(count), "confirmed") if *metric == PUBLISHES && is_push => add("applied", *count),
             (Value::Counter(count), _) if *metric == PUBLISHES && is_push => add("apply_failed", *count),

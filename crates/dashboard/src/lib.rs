@@ -151,6 +151,7 @@ impl Dashboard {
             home.set_samplers([INBOX]);
             (HOME.to_owned(), home)
         });
+
         let dashboard = Self {
             stores: Mutex::new(home.into_iter().collect()),
             is_sampled: false.into(),

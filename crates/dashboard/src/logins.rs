@@ -81,12 +81,14 @@ async fn report_until_accepted<F: Future<Output = anyhow::Result<LoginAnswer>>>(
         (0..brokers).map(|index| attempt(index, Duration::ZERO)).collect();
     let mut states = vec![State::Pending; brokers];
     let deadline = Instant::now() + FIRST_ANSWER_WITHIN;
+
     loop {
         // An unreachable broker may yet accept the login, so it clears the problem: an outage must not stop a
         // rollout.
         let is_pending = states.contains(&State::Pending);
         let problem = if is_pending { PENDING } else { REFUSED };
         report((!states.contains(&State::Unreachable)).then_some(problem));
+
         tokio::select! {
             Some((index, answer)) = attempts.next() => {
                 match answer {

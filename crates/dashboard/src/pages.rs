@@ -134,6 +134,7 @@ impl Site {
         if matches!(visit.page, "" | "live" | "doctor") {
             problems::refresh(visit).await;
         }
+
         // A path is `/PAGE` or `/PAGE/SUBJECT`, as in `/conflict/3`. The empty page is the overview.
         let page = match (visit.page, visit.subject.is_some()) {
             ("", false) => return overview::show(visit),
@@ -157,6 +158,7 @@ impl Site {
             ("audit", false) => audit::show(visit).boxed(),
             _ => return frame::failure(visit, &visit.not_found()),
         };
+
         // Tests make a read fail with the parameter `read_fault`. It has no effect in other builds.
         self.with_slot(visit, with_read_fault(visit.field("read_fault"), page).boxed()).await
     }
@@ -175,6 +177,7 @@ impl Site {
                 "请求不是来自本仪表盘的页面。若经过代理，请把浏览器看到的地址写入 [dashboard] 的 url。",
             );
         }
+
         let action = match visit.page {
             "login" => return login::sign_in(visit),
             "logout" => return login::sign_out(visit),

@@ -28,6 +28,7 @@ impl Dashboard {
             let pause_lists = store.pause_places(&config, kind);
             let pause_lists: Vec<_> =
                 pause_lists.into_iter().map(|(outbox, _)| store.pauses(outbox)).collect();
+
             let dashboard = Arc::clone(self);
             tasks.spawn(async move {
                 let Self { config, registry, health, .. } = &*dashboard;
@@ -39,6 +40,7 @@ impl Dashboard {
                             .iter()
                             .flat_map(|pause_list| together.iter().filter_map(|it| pause_list.of(kind, it)));
                         let oldest = pauses.max_by_key(|pause| pause.age);
+
                         // At least 1, because 0 means that nothing is paused.
                         let seconds = oldest.as_ref().map(|pause| pause.age.as_secs_f64().max(1.0));
                         if seconds.is_some() && kind == Pausable::Consumer {

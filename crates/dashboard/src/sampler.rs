@@ -149,6 +149,7 @@ pub fn poll_stores(
         let of_store = polls.entry(store_of(outbox)).or_default();
         let oldest = Query::OldestPending(opened.table().clone(), name.clone());
         of_store.push(Poll::new(oldest, vec![gauge(OLDEST_PENDING, &[own])]));
+
         // A source table has four more gauges: its unsent rows, those that wait for `consign adopt`, those that
         // the relay skips because it cannot read or change them, and those that another program deleted.
         let source = outbox.append_only.clone().map(|it| Box::new((opened.table().intake(it.clone()), it)));
@@ -159,6 +160,7 @@ pub fn poll_stores(
         let pushes =
             config.push_outbox().filter(|it| it.name == *name).map(|_| Arc::clone(&dashboard.config));
         of_store.push(Poll::new(Query::Unsent(opened.table().clone(), source, pushes), gauges));
+
         let failing =
             config.destinations.keys().map(|to| gauge(FAILING_EVENTS, &[("destination", to.as_str()), own]));
         let stuck = std::iter::once(gauge(UNROUTED_EVENTS, &[own])).chain(failing).collect();
@@ -166,6 +168,7 @@ pub fn poll_stores(
             Query::Stuck(opened.table().clone(), name.clone(), Arc::clone(dashboard)),
             stuck,
         ));
+
         for (provider, _) in config.providers() {
             let open = ["doubtful", "doubled"]
                 .map(|kind| gauge(EFFECTS_OPEN, &[("destination", provider.as_str()), ("kind", kind), own]));
@@ -173,6 +176,7 @@ pub fn poll_stores(
                 Query::Effects(opened.table().clone(), provider.to_string(), Arc::clone(&dashboard.config));
             of_store.push(Poll::new(query, open.into()));
         }
+
         let ordered = match opened {
             RelayOutbox::Ordered(ordered, _) => Some(ordered),
             RelayOutbox::Exclusive(leader) => leader.append_only().and_then(|source| source.ordered()),
@@ -183,6 +187,7 @@ pub fn poll_stores(
             of_store.push(Poll::new(Query::Order(ordered.clone()), order.into()));
         }
     }
+
     if let Some(inbox) = inbox {
         let consumers = list_consumer_names(config);
         let open = consumers.iter().flat_map(|consumer| {
@@ -208,6 +213,7 @@ pub fn poll_brokers(
     for consumer in &config.consumers {
         queues.entry(&consumer.source).or_default().push(consumer.clone());
     }
+
     for (source, queues) in queues {
         let Some(counter) = broker.counter(config, source)? else { continue };
         let gauges = queues.iter().flat_map(|ConsumerConfig { consumer, .. }| {
@@ -296,6 +302,7 @@ pub fn poll_other_queues(
                             gauge.set(depth);
                         }
                     }
+
                     // Timeouts must not delay the first poll after an outage.
                     sleep(if is_available {
                         pace.next_poll_delay(started.elapsed(), DELAY)
@@ -422,6 +429,7 @@ impl Query {
                 if let (Some(config), 1..) = (pushes, dead) {
                     dead = push::count(config, outbox, "DEAD").await?.events;
                 }
+
                 let Some((source, table)) = source.as_deref() else {
                     return Ok([new, sending, dead].map(number).into());
                 };

@@ -65,6 +65,7 @@ pub async fn run_periodically(dashboard: Arc<Dashboard>) {
     let mut is_requested = false;
     // A run that cannot be recorded stays due, so `last_run` keeps it from being repeated immediately.
     let mut last_run = None::<Instant>;
+
     loop {
         let due = export_results_and_find_due(&dashboard, &checks).await;
         let has_interval_passed = every.is_some_and(|every| last_run.is_none_or(|at| at.elapsed() >= every));
@@ -83,6 +84,7 @@ pub async fn run_periodically(dashboard: Arc<Dashboard>) {
             }
             *lock(&schedule.state) = state;
         }
+
         is_requested = timeout(POLL_INTERVAL, schedule.request.notified()).await.is_ok();
     }
 }
@@ -106,9 +108,11 @@ async fn export_results_and_find_due(
                 .gauge(DISCREPANCIES, &[own, ("kind", kind)])
                 .set(found.map(|found| real(found[index])));
         }
+
         let finished = complete.map_or(0, |run| unix_time().saturating_sub(run.age).as_secs());
         dashboard.registry.gauge(RECONCILED, &[own]).set(Some(real(finished)));
         dashboard.registry.gauge(RECONCILE_INTERVAL, &[own]).set(every.map(|every| every.as_secs_f64()));
+
         if let Some(every) = every
             && home.runs(name, 1).await?.iter().all(|run| run.age >= every)
         {

@@ -57,6 +57,7 @@ async fn verify_and_export(dashboard: &Dashboard, deployment: &Deployment) {
     let interval = verification_interval(config);
     let mut verifier =
         interval.map(|interval| (Verifier::new(config, store, &dashboard.id, interval), interval));
+
     let mut next_round = Instant::now();
     let mut is_failing = false;
     loop {
@@ -72,6 +73,7 @@ async fn verify_and_export(dashboard: &Dashboard, deployment: &Deployment) {
             }
             wake_at = wake_at.min(next_round);
         }
+
         if dashboard.is_exported() {
             let (reports, failure) = VerificationReport::read_all(config, &store.home).await;
             // After a failure the gauges keep their values, so that the verified time shows the stall.

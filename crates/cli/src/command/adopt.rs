@@ -57,6 +57,7 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
         });
         return Ok(Exit::Usage);
     };
+
     // `intake` opens the source table. Its `status(0)` reads the recorded choice and counts no rows.
     let source = parts::open_store(&config).await?.outbox(outbox)?.intake(table.clone());
     let name = &table.table;
@@ -72,6 +73,7 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
         eprint!("Delete all rows of {name} without publishing them? [y/N] ");
         ensure!(super::migrate::agrees()?, "the command was cancelled, and nothing was changed");
     }
+
     let audit = arguments.actor.audit();
     let started = Instant::now();
     let mut progress = Progress::start();
@@ -87,6 +89,7 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
         deleted.is_some() || source.status(0).await?.adopted == Some(choice),
         "{name} is already adopted with the other choice, and nothing was changed: relays publish all its rows"
     );
+
     if arguments.json {
         output::print_json(&json!({
             "outbox": outbox.name, "table": name.as_str(), "existing_rows": word, "changed": deleted.is_some(),

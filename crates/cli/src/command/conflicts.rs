@@ -118,17 +118,20 @@ async fn list(config: &Config, list: &List) -> anyhow::Result<Exit> {
         // Read one extra row to detect whether the list is truncated.
         limit: list.limit + 1,
     };
+
     let found = store.inbox(config)?.conflicts(&filter).await;
     // A service without consumers need not have the table of conflicts.
     let mut conflicts = of_half(config.consumes(), found.map_err(Into::into))?;
     let limit = usize::try_from(list.limit).unwrap_or(usize::MAX);
     let more = conflicts.len() > limit;
     conflicts.truncate(limit);
+
     if list.json {
         let conflicts: Vec<Value> = conflicts.iter().map(summary_json).map(Value::Object).collect();
         output::print_json(&json!({ "conflicts": conflicts, "more": more }))?;
         return Ok(Exit::Fine);
     }
+
     let mut table =
         Table::new(["ID", "CONSUMER", "KEY", "RECEIVED", "APPLIED", "COUNT", "LAST SEEN", "RESOLUTION"]);
     let times = LocalTimes::read(&store.home, conflicts.iter().map(|it| &*it.last_seen_at)).await;
@@ -144,6 +147,7 @@ async fn list(config: &Config, list: &List) -> anyhow::Result<Exit> {
             conflict.resolution.as_deref().unwrap_or("-"),
         ]);
     }
+
     if table.is_empty() {
         eprintln!(
             "no conflicts{}",
@@ -312,12 +316,14 @@ fn format_conflict(conflict: &ConflictRecord, times: &LocalTimes) -> String {
     for (name, text) in &conflict.headers {
         common.row([&format!("header {name}"), text]);
     }
+
     let bytes = |bytes: Option<u64>| bytes.map_or_else(|| "-".into(), |bytes| counted(bytes, "byte"));
     let mut sides = Table::new(["", "RECEIVED", "APPLIED"]);
     sides
         .row(["event id", &or_none(&conflict.event_id), &or_none(&conflict.existing_event_id)])
         .row(["comparison", &conflict.comparison, &conflict.existing])
         .row(["payload", &bytes(Some(conflict.payload_bytes)), &bytes(conflict.existing_payload_bytes)]);
+
     let existing = applied_payload(conflict).map_or_else(
         || "    (unknown: the applied event is not in any outbox of this database)\n".into(),
         Payload::lines,

@@ -49,6 +49,7 @@ pub async fn serve(
     if part.watches_outboxes {
         consign_dashboard::internal::set_outboxes(&dashboard, &config, &store);
     }
+
     let mut tasks = JoinSet::new();
     match listener {
         Some(listener) => dashboard.serve_on(listener, &mut tasks),
@@ -57,6 +58,7 @@ pub async fn serve(
     if supervisor::expects_notifications() {
         tasks.spawn(supervisor::report_health(Arc::clone(&dashboard), shutdown.clone()));
     }
+
     // Open the outboxes as a relay would, but only to poll their metrics.
     let RelayConfig { settings, partitions, name, .. } = &config.relay;
     let mut outboxes = Vec::new();
@@ -68,12 +70,14 @@ pub async fn serve(
     }
     let inbox = part.watches_inbox.then(|| store.inbox(&config)).transpose()?;
     sampler::poll_stores(&config, &outboxes, inbox.as_ref(), &dashboard, &mut tasks);
+
     let broker = Box::pin(Broker::open(&config, ProcessClock::start())).await?;
     sampler::poll_brokers(&config, &broker, &dashboard, &mut tasks)?;
     sampler::poll_other_queues(&broker, &dashboard, &mut tasks)?;
     consign_dashboard::internal::poll_external_queues(&broker, &dashboard, &mut tasks)?;
     dashboard.follow_pauses(&store, part, &mut tasks);
     dashboard.join_others(&mut tasks);
+
     // Clear the problem "starting", so that the process can become ready.
     dashboard.health.report(Health::PROCESS, None);
     shutdown.requested().await;

@@ -151,11 +151,13 @@ async fn list(config: &Config, filters: &Filters, limit: u32, form: Form) -> any
         output::print_error(usage_error);
         return Ok(Exit::Usage);
     }
+
     let store = open_store_for_outboxes(config).await?;
     let (Listing { letters, mut notes, more }, are_tables_read) =
         list_letters(filters, &store, config, limit).await?;
     let (queues, are_queues_read) = queue::list(filters.queues(config), &mut notes).await;
     let is_complete = are_tables_read && are_queues_read;
+
     if form == Form::Json {
         let dead: Vec<Value> = letters.iter().map(|letter| letter.facts_in(config).into()).collect();
         output::print_json(
@@ -171,6 +173,7 @@ async fn list(config: &Config, filters: &Filters, limit: u32, form: Form) -> any
         }
         output::print(tables.join("\n"))?;
     }
+
     decision::print_notes(&notes);
     if more {
         eprintln!("the list stops at {limit}: raise --limit, or filter with --type, --consumer or --reason");
@@ -199,9 +202,11 @@ fn table(config: &Config, letters: &[Letter], times: &LetterTimes) -> Table {
 
 async fn show(config: &Config, id: &str, form: Form) -> anyhow::Result<Exit> {
     const ATTEMPTS_READ: u32 = 10;
+
     let id = LetterId::parse_for(config, id)?;
     let store = open_store_for_outboxes(config).await?;
     let letter = find(&store, config, &id).await?.with_context(|| missing(&id))?;
+
     let mut facts = letter.facts_in(config);
     if let Letter::Event { outbox, event, .. } = &letter {
         let outbox = store.outbox(letter::outbox(config, Some(outbox))?)?;
@@ -220,6 +225,7 @@ async fn show(config: &Config, id: &str, form: Form) -> anyhow::Result<Exit> {
         facts.insert("earlier_errors".into(), earlier.into());
         facts.insert("maybe_sent".into(), maybe_sent.into());
     }
+
     match form {
         Form::Json => {
             let mut document = facts;
@@ -284,11 +290,13 @@ async fn decide(config: &Config, verb: Verb, selection: Selection) -> anyhow::Re
         output::print_error(usage_error);
         return Ok(Exit::Usage);
     }
+
     let form = Form::of(selection.json);
     let ids = parse(config, &selection.ids)?;
     let store = open_store_for_outboxes(config).await?;
     let decider = Decider { store: &store, config, audit: selection.actor.audit() };
     let limit = selection.limit.unwrap_or(u64::MAX);
+
     // A consumer's dead letters may be in a queue of the broker instead of a table.
     if verb == Verb::Requeue && ids.is_empty() {
         match named_dead_queue(&selection.filters, config) {
@@ -299,6 +307,7 @@ async fn decide(config: &Config, verb: Verb, selection: Selection) -> anyhow::Re
             None => queue::note_remaining(selection.filters.queues(config)).await,
         }
     }
+
     // A dead letter that is older than the consumers' markers could be applied twice, so it needs `--force`.
     let refusal = match verb {
         Verb::Requeue | Verb::Renew if !selection.force => {
@@ -316,6 +325,7 @@ async fn decide(config: &Config, verb: Verb, selection: Selection) -> anyhow::Re
         output::print_error(refusal);
         return Ok(Exit::Usage);
     }
+
     let pace = Pace::new(selection.rate)?;
     let action = decision::Action { verb, is_forced: selection.force };
     if ids.is_empty() {

@@ -69,6 +69,7 @@ fn print_found(found: &[OutboxFinding], json: bool, shows_fine: bool) -> anyhow:
         )?;
         return Ok(());
     }
+
     let Shown { mut findings, total } = select_findings(found);
     findings.retain(|finding| shows_fine || finding.severity != Severity::Fine);
     findings.sort_by_key(|finding| Reverse(finding.severity));
@@ -81,6 +82,7 @@ fn print_found(found: &[OutboxFinding], json: bool, shows_fine: bool) -> anyhow:
         let word = severity_label(finding.severity);
         output::print(lines(finding).replacen(word, &style.paint(&stdout(), word), 1))?;
     }
+
     if let Some(total) = total {
         output::print(format!("{total}; use --outbox NAME for one, or --json for all\n"))?;
     }

@@ -47,6 +47,7 @@ enum Action {
 pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
     let config = arguments.config.load()?;
     let store = parts::open_store(&config).await?;
+
     match arguments.action {
         Action::List { limit } => {
             let mut all = Vec::new();
@@ -63,6 +64,7 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
                     all.push(open);
                 }
             }
+
             if arguments.json {
                 output::print_json(&json!({ "effects": all }))?;
             } else if all.is_empty() {

@@ -62,6 +62,7 @@ async fn init(arguments: &Arguments) -> anyhow::Result<Exit> {
         Usage(format!("{} exists: pass --force to replace it, or --config for another file", file.display()))
     );
     ensure!(folder(file).is_dir(), "the directory of {} does not exist: create it", file.display());
+
     let mut draft = Draft::new(file, arguments.yes);
     let question = "What is the database's URL (postgres://…, mysql://… or sqlite:FILE)?";
     let mut url = draft.ask(arguments.database.as_deref(), question, "--database URL", None)?;
@@ -75,10 +76,12 @@ async fn init(arguments: &Arguments) -> anyhow::Result<Exit> {
             }
         }
     };
+
     // The database's name starts the default names of topics, queues and id prefixes.
     let name: String =
         name.chars().filter(|it| it.is_ascii_alphanumeric() || "_-".contains(*it)).take(48).collect();
     let name = if name.is_empty() { "app" } else { &name };
+
     // Write `[[outbox]]` and the destination. The block lets the database be closed after an error too.
     let sections = async {
         let undecided = schema::offer(&mut draft, arguments, database.as_ref()).await?;
@@ -97,6 +100,7 @@ async fn init(arguments: &Arguments) -> anyhow::Result<Exit> {
         database.close().await;
     }
     let destination = destination?;
+
     let config = draft.config()?;
     // `append_only` is set for every source table, with or without a sent marker.
     if let Some(table) = &config.outboxes[0].append_only {
@@ -106,11 +110,13 @@ async fn init(arguments: &Arguments) -> anyhow::Result<Exit> {
     }
     draft.notes.extend(rocketmq::tag_note(&draft, &config));
     rocketmq::write_consumer_example(&mut draft, &config);
+
     let mut preview = Preview::default();
     match messages::read(&config, &config.outboxes[0], None).await {
         Ok(latest) => preview.add(&config, &config.outboxes[0], latest),
         Err(error) => draft.notes.push(format!("no message can be shown yet: {error:#}.")),
     }
+
     if matches!(destination, Destination::Handler) {
         push::add_signing_key(&mut draft, folder(file))?;
     }
@@ -134,9 +140,11 @@ async fn connect(draft: &mut Draft, arguments: &Arguments, url: &str) -> anyhow:
     if let Some(zone) = &arguments.time_zone {
         draft.set("time_zone", zone.as_str());
     }
+
     let Config { store, findings, .. } = draft.config()?;
     let ambiguous = findings.iter().filter(|finding| finding.code == "sqlite-path-absolute");
     draft.notes.extend(ambiguous.map(|finding| format!("{}: {}.", finding.text, finding.fix)));
+
     let (name, database) = match Location::of(&store.database) {
         // Opening a SQLite file must not create it.
         Location::File { path } if !path.exists() => {
@@ -173,6 +181,7 @@ fn report(
     let table = outbox.append_only.as_ref().map_or(outbox.table.as_str(), |it| it.table.as_str());
     let has_unusable_rows = matches!(destination, Destination::Existing) && preview.has_problems();
     let exit = if draft.errors.is_empty() && !has_unusable_rows { Exit::Fine } else { Exit::Findings };
+
     if arguments.json {
         let errors = (draft.errors.iter())
             .map(|it| json!({ "code": it.code, "subject": it.subject, "text": it.text, "fix": it.fix }));
@@ -183,6 +192,7 @@ fn report(
         }))?;
         return Ok(exit);
     }
+
     let print_line = |line: &str| output::print(output::printable(line) + "\n");
     print_line(&format!("Wrote {} for the outbox table {table}.", file.display()))?;
     summary.iter().flat_map(|summary| &summary.lines).try_for_each(|line| print_line(line))?;
@@ -193,6 +203,7 @@ fn report(
         }
         output::print(format!("\n{}\n{types}\n", preview.text()))?;
     }
+
     draft.notes.iter().try_for_each(|note| print_line(&format!("Note: {note}")))?;
     for (name, value) in &draft.unset {
         print_line(&format!("Set the variable {name} to {value}. The file does not contain it."))?;
@@ -203,6 +214,7 @@ fn report(
             draft.errors.iter().map(doctor::lines).collect::<String>()
         ))?;
     }
+
     let steps = match destination {
         Destination::New => "consign migrate && consign topology apply && consign doctor && consign run",
         Destination::Handler => "consign migrate && consign run",

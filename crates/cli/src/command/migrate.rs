@@ -51,6 +51,7 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
     if let Some(dialect) = &arguments.script.dialect {
         return script::print(dialect, &arguments.script);
     }
+
     let config = load_for_databases(&arguments.config)?;
     let mut sources = config.outboxes.iter().filter_map(|outbox| outbox.append_only.as_ref());
     if arguments.copy_trigger && !sources.any(consign_store::SourceTable::has_debezium_layout) {
@@ -59,6 +60,7 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
         );
         return Ok(Exit::Usage);
     }
+
     let store = open_store_for_outboxes(&config).await?;
     let mut plan = MigrationPlan::read(&store, &config).await?;
     let mut failures = plan.take_failures();
@@ -66,6 +68,7 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
     // Find the NOT NULL columns of the marker table that a consumer does not fill. A migration never changes a
     // column of the application, so the user has to run these fixes.
     let unfilled = unless_reported(unfilled_marker_columns(&config, &store).await, &failures)?;
+
     if arguments.print {
         let triggers = triggers(&config, &store, arguments.copy_trigger).await?;
         for (shard, migration) in &migrations {
@@ -80,6 +83,7 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
         output::print(triggers)?;
         return report_failures(&config, failures);
     }
+
     let mut rebuilding = false;
     for migration in migrations.values() {
         for note in &migration.notes {
@@ -91,6 +95,7 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
         }
     }
     let rebuilds = decide_rebuilds(&arguments, rebuilding)?;
+
     // A paused destination must stay paused for an outbox in a new database, so the pauses are copied there below.
     let pauses = StoredPauses::read(&config, &store).await;
     let mut progress = Progress::start();
@@ -99,6 +104,7 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
     drop(progress);
     failures.extend(failed.into_iter().map(reworded));
     failures.extend(pauses.copy_to_new_databases().await);
+
     // Do not say that everything is in place if a problem remains.
     if !statements.is_empty() || unfilled.is_empty() && failures.is_empty() {
         report(&statements);

@@ -193,6 +193,7 @@ fn report(
         comparisons.iter().filter_map(|it| it.old.warning.map(String::from)).collect::<BTreeSet<_>>(),
     );
     warnings.extend(comparisons.iter().find_map(|it| it.new.timing.warning(it.old, arguments.shape)));
+
     if arguments.json {
         let comparisons: Vec<_> = comparisons.iter().map(Comparison::document).collect();
         output::print_json(
@@ -207,6 +208,7 @@ fn report(
                 output::print(comparison.text())?;
             }
         }
+
         output::print(messages::warning_lines(&warnings))?;
         let scope = if arguments.shape { " by shape" } else { "" };
         output::print(format!(
@@ -220,5 +222,6 @@ fn report(
             )?;
         }
     }
+
     Ok(if differing > 0 || preview.has_problems() { Exit::Findings } else { Exit::Fine })
 }

@@ -80,6 +80,7 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
         };
         return sent::run(&config, &purge).await;
     }
+
     let retention = match marker_retention(&config, &arguments) {
         Ok(retention) => retention,
         Err(refusal) => {
@@ -96,6 +97,7 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
             age::shown(retention)
         );
     }
+
     let purge = PurgeMarkers { retention, page: arguments.batch, limit: None };
     if arguments.yes {
         self::purge_markers(&config, &purge, arguments.json).await
@@ -159,6 +161,7 @@ async fn purge_markers(config: &Config, purge: &PurgeMarkers, json: bool) -> any
     let store = parts::open_store(config).await?;
     let (trigger, stop) = shutdown();
     signals::watch_between_steps(trigger)?;
+
     let mut progress = Progress::start();
     let observe = |report: &PurgeReport| {
         let line =
@@ -174,6 +177,7 @@ async fn purge_markers(config: &Config, purge: &PurgeMarkers, json: bool) -> any
             None => ControlFlow::Continue(()),
         }
     };
+
     let report = store.inbox(config)?.purge_markers_while(purge, observe).await?;
     let PurgeReport { examined, purged, undated, pages, finished } = report;
     if json {
@@ -188,6 +192,7 @@ async fn purge_markers(config: &Config, purge: &PurgeMarkers, json: bool) -> any
             counted(pages, "batch")
         ))?;
     }
+
     warn_undated(undated);
     if finished {
         return Ok(Exit::Fine);

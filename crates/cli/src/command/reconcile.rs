@@ -90,6 +90,7 @@ pub async fn run(mut arguments: Arguments) -> anyhow::Result<Exit> {
             "published rows of {table} are not kept, so only its events that moved to the retry table are compared"
         ));
     }
+
     let options = match arguments.options(&config) {
         Ok(options) => options,
         Err(usage_error) => {
@@ -97,6 +98,7 @@ pub async fn run(mut arguments: Arguments) -> anyhow::Result<Exit> {
             return Ok(Exit::Usage);
         }
     };
+
     let store = parts::open_store(&config).await?;
     let form = Form::of(arguments.json);
     let grace = options.grace;
@@ -109,6 +111,7 @@ pub async fn run(mut arguments: Arguments) -> anyhow::Result<Exit> {
         report::print_accepted(consumer, accepted, form)?;
         return Ok(Exit::Fine);
     }
+
     let progress = Mutex::new(Progress::start());
     let on_progress = |line| progress.lock().unwrap_or_else(PoisonError::into_inner).update(|| line);
     let reconciler = Reconciler::open(&config, options, &on_progress).await;
@@ -121,12 +124,14 @@ pub async fn run(mut arguments: Arguments) -> anyhow::Result<Exit> {
             anyhow::bail!("stopped: run the same command {}", if arguments.reported { "again" } else { "with --continue to resume" })
         }
     };
+
     let (repairs, repair_exit) = if arguments.repair {
         arguments.repair(&reconciler, &store, &all, &mut stop).await
     } else {
         (Vec::new(), None)
     };
     report::print(&reconciler, &all, &repairs, grace, form)?;
+
     let is_consistent =
         all.iter().flat_map(|checked| &checked.outcome).all(|outcome| outcome.counts.discrepancies() == 0);
     // A failed check decides the exit code first, then a rejected or failed repair, then a discrepancy.
@@ -180,6 +185,7 @@ impl Arguments {
             ));
             return (Vec::new(), Some(Exit::Failed));
         }
+
         // The refusal compares the discrepancies with the number of checked keys. `--reported` checks only suspect
         // events, so that share would mean nothing.
         let refusal = repair::refusal(all, &plan).filter(|_| !self.force && !self.reported);
@@ -188,6 +194,7 @@ impl Arguments {
                 "one run makes at most {REPAIRS_MAX} repairs for a check: run the command again, or use `consign replay`"
             ));
         }
+
         let mut exit = None;
         match (refusal, self.yes) {
             _ if plan.is_empty() => output::print_note("no discrepancy can be repaired automatically"),

@@ -133,6 +133,7 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
         output::print_error(usage_error);
         return Ok(Exit::Usage);
     }
+
     let outbox = outbox(&config, &arguments.selection)?;
     if let Some(table) = outbox.deleting_source() {
         let table = &table.table;
@@ -141,6 +142,7 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
             "note: published rows of {table} are not kept, so only events that moved to {retries} can be replayed"
         );
     }
+
     let store = open_store_for_outboxes(&config).await?;
     let mut replay = match Replay::open(&store, &config, outbox, &arguments).await {
         Ok(replay) => replay,
@@ -151,6 +153,7 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
         eprintln!("stopped while counting: nothing was changed");
         return Ok(Exit::Failed);
     };
+
     let Selection { ids, destination, .. } = &arguments.selection;
     if (plan.events == 0 || !config.publishes()) && ids.is_empty() && destination.is_none() {
         for command in push_replay_commands(&config) {
@@ -162,6 +165,7 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
     if let Some(reason) = plan.consumer_change.as_ref().filter(|_| arguments.force) {
         output::print_note(reason);
     }
+
     let refusal = refusal(&config, &plan).filter(|_| !arguments.force);
     if arguments.dry_run {
         replay.print_plan(&plan, refusal.as_deref(), &arguments).await?;
@@ -171,6 +175,7 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
         output::print_error(refusal);
         return Ok(Exit::Usage);
     }
+
     let done = replay.execute(&plan, &arguments.actor.audit()).await?;
     replay.print_result(&plan, &done, arguments.json)
 }
@@ -276,6 +281,7 @@ impl Replay {
                 table.table
             );
         }
+
         let (window, after) = if let Some(key) = &arguments.after {
             (key.window.clone(), Some(key.position.clone()))
         } else {
@@ -292,12 +298,14 @@ impl Replay {
             from: window.from.clone(),
             until: Some(window.until.clone()),
         };
+
         let pace = Pace::new(Some(arguments.rate))?;
         let pushes = PushReplay::open(config, store, &table.name).await?;
         let changes = ConsumerChanges::read(config, store).await?;
         for note in &changes.unchecked {
             output::print_note(note);
         }
+
         let name = table.name.clone();
         Ok(Self {
             outbox,
@@ -318,6 +326,7 @@ impl Replay {
         let mut plan = Plan::default();
         let mut progress = Progress::start();
         let mut after = self.after.clone();
+
         loop {
             let page = self.outbox.replay_page(&self.filter, after.as_deref(), PAGE).await?;
             let ids: Vec<EventId> = page.chosen.iter().map(|event| event.event_id.clone()).collect();
@@ -325,6 +334,7 @@ impl Replay {
                 // Without an audit record, this only counts the pushes.
                 self.pushes.replay(&self.outbox, &ids, None).await?;
             }
+
             if plan.withheld.is_none() {
                 plan.withheld = effects::withheld(config, &self.outbox, &ids).await?.into_iter().min();
             }
@@ -334,6 +344,7 @@ impl Replay {
                 plan.consumer_change =
                     self.changes.check_replay(config, &self.name, &self.outbox, &earlier).await?;
             }
+
             for event in page.chosen {
                 plan.events += 1;
                 if plan.newest.as_ref().is_none_or(|newest| *newest < event.at) {
@@ -346,6 +357,7 @@ impl Replay {
                     plan.first_written = Some(event);
                 }
             }
+
             if !page.more {
                 return Ok(Some(plan));
             }
@@ -362,18 +374,21 @@ impl Replay {
         let mut done = Done::default();
         let mut progress = Progress::start();
         let mut after = self.after.clone();
+
         loop {
             let page = self.outbox.replay_page(&self.filter, after.as_deref(), PAGE).await?;
             for batch in page.chosen.chunks(self.pace.batch()) {
                 if !self.pace.next(batch.len()).await {
                     return Ok(done);
                 }
+
                 let ids: Vec<EventId> = batch.iter().map(|event| event.event_id.clone()).collect();
                 // The pushes come first, because a resumed replay does not select an event that is NEW again.
                 let pushed = self.pushes.replay(&self.outbox, &ids, Some(audit)).await;
                 pushed.inspect_err(|_| print_resume_key(&done))?;
                 let replayed = self.outbox.replay(&ids, audit).await;
                 let replayed = replayed.inspect_err(|_| print_resume_key(&done))?;
+
                 done.replayed += replayed.len() as u64;
                 done.passed_over += (ids.len() - replayed.len()) as u64;
                 done.key = batch.last().map(|event| self.window.key(&event.position));
@@ -382,6 +397,7 @@ impl Replay {
                     format!("replayed {} of {} so far; {resume}", done.replayed, plan.events)
                 });
             }
+
             if !page.more {
                 done.finished = true;
                 return Ok(done);
@@ -421,6 +437,7 @@ impl Replay {
                 output::print_note(format_args!("this would be rejected without --force: {refusal}"));
             }
         }
+
         self.print_pushes("would also be replayed");
         eprintln!("nothing was changed: remove --dry-run to replay the events");
         Ok(())

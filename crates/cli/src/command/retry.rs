@@ -78,6 +78,7 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
     let config = config.load()?;
     let store = open_store_for_outboxes(&config).await?;
     let mut decisions = Decisions::new(Form::of(json));
+
     // Select the events of each outbox, by id or else by the filters. `more` is set if `--limit` cut a list.
     let mut chosen = Vec::new();
     let mut more = false;
@@ -97,6 +98,7 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
                 "there is no destination {name:?}: this config has {known:?}"
             );
         }
+
         let mut criteria = Criteria::new("NEW");
         criteria.event_type = event_type;
         criteria.error = error;
@@ -115,6 +117,7 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
         } else {
             config.outboxes.iter().collect()
         };
+
         for outbox in outboxes.into_iter().filter(|outbox| only.is_none_or(|only| only == *outbox)) {
             match retry::matching(&store.outbox(outbox)?, &criteria, limit).await {
                 Ok((ids, has_more)) => {
@@ -126,6 +129,7 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
             }
         }
     }
+
     // Make the selected events due now.
     let (word, text) =
         if dry_run { ("planned", "nothing was changed") } else { ("retried", "it is due now") };
@@ -139,6 +143,7 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
             decisions.done(LetterId::of_event(&config, outbox, id.as_str()).to_string(), word, text)?;
         }
     }
+
     let rest = if more { "; more match, so raise --limit" } else { "" };
     eprintln!("{word} {}{rest}", counted(decisions.count(), "event"));
     Ok(decisions.end(word, Map::from_iter([("more".to_owned(), more.into())]))?)

@@ -154,6 +154,7 @@ async fn run_parts(
     if supervisor::expects_notifications() {
         monitoring.spawn(supervisor::report_health(Arc::clone(dashboard), controls.shutdown.clone()));
     }
+
     let clock = ProcessClock::start();
     // Health checks already answer while this waits for the database. `None` means that a signal came first.
     let opening = opening::open(config, role, controls.shutdown.clone(), dashboard);
@@ -165,6 +166,7 @@ async fn run_parts(
     } else {
         Box::pin(Broker::open_for_consumers(config, clock)).await?
     };
+
     let store = opened.store.clone();
     store.warn_of_exposure();
     consign_dashboard::internal::share_connections(dashboard, &store);
@@ -174,6 +176,7 @@ async fn run_parts(
         // Continuous verification must know which events were sent before these relays started.
         record_baselines(config, &store).await;
     }
+
     Box::pin(changes::watch(config, &store, role, &controls, &mut monitoring)).await?;
     monitoring.spawn(rotate_credentials(broker.providers().clone(), controls.reloads.clone()));
     if !has_relays {
@@ -181,6 +184,7 @@ async fn run_parts(
         // Normally `Relays` passes each reloaded config to the dashboard.
         monitoring.spawn(reconfigure_dashboard(Arc::clone(dashboard), controls.reloads.clone()));
     }
+
     dashboard.join_others(&mut monitoring);
     if needs_samples(dashboard) {
         // The relays start the tasks for their outboxes.
@@ -198,6 +202,7 @@ async fn run_parts(
         sampler::poll_other_queues(&broker, dashboard, &mut monitoring)?;
         consign_dashboard::internal::poll_external_queues(&broker, dashboard, &mut monitoring)?;
     }
+
     if let Some(retention) = background_marker_retention(config) {
         let inbox = store.inbox(config)?;
         let home = store.home.clone();
@@ -209,6 +214,7 @@ async fn run_parts(
     if let Some(settings) = config.api {
         purging.spawn(once::forget(Once::new(store.home.clone(), settings), controls.shutdown.clone()));
     }
+
     // With `[transaction]`, a relay also answers RocketMQ's checks of transaction messages.
     let markers = |transaction: &TransactionConfig| store.transaction_markers(transaction);
     let checker = if role.relays() {
@@ -216,10 +222,12 @@ async fn run_parts(
     } else {
         None
     };
+
     // The connections of an outbox close when a reload removes it, so only the relays may keep the store.
     drop(store);
     let serving = serve(config, opened, &broker, controls, dashboard, clock);
     let exit = transactions::run_alongside(checker, Box::pin(serving)).await?;
+
     if let Some(ended) = purging.join_next().await {
         ended.context("the background purge panicked")?;
     }
@@ -240,6 +248,7 @@ fn check_role(config: &Config, role: Role) -> anyhow::Result<()> {
         ensure!(config.consumes(), "{text}: use consign run or consign relay");
         tracing::warn!("{text}: also run `consign relay` with this config, or use `consign run`");
     }
+
     if role == Role::Consumers && config.consumers.is_empty() {
         bail!("the config declares no consumer: add a [[consumer]], or run `consign relay`");
     }
@@ -250,6 +259,7 @@ fn check_role(config: &Config, role: Role) -> anyhow::Result<()> {
              publish events, add a [[route]] and run `consign relay`"
         );
     }
+
     if let (Role::Consumers, Some(outbox)) = (role, config.push_outbox()) {
         tracing::warn!(
             table = outbox.table,
@@ -293,11 +303,13 @@ async fn serve(
 ) -> anyhow::Result<Exit> {
     let relay_count = if outbox.is_some() { config.outboxes.len() } else { 0 };
     let consumers = if inbox.is_some() { config.own_consumers().count() } else { 0 };
+
     // These only read, and stop when the set is dropped.
     let mut checks = JoinSet::new();
     if let Some(inbox) = &inbox {
         check_statements(config, inbox, &shutdown, &mut checks);
     }
+
     let filter = Arc::new(AnyFilter::open(config)?);
     let monitor = Arc::clone(dashboard);
     // This service has only the consumers. `Relays` starts a separate one for each outbox.
@@ -305,6 +317,7 @@ async fn serve(
     // `outbox` is the first outbox that has passed its check.
     let start = |checked| Relays::start(config, store, &checked, broker, dashboard, clock);
     let relays = outbox.map(start).transpose()?;
+
     let relaying = async {
         match relays {
             Some(relays) => relays.run(reloads, shutdown.clone()).await,
@@ -317,6 +330,7 @@ async fn serve(
         dashboard.health.report(Health::PROCESS, None);
         Ok(service)
     };
+
     // The results of the consumers are read last, so that the process keeps publishing after one has failed.
     let ((), service) = tokio::try_join!(Box::pin(relaying), starting)?;
     let exit = log_results(service).await?;

@@ -93,6 +93,7 @@ pub async fn run(mut arguments: Arguments) -> anyhow::Result<Exit> {
     if let Some(partition) = arguments.partition {
         return record::run(&config, partition, &arguments).await;
     }
+
     let direct = config.direct_consumers().map(|(name, _)| name);
     let consumers: Vec<&str> = config.own_consumers().map(|it| it.consumer.name()).chain(direct).collect();
     if !consumers.contains(&arguments.consumer.as_str()) {
@@ -101,6 +102,7 @@ pub async fn run(mut arguments: Arguments) -> anyhow::Result<Exit> {
         ));
         return Ok(Exit::Usage);
     }
+
     if let Some(text) = &arguments.error {
         return by_error::run(&config, text, &arguments).await;
     }
@@ -108,6 +110,7 @@ pub async fn run(mut arguments: Arguments) -> anyhow::Result<Exit> {
         output::print_error("--partition needs a build with the feature kafka");
         return Ok(Exit::Usage);
     };
+
     let mut decisions = Decisions::new(Form::of(arguments.json));
     match skip_message(&config, name, &arguments).await {
         Ok((word, text)) => decisions.done(name.as_str(), word, &text)?,

@@ -54,25 +54,30 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
             .await
             .or_else(usage::report);
     }
+
     let config = config.load()?;
     let outbox = config.outboxes.iter().find(|known| outbox.as_ref().is_none_or(|name| *name == known.name));
     let configured = outbox.context("the config has no outbox of this name: `consign status` lists them")?;
     let (outbox, markers) = parts::outbox_as_relayed(&config, configured).await?;
+
     let with: Vec<&str> = with.iter().map(String::as_str).collect();
     let mut statements = outbox.statements(&markers, &with).await?;
     if let Some(table) = &configured.append_only {
         statements.extend(source_statements(&outbox, table, config.relay.settings.order, &with).await?);
     }
+
     if let Some(name) = names.iter().find(|name| !statements.contains_key(name.as_str())) {
         anyhow::bail!(
             "there is no statement {name:?} for the tables of this database: `consign sql` lists all"
         );
     }
     statements.retain(|name, _| names.is_empty() || names.iter().any(|wanted| wanted == name));
+
     if json {
         output::print_json(&statements)?;
         return Ok(Exit::Fine);
     }
+
     for (name, statement) in statements {
         let mut text = format!("-- Name: {name}\n{}", statement.comment);
         let parameters =

@@ -50,6 +50,7 @@ impl Audit {
     pub async fn take(world: &World) -> anyhow::Result<Self> {
         let connection = world.connection();
         let count = async |sql: &'static str| query_number(connection, sql).await;
+
         let points = audit_consumer(connection, "points-award", "points_entry").await?;
         let sms = audit_consumer(connection, "sms", "sms_message").await?;
         let never_published = count(
@@ -66,6 +67,7 @@ impl Audit {
               WHERE user_id = account.user_id)",
         )
         .await?;
+
         Ok(Self {
             orders: count("SELECT COUNT(*) FROM purchase_order").await?,
             purged: count("SELECT COALESCE(MAX(id), 0) - COUNT(*) FROM purchase_order").await?,
@@ -160,6 +162,7 @@ async fn audit_consumer(connection: &SqlitePool, consumer: &str, effects: &str) 
     let count = async |sql: String| -> anyhow::Result<i64> {
         Ok(sqlx::query_scalar(sqlx::AssertSqlSafe(sql)).bind(consumer).fetch_one(connection).await?)
     };
+
     // `count` always binds the consumer's name as `?1`, so this query mentions it too.
     let applied = count(format!("SELECT COUNT(*) FROM points.{effects} WHERE ?1 <> ''")).await?;
     // Messages whose content matches the marker. One per key was applied, and the rest are duplicates.
@@ -173,6 +176,7 @@ async fn audit_consumer(connection: &SqlitePool, consumer: &str, effects: &str) 
             .into(),
     )
     .await?;
+
     let conflicts =
         count("SELECT COUNT(*) FROM points.consign_conflict WHERE consumer_name = ?1".into()).await?;
     let dead_letters = count("SELECT COUNT(*) FROM dead_order WHERE consumer_name = ?1".into()).await?;
@@ -188,5 +192,6 @@ async fn audit_consumer(connection: &SqlitePool, consumer: &str, effects: &str) 
           AS times FROM points.{effects} AS effect GROUP BY order_id) WHERE times > 1"
     ))
     .await?;
+
     Ok(Consumed { applied, duplicates: same - applied, conflicts, dead_letters, lost, doubled })
 }

@@ -55,6 +55,7 @@ pub async fn run(
     let path = world.config();
     let variables = [("CONSIGN__DASHBOARD__LISTEN".into(), address.to_string())].into();
     let config = Arc::new(Config::load(&path, &Environment { variables })?);
+
     let quoted = shell_word(&path.to_string_lossy());
     let introduction = format!(
         "The demo is running. It produces five events a second, and kills a process every 30 seconds.\n\
@@ -69,6 +70,7 @@ pub async fn run(
     } else {
         output::print(introduction)?;
     }
+
     // The dashboard gets a shutdown that is never requested, so it serves until the backlog is empty.
     let (_serving, end) = shutdown();
     let dashboard = Box::pin(command::dashboard::serve(config, Some(listener), end));

@@ -30,6 +30,7 @@ pub fn convert_span(config: &Config, span: &Span) -> SpanData {
             config.consumers.iter().find(|it| it.consumer.name() == name),
         ),
     };
+
     let destination = consumer.map_or(name, |consumer| consumer.source.as_str());
     let broker =
         config.destinations.iter().find(|(known, _)| known.as_str() == destination).map(|(_, broker)| broker);
@@ -38,6 +39,7 @@ pub fn convert_span(config: &Config, span: &Span) -> SpanData {
         // For a delivery only the queue is known.
         _ => (span.address.clone(), None),
     };
+
     let system = broker.map(DestinationConfig::kind);
     let attributes = [
         ("messaging.system", system),
@@ -50,6 +52,7 @@ pub fn convert_span(config: &Config, span: &Span) -> SpanData {
     ];
     let attributes =
         attributes.into_iter().filter_map(|(key, value)| Some(KeyValue::new(key, value?.to_owned())));
+
     let context = |trace: u128, span: u64, is_sampled, is_remote| {
         let flags = TraceFlags::default().with_sampled(is_sampled);
         SpanContext::new(trace.into(), span.into(), flags, is_remote, TraceState::NONE)
@@ -58,6 +61,7 @@ pub fn convert_span(config: &Config, span: &Span) -> SpanData {
     links
         .links
         .extend(span.context.map(|it| Link::with_context(context(it.trace, it.span, it.is_sampled, true))));
+
     let id = Uuid::new_v4();
     let start_time = UNIX_EPOCH + unix_time().saturating_sub(span.begun.elapsed());
     SpanData {
@@ -106,6 +110,7 @@ fn convert_series<'a>(series: impl Iterator<Item = (&'a Labels, &'a Value)>, [st
     let mut counters = Vec::new();
     let mut gauges = Vec::new();
     let mut histograms = Vec::new();
+
     for (labels, value) in series {
         let attributes =
             || Attributes::from(labels.iter().map(|(key, value)| KeyValue::new(*key, value.clone()))).0;
@@ -131,6 +136,7 @@ fn convert_series<'a>(series: impl Iterator<Item = (&'a Labels, &'a Value)>, [st
             }),
         }
     }
+
     let aggregation_temporality = otlp::AggregationTemporality::Cumulative.into();
     if !counters.is_empty() {
         Data::Sum(otlp::Sum { data_points: counters, aggregation_temporality, is_monotonic: true })

@@ -72,6 +72,7 @@ impl Variables {
         if !self.is_exported(signal) {
             return Ok(None);
         }
+
         let [protocol, endpoint, headers, certificate] = ["PROTOCOL", "ENDPOINT", "HEADERS", "CERTIFICATE"]
             .map(|option| self.effective_name(signal, option));
         let signal = signal.name().to_ascii_lowercase();
@@ -81,6 +82,7 @@ impl Variables {
             );
             return Ok(None);
         }
+
         // The general endpoint is a base URL. A signal's own endpoint is used unchanged.
         let url = self.get(&endpoint).unwrap_or_default();
         let url = match url.split('?').next().filter(|_| endpoint.strip_prefix(PREFIX) == Some("ENDPOINT")) {
@@ -94,6 +96,7 @@ impl Variables {
                  {headers}"
             )
         })?;
+
         let header = |(name, value): (String, String)| {
             let header = HeaderName::try_from(name).ok().zip(HeaderValue::try_from(value).ok());
             header.with_context(|| format!("{headers} has a name or a value that is not valid in HTTP"))

@@ -41,6 +41,7 @@ fn pause_table(visit: &Visit<'_>, pauses: &[Pause]) -> Markup {
         let unknown: Vec<&str> =
             paused().map(|pause| &*pause.name).filter(|name| !names.contains(name)).collect();
         names.extend(unknown);
+
         for name in names {
             let own_pause = paused().find(|pause| pause.name == name);
             let mut on_same_queue = pause::together(visit.config, kind, name);
@@ -55,6 +56,7 @@ fn pause_table(visit: &Visit<'_>, pauses: &[Pause]) -> Markup {
                 ),
                 (None, None) => text(visit.say("not paused", "未暂停")),
             };
+
             let button = match own_pause {
                 Some(_) => ("resume", visit.say("Resume", "恢复")),
                 None => ("pause", visit.say("Pause", "暂停")),
@@ -75,6 +77,7 @@ fn pause_table(visit: &Visit<'_>, pauses: &[Pause]) -> Markup {
             rows.push([subject, state, form]);
         }
     }
+
     let [name, state, action] = visit.say(["Name", "State", "Action"], ["名称", "状态", "操作"]);
     if visit.may_act() {
         table([name, state, action], rows)
@@ -139,6 +142,7 @@ pub async fn retry(visit: &Visit<'_>) -> Answer {
     let chosen = visit.outbox()?;
     let audit = visit.audit();
     let outbox = visit.store(Some(chosen)).await?.outbox(chosen)?;
+
     match (visit.field("action"), filter::read_parameter(visit, "event")?) {
         (Some("retry"), Some(id)) => {
             let ids = [EventId::stored(id)];
@@ -151,6 +155,7 @@ pub async fn retry(visit: &Visit<'_>) -> Answer {
             let (ids, more) = retry::matching(&outbox, &criteria, retry::EVENTS_MAX).await?;
             let number =
                 format_number(real(retry::now(visit.config, &outbox, &ids, &audit).await?.len() as u64));
+
             let fields =
                 [&[("outbox", &*chosen.name), ("status", "NEW")], &filter::active_fields(visit)[..]].concat();
             let content = html! {

@@ -17,9 +17,11 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
         Some(outbox) => store.outbox(outbox)?.database().clone(),
         None => store.home.clone(),
     };
+
     let before = visit.field("before").and_then(|before| before.parse().ok()).unwrap_or(i64::MAX);
     let lines = database.audit(before, ROWS).await?;
     let times = LocalTimes::read(&database, lines.iter().map(|line| &*line.at)).await;
+
     let rows = lines.iter().map(|line| {
         let subject = line.subject.as_str();
         [
@@ -43,11 +45,13 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
             text(line.by.detail.as_deref()),
         ]
     });
+
     let here = visit.field("outbox").unwrap_or_default();
     // One tab per database, as its label and its value of the parameter `outbox`.
     let elsewhere = visit.config.outboxes.iter().filter(|outbox| outbox.database.is_some());
     let databases: Vec<_> =
         std::iter::once((HOME, "")).chain(elsewhere.map(|outbox| (&*outbox.name, &*outbox.name))).collect();
+
     let content = html! {
         @if databases.len() > 1 {
             (tabs(databases.into_iter().map(|(name, outbox)| (name, visit.link("audit", &[("outbox", outbox)]), outbox == here))))

@@ -140,6 +140,7 @@ pub fn render_section(visit: &Visit<'_>) -> Markup {
     if visit.page.is_empty() {
         *lock(&history.watched) = Some(Instant::now());
     }
+
     let window = Window::of(visit);
     let [read_error, write_error] = lock(&history.errors).clone();
     // After a failed read, keep showing the last copy if it has any data.
@@ -156,6 +157,7 @@ pub fn render_section(visit: &Visit<'_>) -> Markup {
     let ranges = RANGES.map(|(name, .., [english, chinese])| {
         (visit.say(english, chinese), visit.link("", &[("range", name)]), name == window.name)
     });
+
     html! {
         @if let Some((words, error)) = problem {
             (Level::Warning.notice(html! { (visit.live_value("history error", words)) (prose(error)) }))

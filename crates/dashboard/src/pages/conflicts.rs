@@ -50,6 +50,7 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
     let conflict = found.ok_or_else(|| visit.not_found())?;
     let stored = [&*conflict.last_seen_at, conflict.resolved_at.as_deref().unwrap_or_default()];
     let times = LocalTimes::read(&store.home, stored).await;
+
     // Compared values are hidden from users who may not see payloads.
     let compared = |content| text(visit.contents().of(content));
     let facts = [
@@ -68,6 +69,7 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
         ("keep", visit.say("Keep what was applied", "保留已生效的")),
         ("reprocess", visit.say("Reprocess", "重新处理")),
     ];
+
     let content = html! {
         p { (text(conflict.consumer.as_str())) " · " (conflict.count) " × · " (local_date(&times, conflict.last_seen_at.as_str())) }
         (table(visit.say(["Field", "Applied", "Received later"], ["项目", "已生效", "后到"]), facts.into_iter().chain(compare_payloads(visit, &conflict))))

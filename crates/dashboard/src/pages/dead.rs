@@ -48,11 +48,13 @@ async fn render_list(visit: &Visit<'_>, notice_on_top: &Markup) -> Answer {
     let mut next_page_links = Vec::new();
     let notes = notes_on_queues(config, None);
     let mut failures = Vec::new();
+
     // The first page reads every table, and a later page continues in one: in an outbox from `position`, or in
     // the dead deliveries from the id `after`.
     let position = filter::read_position(visit)?;
     let after = visit.field("after").and_then(|id| id.parse().ok());
     let link = |more: &[(&str, &str)]| visit.link("dead", &[&*fields, more].concat());
+
     let reads_outbox = |name: &str| visit.field("outbox").is_none_or(|only| only == name) && after.is_none();
     let selected = config.outboxes.iter().filter(|outbox| reads_outbox(&outbox.name)).collect();
     for (outbox, page) in read_outboxes(visit, selected, position.as_ref(), &mut failures).await? {
@@ -67,6 +69,7 @@ async fn render_list(visit: &Visit<'_>, notice_on_top: &Markup) -> Answer {
             (Letter::Event { id, outbox: outbox.name.clone(), event }, due_at.map(|due| times.printed(&due)))
         }));
     }
+
     if position.is_none() {
         let criteria = filter::read_criteria(visit, None, "DEAD").await?;
         let inbox = visit.store(None).await?.inbox(config)?;
@@ -85,6 +88,7 @@ async fn render_list(visit: &Visit<'_>, notice_on_top: &Markup) -> Answer {
             (Letter::Delivery(dead), Some(time))
         }));
     }
+
     // Group by owner, type and reason. The largest groups are shown, and the others are collapsed.
     let mut groups: BTreeMap<_, Vec<_>> = BTreeMap::new();
     for dated @ (letter, _) in &letters {
@@ -100,11 +104,13 @@ async fn render_list(visit: &Visit<'_>, notice_on_top: &Markup) -> Answer {
     let mut groups: Vec<_> = groups.into_values().collect();
     groups.sort_by_key(|group| std::cmp::Reverse(group.len()));
     let (largest, others) = groups.split_at(groups.len().min(LONG));
+
     let count = Count { matched: letters.len() as u64, is_capped: !next_page_links.is_empty() };
     // These cannot be requeued, because their HTTP call may have been executed.
     let withheld = super::effects::find_withheld(visit, &letters).await?;
     let queue_notices = render_queue_notices(visit);
     let is_unfiltered = fields.is_empty() && position.is_none() && after.is_none();
+
     let content = html! {
         (notice_on_top)
         (task::render_running_tasks(visit))
@@ -232,6 +238,7 @@ fn render_group(visit: &Visit<'_>, letters: &[&(Letter, Option<String>)], withhe
             rows,
         )
     };
+
     let (oldest, others) = letters.split_at(if letters.len() > LONG { PREVIEWED } else { letters.len() });
     html! {
         form.card.letters method="post" action=(visit.link("dead", &filter::active_fields(visit))) {

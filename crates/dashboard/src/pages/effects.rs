@@ -30,6 +30,7 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
     let open = effects::open(config, &outbox, ROWS).await?;
     let results = if config.has_effects() { outbox.latest_results(ROWS).await? } else { Vec::new() };
     let times = LocalTimes::read(outbox.database(), results.iter().map(|it| &*it.answered_at)).await;
+
     let open_rows = open.iter().map(|open| {
         let (level, state) = if open.kind == "doubled" {
             (Level::Bad, visit.say("executed twice", "重复"))
@@ -51,6 +52,7 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
             },
         ]
     });
+
     let result_rows = results.iter().map(|result| {
         let answer = &result.answer;
         let source = answer.status.map_or_else(
@@ -66,6 +68,7 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
             text(answer.follow_up.as_deref()),
         ]
     });
+
     let outboxes = config
         .outboxes
         .iter()
@@ -76,6 +79,7 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
         ["Event", "Provider", "Time", "Outcome", "Reference", "Follow-up"],
         ["事件", "服务商", "时间", "结果", "服务商单号", "后续事件"],
     );
+
     let content = html! {
         @if config.outboxes.len() > 1 { (tabs(outboxes)) }
         @if open.is_empty() {
@@ -139,12 +143,14 @@ pub async fn render_decisions(
     if !visit.may_act() || !config.has_effects() {
         return Ok(None);
     }
+
     let records = store.effects(&ids).await?;
     let in_doubt = records.doubts.get(id).filter(|record| record.doubt.is_some());
     let is_withheld = !effects::withheld(config, store, &ids).await?.is_empty();
     if in_doubt.is_none() && !is_withheld {
         return Ok(None);
     }
+
     let link = visit.link("effects", &[("outbox", &outbox.name), ("id", id)]);
     let follow_ups =
         in_doubt.map(|record| effects::follow_ups(config, &record.destination)).unwrap_or_default();
@@ -154,6 +160,7 @@ pub async fn render_decisions(
         ("renew", visit.say("Send as a new call", "作为新调用发送")),
         ("discard", visit.say("Discard", "丢弃")),
     ];
+
     Ok(Some(html! {
         @if let Some(record) = in_doubt {
             form.card method="post" action=(link) {

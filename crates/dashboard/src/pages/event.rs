@@ -43,6 +43,7 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
         };
         return Ok(frame::page(visit, id, &content));
     }
+
     make_readable(&places, &mut report).await;
     let mut rows = Vec::new();
     for outbox in &visit.config.outboxes {
@@ -54,6 +55,7 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
             rows.push(render_outbox_row(visit, outbox, id).await?);
         }
     }
+
     let content = html! { (render_facts(visit, &report, id)) @for row in rows { (row) } (equivalent_command(visit, &["trace", "--", id])) };
     Ok(frame::page(visit, id, &content))
 }

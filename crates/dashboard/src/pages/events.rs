@@ -35,6 +35,7 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
     let count = |status| counts.iter().find(|(counted, _)| *counted == status).map(|(_, count)| *count);
     let stuck = stuck_events(visit, &outbox.name);
     let matched = |it| count(it).unwrap_or_default().matched;
+
     // Unless the request names a status, open the first preferred tab that has matches, or else one whose count
     // stopped early. NEW comes before SENT only if events are stuck or more than a page of them waits.
     let needs_attention = !stuck.0.is_empty() || matched("NEW") > EVENTS.into();
@@ -47,6 +48,7 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
         .or_else(|| preferred.into_iter().find(|status| count(status).is_some_and(|count| count.is_capped)))
         .unwrap_or("NEW");
     criteria.status = status;
+
     let newest = visit.field("order").map_or(is_finished(status), |order| order == "newest");
     let order = if newest { "newest" } else { "oldest" };
     let after = filter::read_position(visit)?;
@@ -54,6 +56,7 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
     // A service that does not produce events need not have an outbox table.
     let page = of_half(visit.config.produces(), page.map_err(Into::into))?;
     let times = read_due_times(&store, &page.items, page.next.as_ref()).await;
+
     let fields = filter::active_fields(visit);
     let link = |outbox: &str, status: &str, more: &[(&str, &str)]| {
         visit.link("events", &[&[("outbox", outbox), ("status", status)], &*fields, more].concat())
@@ -67,6 +70,7 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
     // Submitting the filter keeps the outbox, and the status only if the user chose it.
     let kept = [("outbox", &*outbox.name), ("status", visit.field("status").map_or("", |_| status))];
     let retry = super::act::retry_matching(visit, outbox, status).await?;
+
     let content = html! {
         @if visit.config.outboxes.len() > 1 {
             (tabs(visit.config.outboxes.iter().map(|it| (it.name.as_str(), link(&it.name, status, &[]), it.name == outbox.name))))
@@ -157,6 +161,7 @@ pub fn list(
             text(event.last_error.as_ref().map(|reason| shortened(reason, REASON_SHOWN)).as_deref()),
         ]
     });
+
     let headings = visit.say(
         ["Event", "Type", "Destination", "Aggregate", "Due", "Age", "Attempts", "Last error"],
         ["事件", "类型", "目的地", "聚合", "到期时间", "已存在", "尝试次数", "最近的错误"],

@@ -35,6 +35,7 @@ pub async fn read_criteria(
     criteria.error = read_parameter(visit, "error")?.map(str::to_owned);
     criteria.destination =
         read_parameter(visit, "destination")?.map(|name| DestinationFilter::new(name, &visit.config.routes));
+
     // In an outbox, the name of a consumer selects its pushes.
     if let Some(name) = read_parameter(visit, "destination")?
         && outbox.is_some()
@@ -43,6 +44,7 @@ pub async fn read_criteria(
     {
         select_pushes(visit.config, name, &mut criteria);
     }
+
     for (name, time) in [("from", &mut criteria.from), ("to", &mut criteria.to)] {
         let Some(text) = read_parameter(visit, name)? else { continue };
         let parse = if name == "to" { When::parse_end } else { When::parse_start };
@@ -100,6 +102,7 @@ pub fn render_form<'t>(
         labels[1] = visit.say("Destination or consumer", "目的地或消费者");
     }
     let lists = [("type", types.collect()), ("destination", destinations)];
+
     html! {
         form.filter action=(visit.link(page, &[])) {
             @for (name, value) in kept { input type="hidden" name=(name) value=(value); }

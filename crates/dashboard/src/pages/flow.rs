@@ -31,6 +31,7 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
     let metric_cell = |metric, labels: &[&str]| {
         text(figures.sum(metric, labels).map(format_number).as_deref().unwrap_or(unknown))
     };
+
     let processes = board.processes().into_iter().map(|process| {
         let state = match process.unready.join("; ").as_str() {
             "" => Level::Good.mark(visit.say("ready", "就绪")),
@@ -38,6 +39,7 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
         };
         [text(process.name.as_str()), text(process.command.as_str()), text(process.version.as_str()), state]
     });
+
     let destinations = config.destinations.keys().map(|name| {
         let failing = figures.sum(FAILING_EVENTS, &[name.as_str()]).unwrap_or_default();
         let state = match figures.sum(ACCEPTING, &[name.as_str()]) {
@@ -53,6 +55,7 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
         };
         [text(name.as_str()), state]
     });
+
     let queues = config.consumers.iter().map(|consumer| {
         let name = consumer.consumer.name();
         [
@@ -74,6 +77,7 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
             render_retries(visit, &figures, name, Some(destination)),
         ]
     }));
+
     let pauses = super::act::render_pauses(visit).await;
     let content = html! {
         (table(visit.say(["Process", "Command", "Version", "State"], ["进程", "命令", "版本", "状态"]), processes))

@@ -76,6 +76,7 @@ fn render_top_bar(visit: &Visit<'_>) -> Markup {
         "dark" => ("light", visit.say("Dark", "深色")),
         _ => ("dark", visit.say("Auto", "自动")),
     };
+
     html! {
         header {
             a.brand href=(visit.link("", &[])) { img src=(visit.link("icon.svg", &[])) alt=""; "consign" }

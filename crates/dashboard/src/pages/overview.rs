@@ -121,6 +121,7 @@ fn render_consumers(visit: &Visit<'_>, figures: &Figures) -> Markup {
         let latency = applied.map(|_| format_mean(figures.sum(DELIVERY_DELAY, &[name])));
         (name, [applied.map(format_rate), figures.sum(QUEUE_MESSAGES, &[name]).map(format_number), latency])
     });
+
     let direct = visit.config.direct_consumers().map(|(name, destination)| {
         let applied = figures.sum(PUBLISHES, &["*", destination.as_str(), "confirmed"]);
         let labels = ["*", destination.as_str()];
@@ -128,6 +129,7 @@ fn render_consumers(visit: &Visit<'_>, figures: &Figures) -> Markup {
         let latency = applied.map(|_| format_mean(slowest_outbox));
         (name, [applied.map(format_rate), flow::format_direct_backlog(visit, figures), latency])
     });
+
     let words = visit.say(
         ["Consumers", "Messages applied by your consumers.", "applied/s", "queued", "latency"],
         ["消费者", "消费者已处理的消息。", "处理/秒", "排队中", "延迟"],

@@ -67,6 +67,7 @@ fn flatten<'p>(payload: &'p [u8], redact: &[String]) -> Option<Members<'p>> {
     if serde_json::from_str::<String>(whole.get()).is_ok_and(|text| is_base64(&text)) {
         return None;
     }
+
     let mut members = Members::new();
     // The values that are still to be visited, each with its JSON pointer and depth.
     let mut unvisited = vec![(String::new(), whole.get(), 0)];
@@ -86,6 +87,7 @@ fn flatten<'p>(payload: &'p [u8], redact: &[String]) -> Option<Members<'p>> {
             members.insert(place, mask_value("", value, redact));
             continue;
         }
+
         for (name, value) in inner {
             let pointer = format!("{place}/{}", name.replace('~', "~0").replace('/', "~1"));
             budget = budget.checked_sub(pointer.len())?;

@@ -40,6 +40,7 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
     if let Some(check) = visit.field("check") {
         return show_check(visit, check).await;
     }
+
     // Read the state first, so that the history is at least as recent.
     let state = visit.site.dashboard.schedule.state();
     let database = &visit.store(None).await?.home;
@@ -51,6 +52,7 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
     }
     let is_running = matches!(state, RunState::Running(_));
     let (reports, _) = VerificationReport::read_all(visit.config, database).await;
+
     let content = html! {
         (render_verification(visit, &reports))
         p.quiet {
@@ -86,6 +88,7 @@ async fn show_check(visit: &Visit<'_>, check: &str) -> Answer {
     let database = &visit.store(None).await?.home;
     let from: u32 = visit.field("from").and_then(|from| from.parse().ok()).unwrap_or(0);
     let found = database.discrepancies(check, from, ROWS).await?;
+
     let mut first_row = database.discrepancies(check, 0, 1).await?.pop();
     let mut history = Vec::new();
     for run in database.runs(check, RUNS).await? {
@@ -100,6 +103,7 @@ async fn show_check(visit: &Visit<'_>, check: &str) -> Answer {
     let (mut reports, _) = VerificationReport::read_all(visit.config, database).await;
     // The report on a consumer's push handler is named `CONSUMER:pushed`.
     reports.retain(|report| report.consumer.trim_end_matches(":pushed") == check);
+
     let rows = found.iter().map(|found| {
         // These details quote business values, which the user may not be allowed to see.
         let shows_values = found.kind == "different" && found.place.is_none();
@@ -120,6 +124,7 @@ async fn show_check(visit: &Visit<'_>, check: &str) -> Answer {
         ["类别", "键", "事件", "位置", "说明", "首次发现（UTC）"],
     );
     let next = visit.link("reconcile", &[("check", check), ("from", &from.saturating_add(ROWS).to_string())]);
+
     let content = html! {
         (render_verification(visit, &reports))
         (table(headings, rows))
@@ -170,6 +175,7 @@ fn render_runs(visit: &Visit<'_>, runs: &[ShownRun]) -> Markup {
                 _ => text(visit.say("no discrepancy found", "未发现差异")),
             },
         };
+
         let counts = outcome.and_then(Result::ok);
         let count_cell = |count: Option<u64>| text(count.map(|count| format_number(real(count))).as_deref());
         let name = html! { a href=(visit.link("reconcile", &[("check", check)])) { (text(check)) } };
@@ -185,6 +191,7 @@ fn render_runs(visit: &Visit<'_>, runs: &[ShownRun]) -> Markup {
             date(run.map(|run| run.finished_at.as_str())),
         ]
     });
+
     let headings = visit.say(
         ["Check", "Result", "Expected", "Found", "Missing", "Extra", "Different", "Skipped", "Finished, UTC"],
         ["检查", "结果", "应有", "实有", "缺失", "多余", "不同", "未判定", "完成时间（UTC）"],

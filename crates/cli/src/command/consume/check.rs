@@ -58,6 +58,7 @@ async fn check_consumers(config: &Config, inbox: &Inbox) -> anyhow::Result<Vec<L
     let shared = inbox.findings().await?;
     let mut topologies: BTreeMap<&DestinationName, Vec<Finding>> = BTreeMap::new();
     let largest = inbox.largest_message().await?;
+
     for consumer in &config.consumers {
         if !topologies.contains_key(&consumer.source) {
             let mut findings = topology::check_destination(config, &consumer.source).await?;
@@ -66,6 +67,7 @@ async fn check_consumers(config: &Config, inbox: &Inbox) -> anyhow::Result<Vec<L
             }
             topologies.insert(&consumer.source, findings);
         }
+
         let mut line = consumer_line(inbox, consumer, &topologies[&consumer.source]).await?;
         if consumer.consumer.guard().is_some() {
             let progress =
@@ -75,6 +77,7 @@ async fn check_consumers(config: &Config, inbox: &Inbox) -> anyhow::Result<Vec<L
         lines.push(line);
         lines.extend(statement_lines(inbox, &consumer.consumer).await?);
     }
+
     let findings: Vec<Finding> =
         shared.into_iter().filter(|finding| finding.severity != Severity::Fine).collect();
     let fine = format!("{} and consign's own tables exist", config.inbox.table);
@@ -98,6 +101,7 @@ async fn consumer_line(
         fingerprint: declared.uses_fingerprint(),
         comparison_version: declared.comparison_version(),
     };
+
     let mut findings: Vec<Finding> = queue_findings(topology, &consumer.queue).collect();
     findings.extend(inbox.consumer_findings(&demand).await?);
     findings.extend(content_findings(inbox, declared).await?);
@@ -105,6 +109,7 @@ async fn consumer_line(
         findings.extend(unfilled_column_findings(inbox, &[declared]).await?);
     }
     findings.extend(missing_history(declared));
+
     let guard = if declared.guard().is_some() { ", guarded" } else { "" };
     let handling = match consumer.push_to() {
         Some(destination) => format!(", and a relay pushes each message to {destination}"),

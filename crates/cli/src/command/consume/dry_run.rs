@@ -117,6 +117,7 @@ fn print(report: &Report<'_>, json: bool) -> anyhow::Result<()> {
         output::print_json(&report_json(report))?;
         return Ok(());
     }
+
     output::print(format!("consumer    {}\n", report.consumer))?;
     if let Some(operation) = &report.operation {
         output::print(format!("key         {}\n", output::printable(&operation.key)))?;
@@ -129,6 +130,7 @@ fn print(report: &Report<'_>, json: bool) -> anyhow::Result<()> {
             output::print(format!("aggregate   {}\n", output::printable(&guard.aggregate)))?;
         }
     }
+
     for (index, ran) in report.ran.iter().enumerate() {
         output::print(format!(
             "statement {} matched {}, expected {}\n",
@@ -137,6 +139,7 @@ fn print(report: &Report<'_>, json: bool) -> anyhow::Result<()> {
             ran.expected
         ))?;
     }
+
     let explanation = output::printable(&report.outcome.explanation());
     output::print(format!("result      {}: {explanation}\n", report.outcome.word()))?;
     output::print("nothing was committed or acknowledged\n".to_owned())?;

@@ -75,6 +75,7 @@ pub async fn decide_all(
     let mut printed_notes = false;
     // Becomes false if a table could not be read. The command then fails after it has handled the others.
     let mut is_complete = true;
+
     // Always read the first page, because changed dead letters leave the list. `seen` keeps those that stay or return
     // from being changed twice.
     let end = 'pages: loop {
@@ -83,6 +84,7 @@ pub async fn decide_all(
         if !std::mem::replace(&mut printed_notes, true) {
             print_notes(&page.notes);
         }
+
         let remaining = usize::try_from(limit.saturating_sub(seen.len() as u64)).unwrap_or(usize::MAX);
         let untried: Vec<LetterId> =
             page.letters.iter().map(Letter::id).filter(|id| !seen.contains(id)).take(remaining).collect();
@@ -93,6 +95,7 @@ pub async fn decide_all(
             // If a full page is dead again after its requeue, the cause has not been fixed.
             break if page.more { End::DeadAgain } else { End::Finished };
         }
+
         for batch in batches(&untried, pace.batch()) {
             if !pace.next(batch.len()).await {
                 break 'pages End::Stopped;
@@ -105,6 +108,7 @@ pub async fn decide_all(
             progress.update(|| format!("{} {} so far", action.verb.done(), decisions.count()));
         }
     };
+
     let exit = finish(action.verb, decisions, &end)?;
     Ok(if is_complete { exit } else { Exit::Failed })
 }
@@ -156,6 +160,7 @@ async fn decide_batch(
             return Ok(!is_unavailable(&error));
         }
     };
+
     for (id, result) in batch.iter().zip(decided) {
         match result {
             Ok(meaning) => decisions.done(id.to_string(), verb.done(), &meaning)?,

@@ -92,6 +92,7 @@ pub async fn requeue(
         }
         output::print_note(format_args!("this would be rejected without --force: {refusal}"));
     }
+
     let mut moved = 0;
     // `Ok(false)` if a signal stopped the run. An error is returned only after the progress has been printed.
     let mut result = Ok(true);
@@ -105,6 +106,7 @@ pub async fn requeue(
         result = move_in_batches(queue, planned, Pace::new(selection.rate)?, &mut moved).await;
         eprintln!("requeued {} from queue {name:?}", counted(moved, "dead letter"));
     }
+
     let finished = matches!(result, Ok(true));
     if selection.json {
         let row = json!({ "consumer": queue.consumer.consumer.name(), "queue": name, "planned": planned, "requeued": moved });

@@ -116,6 +116,7 @@ async fn write_new(
             Some(&default),
         )
     };
+
     // The topic or SQS queue that the route must name. Other destinations use the route's default key.
     let mut route_key = None;
     draft.add("\n[destination.main]");
@@ -164,6 +165,7 @@ async fn write_new(
         }
         _ => return Err(usage(format!("--broker has an unknown scheme: write {KINDS}"))),
     }
+
     draft.add("\n[[route]]\nevent_type = \"*\"\ndestination = \"main\"");
     if let Some(key) = route_key {
         draft.set("key", key);
@@ -205,6 +207,7 @@ fn reject_unused_flags(draft: &Draft, arguments: &Arguments, scheme: &str) -> an
     let debezium = "Debezium's table with Kafka, and without --name";
     let is_amqp = scheme.starts_with("amqp");
     let has_topics = Broker::of(scheme).is_some_and(|broker| broker.noun() == "topic");
+
     let poller = &arguments.poller;
     let route = poller.route.first().map(|(_, name)| name.clone());
     let rocketmq_property = arguments
@@ -212,6 +215,7 @@ fn reject_unused_flags(draft: &Draft, arguments: &Arguments, scheme: &str) -> an
         .iter()
         .map(|(standard, _)| standard.clone())
         .find(|standard| PROPERTIES.iter().any(|(it, _)| it == standard));
+
     // Each row has a flag, its value if given, whether it applies here, and the words for where it does apply.
     for (flag, value, applies, purpose) in [
         ("--topic", &poller.topic, has_topics, "Kafka, RocketMQ and SNS"),
@@ -272,6 +276,7 @@ fn aws_topology(kind: &str, name: &str) -> String {
 /// Writes an HTTP destination. A private or unencrypted endpoint needs its network in `allow_networks`.
 fn write_http(draft: &mut Draft, arguments: &Arguments, given_url: &str, url: &str) -> anyhow::Result<()> {
     write_connection(draft, arguments, "http", given_url)?;
+
     // Keep only `scheme://host:port`, whose three pieces include the empty one between the slashes.
     let origin: Vec<&str> = url.split(['/', '?']).take(3).collect();
     let host =
@@ -291,6 +296,7 @@ fn write_http(draft: &mut Draft, arguments: &Arguments, given_url: &str, url: &s
     if !networks.is_empty() {
         draft.set("allow_networks", networks);
     }
+
     let question = "If the endpoint gets a request twice, is that harmful or harmless?";
     let answer =
         draft.ask(arguments.duplicates.as_deref(), question, "--duplicates harmless", Some(DUPLICATES[0]))?;
@@ -322,6 +328,7 @@ async fn check_new(draft: &mut Draft) -> anyhow::Result<()> {
             Vec::new()
         }
     };
+
     let is_missing = |finding: &Finding| finding.code.ends_with("-missing");
     let is_new = match destination {
         DestinationConfig::Embedded(file) => !file.path.exists(),
@@ -332,12 +339,14 @@ async fn check_new(draft: &mut Draft) -> anyhow::Result<()> {
             "the destination is new, and nothing reads it yet. Events wait there for a consumer.".into(),
         );
     }
+
     if matches!(destination, DestinationConfig::RocketMq(_)) {
         // The name server has answered, so the config is worth writing. An unreachable broker behind it is listed
         // for the user to fix, and the other findings are left to `doctor`.
         draft.errors.extend(findings.into_iter().filter(is_unreachable));
         return Ok(());
     }
+
     // Missing objects are expected: `consign topology apply` creates them.
     findings.retain(|finding| finding.severity == Severity::Error && !is_missing(finding));
     let lines: String = findings.iter().map(doctor::lines).collect();

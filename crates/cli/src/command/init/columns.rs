@@ -50,6 +50,7 @@ pub async fn section(
     }
     let column =
         |standard| columns.iter().map(|it| &it.0).find(|it| it.name == mapping.names()[standard].as_str());
+
     draft
         .add("\n# Your existing table. `consign migrate` adds the columns that the relay needs.\n[[outbox]]");
     draft.set("table", table.as_str());
@@ -62,6 +63,7 @@ pub async fn section(
     if !unused.is_empty() {
         draft.comment(&format!("consign does not use these columns: {unused:?}"));
     }
+
     let is_consign_table = column("lease_token").is_some();
     if !is_consign_table {
         draft.has_poller_order = column("aggregate_id").is_some() && column("sequence").is_some();
@@ -69,6 +71,7 @@ pub async fn section(
             .notes
             .push(format!("stop any other program that publishes from {table} before you start consign."));
     }
+
     let statuses =
         statuses::map(draft, arguments, database, &mapping, column("status"), is_consign_table).await?;
     let is_numeric = column("event_id").is_some_and(|id| id.kind == ColumnKind::Integer);
@@ -76,6 +79,7 @@ pub async fn section(
         prefix: existing.write_id_prefix(draft, arguments, is_numeric)?,
         ..IdSettings::default()
     };
+
     let mapping = mapping.with_statuses(statuses).with_ids(ids);
     let review = database.review_outbox(mapping.clone()).await;
     let (errors, corrected_byte_order) = review.with_context(|| format!("cannot inspect {table}"))?;
@@ -83,6 +87,7 @@ pub async fn section(
     if let Some(order) = corrected_byte_order {
         draft.set("id_bytes", order.word());
     }
+
     // Only exclusive mode needs the order index, so this table was meant to keep its order. Let `mode::section`
     // choose a mode, because the default keeps none.
     if is_consign_table && consign_store::internal::has_order_index(database, mapping).await? {
@@ -102,6 +107,7 @@ fn map_columns(
     let names = found_table.column_names();
     let existing = |name: &str| found_table.column(name).map(|column| column.name.clone());
     let plain = |name: &str| name.to_ascii_lowercase().replace('_', "");
+
     let mut mapped = BTreeMap::new();
     for (standard, actual) in &arguments.column {
         mapped.insert(standard.clone(), existing(actual)?);
@@ -110,6 +116,7 @@ fn map_columns(
         if mapped.contains_key(standard) {
             continue;
         }
+
         let synonyms =
             SYNONYMS.iter().find(|(name, _)| *name == standard).map_or("", |(_, synonyms)| synonyms);
         let is_exact = |column: &Column| plain(&column.name) == plain(standard);
@@ -119,6 +126,7 @@ fn map_columns(
             synonyms.split_whitespace().any(|synonym| synonym == plain(&column.name))
                 && (standard != "available_at" || !column.nullable)
         };
+
         // Narrow down the candidates. Each comes with whether its values are unique.
         let mut found: Vec<&(Column, bool)> = columns.iter().collect();
         found.retain(|(it, _)| {
@@ -132,6 +140,7 @@ fn map_columns(
         if found.iter().any(|(it, _)| is_exact(it)) {
             found.retain(|(it, _)| is_exact(it));
         }
+
         let actual = if let [(column, _)] = found[..] {
             column.name.clone()
         } else if CONTENT.contains(&standard) {

@@ -164,6 +164,7 @@ impl Draft {
                 "an answer is needed, and nothing was written. {question}\nPass {flag}{or}."
             )));
         }
+
         loop {
             let shown = default.map(|default| format!(" [{default}]")).unwrap_or_default();
             eprint!("{} ", printable(&format!("{question}{shown}")));
@@ -214,11 +215,13 @@ impl Draft {
             // The query of a webhook URL often holds a token.
             return Ok(self.new_variable(format!("CONSIGN_{owner}_URL"), text, format!("the URL of {flag}")));
         }
+
         // A file's path, an HTTP URL, and a URL whose password is already a variable stay as they are.
         let is_file = text.split(':').take(2).any(|scheme| scheme.starts_with("sqlite"));
         if is_file || text.starts_with("http") || text.contains("${") && !has_literal_password(text) {
             return Ok(text.into());
         }
+
         let url = ConnectionUrl::parse(text, |name| self.environment.variables.get(name).cloned());
         let mut url = url.map_err(|problem| usage(format!("{flag} {problem}")))?;
         let Some(password) = url.password.take().filter(|it| !it.expose().is_empty()) else {
@@ -232,6 +235,7 @@ impl Draft {
             url.user = None;
             return Ok(url.expose());
         }
+
         let variable =
             self.existing_variable(&["PASS", "SECRET", "_PWD"], password.expose()).unwrap_or_else(|| {
                 let meaning = format!("the password in {flag}, without percent-encoding");

@@ -102,6 +102,7 @@ fn ask(draft: &Draft, flags: &mut PollerArguments, rows: &Rows<'_>, broker: Brok
         (Broker::Sqs, _) => ("queue NAME", String::new()),
         _ => ("topic NAME", String::new()),
     };
+
     let types = rows.types();
     let types = if types.is_empty() { String::new() } else { format!(" has the event types {types:?}, and") };
     let question =
@@ -110,6 +111,7 @@ fn ask(draft: &Draft, flags: &mut PollerArguments, rows: &Rows<'_>, broker: Brok
         "--{noun} NAME{exchange_flags}. Add --route TYPE=NAME for each type that goes elsewhere. Only if the events \
          have no consumer yet, pass --name NAME for a new destination"
     );
+
     draft.insist(&question, &options, |answer| {
         let (kind, name) = answer.split_once(' ').unwrap_or((answer, ""));
         let name = Some(name.trim().to_owned()).filter(|name| !name.is_empty());
@@ -145,6 +147,7 @@ fn plan_routes(
         };
         routes.push(Route { event_type: event_type.clone(), exchange: exchange.into(), key });
     }
+
     // Find the key of the route for all other types. `None` means that each row has its own.
     let key = match flags.common_key() {
         // Add no route for the other types: it would use the default exchange, which reads their keys as queue names.

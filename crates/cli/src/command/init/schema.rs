@@ -65,6 +65,7 @@ pub async fn offer(
         draft.schema = in_url.and_then(|path| path.split(',').next()).map(|first| first.trim().to_owned());
         return Ok(None);
     }
+
     let store_end = draft.text.len();
     let has_visible_tables =
         names.iter().any(|name| !name.contains('.') && name.to_lowercase().starts_with("consign_"));
@@ -75,6 +76,7 @@ pub async fn offer(
     if draft.schema.is_none() && !has_visible_tables {
         draft.schema = choose_among_used(draft, arguments, &names, &in_use)?;
     }
+
     if let Some(schema) = in_use.iter().find(|schema| draft.schema.as_deref() == Some(**schema)) {
         write(draft, store_end, schema);
         return Ok(None);
@@ -82,6 +84,7 @@ pub async fn offer(
     if has_visible_tables {
         return share_schema(draft, &names).map(|()| None);
     }
+
     let may_be_outbox = |name: &String| {
         let lower = name.to_lowercase();
         lower.contains("outbox") && (draft.schema.is_none() || is_own(draft, name))
@@ -90,6 +93,7 @@ pub async fn offer(
     if arguments.table.as_ref().is_some_and(|table| table.contains('.')) || names.iter().any(may_be_outbox) {
         return Ok(Some(Undecided { names, store_end }));
     }
+
     if let Some(name) = choose(draft, &names)? {
         write(draft, store_end, &name);
         draft.notes.push(format!(
@@ -127,6 +131,7 @@ fn choose_among_used(
     if let Some(schema) = in_use.iter().copied().find(is_configured) {
         return Ok(Some(schema.into()));
     }
+
     let is_table_certain =
         arguments.table.as_ref().is_some_and(|table| table.contains('.') || names.contains(table));
     // Take the only such schema if `--table` leaves no doubt about the outbox. Also take it if it has the default
@@ -139,6 +144,7 @@ fn choose_among_used(
     if in_use.is_empty() || is_table_certain {
         return Ok(None);
     }
+
     let question = format!(
         "The schemas {in_use:?} have consign's tables, which may belong to other services. Which schema is for this \
          service: one of these, a new one, or {NONE}?"
@@ -155,13 +161,16 @@ impl Undecided {
         if draft.survey.is_none() || draft.schema.is_none() && find_tool(&names).is_none() {
             return share_schema(draft, &names);
         }
+
         let Some(name) = choose(draft, &names)? else { return Ok(()) };
         let mut changed = draft.clone();
         write(&mut changed, store_end, &name);
+
         // The setting replaces the role's search path, which must not change the table that a name refers to.
         let database = parts::open_to_look(&changed.config()?.store, None).await?;
         let visible = database.table_names().await;
         database.close().await;
+
         // Tables of the new schema lose their prefix. Any other changed name has entered or left the search path.
         let own_prefix = format!("{name}.");
         let expected: BTreeSet<&str> =
@@ -173,6 +182,7 @@ impl Undecided {
                 .push(format!("{} Your own table stays where it is.", schema_note(draft, &names, &name)));
             return Ok(());
         }
+
         let problem = format!(
             "the search path \"{name}, public\" would hide some of your tables, so init does not set it. To keep consign's \
              tables apart, write schema = \"NEW, YOURS\" in [store] before you migrate"

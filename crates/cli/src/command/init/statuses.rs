@@ -79,12 +79,14 @@ pub async fn map(
         ));
         return Ok(Statuses::default());
     };
+
     let (mut values, was_read) = match database.status_values(mapping.clone()).await {
         // A large table without an index on its status takes too long to read.
         Err(StoreError::Contended(_) | StoreError::Unavailable(_)) => (Vec::new(), false),
         values => (values?, true),
     };
     values.extend(column.default.clone().filter(|default| !values.contains(default)));
+
     // Take the meanings from `--status`, then from the values that leave no doubt, and ask about the rest.
     let mut meanings = Meanings::default();
     for (meaning, value) in &arguments.status {
@@ -100,6 +102,7 @@ pub async fn map(
             meanings.add(status, value)?;
         }
     }
+
     values.retain(|value| !meanings.has(value));
     for value in &values {
         let question = format!("What does {value:?} in {subject} mean: {MEANINGS}?");
@@ -108,6 +111,7 @@ pub async fn map(
         );
         draft.insist(&question, &flag, |meaning| meanings.add(meaning, value))?;
     }
+
     // Ask for the values of NEW and SENT if they are still unknown, and the standard words may be wrong for them.
     let is_number = column.kind == ColumnKind::Integer;
     for (status, what, needed) in
@@ -118,6 +122,7 @@ pub async fn map(
             meanings.add(status, &draft.ask(None, &question, &format!("--status {status}=VALUE"), None)?)?;
         }
     }
+
     if is_number {
         // Give each remaining status a number above 100, because the application may use small numbers that no row
         // has now. These still fit a TINYINT.
@@ -127,6 +132,7 @@ pub async fn map(
             meanings.mapped.entry(status).or_insert(number);
         }
     }
+
     let statuses = Statuses::new(meanings.mapped.iter().map(|(status, value)| (*status, value.as_str())))
         .map_err(usage)?;
     for value in &meanings.ignored {
@@ -138,6 +144,7 @@ pub async fn map(
         );
         draft.comment(&format!("The relay ignores rows with the status {value:?}."));
     }
+
     for (status, value) in
         STATUSES.into_iter().zip(statuses.words()).filter(|(status, value)| status != value)
     {

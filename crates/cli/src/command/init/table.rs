@@ -39,6 +39,7 @@ pub async fn section(
     let found =
         if let Some(database) = database { database.table_columns(table.clone()).await? } else { Vec::new() };
     let is_file = matches!(place, consign_config::Database::Sqlite { .. });
+
     let Some(database) = database.filter(|_| !found.is_empty()) else {
         confirm_new_table(draft, arguments, &table, &names)?;
         write_new_table(draft, arguments, &table)?;
@@ -50,6 +51,7 @@ pub async fn section(
         }
         return Ok(Vec::new());
     };
+
     // The default prefix of numeric ids includes a hash of the table's location. Services often have equal database
     // and table names, and a consumer would skip their equal ids as duplicates.
     let mut hasher = DefaultHasher::new();
@@ -61,6 +63,7 @@ pub async fn section(
         columns: found,
         id_prefix: format!("{name}-{:04x}-", hasher.finish() & 0xffff),
     };
+
     let has = |name: &str| table.column(name).is_ok();
     let is_migrated = has("lease_token") && has("locked_until") || has("consign_delay");
     let names_own_column =
@@ -79,6 +82,7 @@ pub async fn section(
         }
         return columns::section(draft, arguments, &table).await;
     }
+
     let outbox_start = draft.text.len();
     source::section(draft, arguments, &table, &names).await?;
     mode::select_for_source_table(draft, arguments, outbox_start)?;

@@ -45,6 +45,7 @@ pub fn print(dialect: &str, arguments: &Arguments) -> anyhow::Result<Exit> {
         }
         script = script.in_schema(schema.clone());
     }
+
     if arguments.exclusive && dialect == "sqlite" {
         output::print_error("--exclusive does not apply to SQLite, which has no exclusive mode: remove it");
         return Ok(Exit::Usage);
@@ -54,6 +55,7 @@ pub fn print(dialect: &str, arguments: &Arguments) -> anyhow::Result<Exit> {
     }
     let script = if arguments.ordered { script.with_order() } else { script };
     let script = if arguments.no_push_index { script } else { script.with_push_index() };
+
     let from = arguments.from.unwrap_or_default();
     let statements = match script.statements(from) {
         Err(StoreError::Data(why)) => {
@@ -68,6 +70,7 @@ pub fn print(dialect: &str, arguments: &Arguments) -> anyhow::Result<Exit> {
         );
         return Ok(Exit::Fine);
     }
+
     let upgrade = if from == 0 { String::new() } else { format!(", from version {from}") };
     output::print(format!("-- consign schema version {SCHEMA_VERSION} for {dialect}{upgrade}\n"))?;
     output::print(select_variants(&(statements.join(";\n\n") + ";\n"), dialect == "mariadb"))?;

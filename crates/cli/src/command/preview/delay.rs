@@ -111,11 +111,13 @@ pub fn difference(rules: Rules<'_>, old: &Recorded, new: &WireMessage) -> Option
     // If the old message has several delay fields, prefer one that is not zero.
     let (name, value) = timing.fields(old).max_by_key(|(_, value)| value != "0")?;
     let old_delay = timing.length(name, &value);
+
     // If consign sends the header too, the exchange's delay adds to the wait in the table.
     let header = new.headers.iter().find(|(own, _)| own == EXCHANGE_DELAY && own == name);
     let at_exchange = header.and_then(|(_, millis)| millis.parse().ok()).map(Duration::from_millis);
     let new_delay = timing.delay.into_iter().chain(at_exchange).reduce(Duration::saturating_add);
     let new_length = new_delay.unwrap_or_default();
+
     let is_same = if rules.is_shape_only {
         (value == "0") == (new_length.as_secs() == 0)
     } else {
@@ -128,6 +130,7 @@ pub fn difference(rules: Rules<'_>, old: &Recorded, new: &WireMessage) -> Option
     if is_same || rules.ignores("delay") || rules.ignores(name) {
         return None;
     }
+
     let fix = match (old_delay, new_delay) {
         (Some(old_delay), Some(_)) => format!(
             "if all rows have this delay, set min_age_seconds = {} in [outbox.source]; otherwise set \
@@ -138,6 +141,7 @@ pub fn difference(rules: Rules<'_>, old: &Recorded, new: &WireMessage) -> Option
               number in the file, and a source table with columns.created_at"
             .into(),
     };
+
     let shown = |delay: Option<Duration>| delay.map_or("unknown".into(), |it| format!("{} s", it.as_secs()));
     Some(Difference {
         part: "delay".into(),

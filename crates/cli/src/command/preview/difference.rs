@@ -119,10 +119,12 @@ impl Rules<'_> {
         // `OTHER_ATTRIBUTES`. On these three a header has a type, so the number 1 differs from the text "1".
         let is_amqp = find(&new.properties, "delivery_mode").is_some();
         let has_typed_headers = is_amqp || find(&new.headers, OTHER_ATTRIBUTES).is_some();
+
         let mut all = address_differences(old, new, is_amqp);
         let mut add = |part: String, old: &Json, new: Option<&String>, fix: String| {
             all.push(Difference { part, old: text(old), new: new.cloned(), fix, setting: None });
         };
+
         if let Some(key) = old.key.as_ref().filter(|_| !self.ignores("key")) {
             // The bytes of a key select its partition, so it is not compared as JSON.
             let is_same = text(key) == new.key
@@ -138,6 +140,7 @@ impl Rules<'_> {
                 add("key".into(), key, new.key.as_ref(), fix);
             }
         }
+
         let is_compared = |name: &str| !self.ignores(name) && !self.timing.is_delay(name);
         for (name, value) in old.headers.iter().filter(|(name, _)| is_compared(name)) {
             let own = find(&new.headers, name);
@@ -154,6 +157,7 @@ impl Rules<'_> {
                 add(format!("header {name}"), value, own, header_fix(name, new));
             }
         }
+
         for (name, value) in old.properties.iter().filter(|(name, _)| is_compared(name)) {
             let own = find(&new.properties, name);
             // consign's messages are always persistent, and RabbitMQ treats a missing priority as 0.
@@ -175,6 +179,7 @@ impl Rules<'_> {
             };
             add(format!("property {name}"), value, own, fix);
         }
+
         all.extend(delay::difference(self, old, new));
         all.extend(partition_difference(old, new).filter(|_| !self.ignores("partition")));
         all.extend(self.body_differences(old.body.as_deref(), new.body.as_deref()));
@@ -238,6 +243,7 @@ impl Rules<'_> {
             }
             _ => PAYLOAD_FIX.into(),
         };
+
         let shown =
             |body: Option<&[u8]>| body.map(|body| String::from_utf8_lossy(body).trim_end().to_owned());
         vec![Difference { part: "body".into(), old: shown(old), new: shown(new), fix, setting: None }]
@@ -254,6 +260,7 @@ impl Rules<'_> {
         if old == new || found.len() >= FIELDS_MAX || self.ignores(pointer) {
             return;
         }
+
         match (old, new) {
             (Some(Json::Object(old)), Some(Json::Object(new))) => {
                 let mut fields = BTreeMap::<_, [Option<&Json>; 2]>::new();

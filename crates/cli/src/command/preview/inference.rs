@@ -117,6 +117,7 @@ impl Inference {
                 terms.push(Term { sql: spelling.json(&term.sql), values, exact_text, ..term });
             }
         }
+
         for payload in terms.clone().iter().filter(|term| term.is_payload) {
             let is_plain = |name: &str| name.chars().all(|next| next.is_ascii_alphanumeric() || next == '_');
             for (name, value) in
@@ -131,6 +132,7 @@ impl Inference {
                 });
             }
         }
+
         for term in terms.clone() {
             if let Some(values) = term.values.iter().map(|it| it.number_text().map(Json::Text)).collect() {
                 terms.push(Term { sql: spelling.text(&term.sql), values, exact_text: None, ..term });
@@ -229,6 +231,7 @@ impl Inference {
         for (name, _) in base.iter().flat_map(|base| &base.values).flat_map(fields) {
             names.remove(name);
         }
+
         let mut items = Vec::new();
         // The object's text from its opening brace to the end of the field that has the payload.
         let mut exact_start = None;
@@ -252,12 +255,14 @@ impl Inference {
                 }
             }
         }
+
         let object = self.spelling.object(&items);
         if let Some(start) = exact_start {
             // Append the other fields as text. `SUBSTRING` removes the opening brace of their object.
             let rest = if items.is_empty() { "'}'".into() } else { format!("', ', SUBSTRING({object}, 2)") };
             return Some(Piece::Exact(self.spelling.concat(&start, &rest)));
         }
+
         let Some(base) = base else { return Some(Piece::Value(object)) };
         inferred.rewrites_numbers |= base.exact_text.is_some();
         inferred.has_payload = true;

@@ -74,6 +74,7 @@ impl Preview {
             self.warnings
                 .push(format!("only {rows} rows of {name} were searched, so a rare type may be missing"));
         }
+
         let messages: Vec<_> = latest.rows.into_iter().map(|row| Previewed::new(config, name, row)).collect();
         let hides_null =
             |it: &WireMessage| it.body.is_some() && it.headers.iter().any(|(name, _)| name == NULL_PAYLOAD);
@@ -83,6 +84,7 @@ impl Preview {
                  for the topic"
             ));
         }
+
         let has_attributes = |it: &WireMessage| it.headers.iter().any(|(name, _)| name == OTHER_ATTRIBUTES);
         let has_any_headers = outbox.append_only.as_ref().is_some_and(|source| source.headers.is_some());
         if has_any_headers && messages.iter().flat_map(|it| &it.message).any(has_attributes) {
@@ -92,6 +94,7 @@ impl Preview {
                  ones in header_columns"
             ));
         }
+
         self.messages.extend(messages);
     }
 
@@ -184,6 +187,7 @@ impl Previewed {
                 return text;
             }
         };
+
         line("destination", &describe_address(message));
         if let Some(key) = &message.key {
             line("key", key);
@@ -194,6 +198,7 @@ impl Previewed {
         for (name, value) in &message.properties {
             line("property", &format!("{name} = {value}"));
         }
+
         let Some(body) = &message.body else {
             line("body", "null (a tombstone)");
             return text;

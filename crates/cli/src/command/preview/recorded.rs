@@ -88,6 +88,7 @@ fn parse(bytes: Vec<u8>) -> anyhow::Result<Vec<Recorded>> {
 fn read_documents(bytes: &[u8]) -> anyhow::Result<Vec<Json>> {
     const FIX: &str =
         r#"correct the file; if the poller sent this very text, save it as a string: {"body": "…"}"#;
+
     let error = match Json::parse(bytes) {
         Ok(json) => {
             return Ok(match json.pointer("/Messages").unwrap_or(&json) {
@@ -97,12 +98,14 @@ fn read_documents(bytes: &[u8]) -> anyhow::Result<Vec<Json>> {
         }
         Err(error) => error,
     };
+
     // The file is not one JSON value. If it starts like an object or a list of objects, it has either one object on
     // each line, or a syntax error to report. Any other text is a plain body.
     let start = unmarked(bytes).iter().filter(|byte| !byte.is_ascii_whitespace() && **byte != b'[');
     if !start.take(2).eq(b"{\"") {
         return Ok(Vec::new());
     }
+
     let is_line_end = |byte: &u8| *byte == b'\n';
     let lines = bytes.split(is_line_end).enumerate().filter(|(_, line)| !line.trim_ascii().is_empty());
     let mut documents = Vec::new();
@@ -208,17 +211,20 @@ impl Recorded {
         } else {
             return Ok(None);
         };
+
         let mut body = text_at(json, body).map(String::into_bytes);
         if text_at(json, "/payload_encoding").as_deref() == Some("base64") {
             let mut encoded = body.unwrap_or_default();
             encoded.retain(|byte| !byte.is_ascii_whitespace());
             body = Some(BASE64_STANDARD.decode(encoded).context("the payload is not valid Base64")?);
         }
+
         let mut properties = entries_at(json, "/properties")?;
         properties.retain(|(name, _)| name != "headers");
         let user_properties = take_rocketmq_user_properties(&mut properties);
         let address =
             ADDRESS_KEYS.into_iter().filter_map(|key| Some((key, text_at(json, &format!("/{key}"))?)));
+
         Ok(Some(Self {
             address: address.collect(),
             key: json.pointer("/key").cloned(),

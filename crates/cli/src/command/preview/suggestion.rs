@@ -123,11 +123,13 @@ pub async fn add_settings(
     if rules.is_shape_only || samples.iter().all(|it| it.differences.is_empty()) {
         return Ok(());
     }
+
     let table = parts::outbox_to_look(config, outbox).await?.with_payload_max(u64::MAX);
     let spelling = Spelling::of(outbox.database.as_ref().unwrap_or(&config.store.database));
     let suggestions = Search { config, table: &table, source, spelling, samples, rules }.run().await;
     table.database().close().await;
     let suggestions = suggestions?;
+
     let own = comparisons.iter_mut().filter(|it| it.new.outbox == outbox.name);
     for difference in own.flat_map(|it| &mut it.differences) {
         let found = Part::of(difference).and_then(|part| suggestions.get(&part));
@@ -156,6 +158,7 @@ impl Search<'_> {
             self.samples.iter().flat_map(|it| &it.differences).filter_map(Part::of).collect();
         parts.sort();
         parts.dedup();
+
         let mut suggestions = BTreeMap::new();
         for part in parts.into_iter().take(SETTINGS_MAX) {
             let values: Vec<Json> =
@@ -168,6 +171,7 @@ impl Search<'_> {
                 Part::Header(name) | Part::Property(name) => inference.infer_text(name, &values),
             };
             let Some(inferred) = inferred else { continue };
+
             // If the expression is only a column, the setting names that column. In ordered mode, the key must be
             // one.
             let column =
@@ -187,6 +191,7 @@ impl Search<'_> {
         let sent = if let WhenSent::Set(values) = &source.sent { &values[..] } else { &[] };
         let markers = sent.iter().chain(&source.failed).map(|(name, _)| name);
         let written: Vec<_> = markers.chain(&source.attempts).chain(&source.last_error).collect();
+
         let mut terms = Vec::new();
         for (column, _) in self.table.database().table_columns(source.table.clone()).await? {
             let is_named = |name: &Identifier| name.as_str().eq_ignore_ascii_case(&column.name);
@@ -202,6 +207,7 @@ impl Search<'_> {
                 terms.extend(self.spelling.forms(&column, is_payload).into_iter().map(term));
             }
         }
+
         // To evaluate the terms, read each row with a JSON array of them as its payload. That array has no field
         // with the event type, so a table that takes its type from the payload gets a constant one.
         let mut untyped = source.clone();
@@ -219,6 +225,7 @@ impl Search<'_> {
                 }
             }
         }
+
         terms.retain(|term| term.values.len() == self.samples.len());
         Ok(terms)
     }

@@ -19,9 +19,11 @@ pub async fn run(config: &Config, arguments: &Arguments) -> anyhow::Result<Exit>
         );
         return Ok(Exit::Usage);
     };
+
     let once = Once::new(parts::open_store(config).await?.home, settings);
     let pace = Pace::new(None)?;
     let mut progress = Progress::start();
+
     // Without `--yes`, count the expired records and skip the loop that deletes them.
     let mut all = if arguments.yes { Forgotten::default() } else { once.old().await? };
     let mut finished = !arguments.yes;
@@ -33,6 +35,7 @@ pub async fn run(config: &Config, arguments: &Arguments) -> anyhow::Result<Exit>
             format!("purged {} and {} so far", counted(all.answers, "answer"), counted(all.markers, "marker"))
         });
     }
+
     let Forgotten { answers, markers } = all;
     if arguments.json {
         output::print_json(

@@ -82,6 +82,7 @@ pub async fn run(config: &Config, purge: &Purge) -> anyhow::Result<Exit> {
             return Ok(Exit::Usage);
         }
     };
+
     let store = open_store_for_outboxes(config).await?;
     let pace = Pace::new(None)?;
     let mut totals = Totals { finished: true, ..Totals::default() };
@@ -99,6 +100,7 @@ pub async fn run(config: &Config, purge: &Purge) -> anyhow::Result<Exit> {
             break;
         }
     }
+
     let exit = print_totals(&totals, &ages, purge)?;
     Ok(if has_failure { Exit::Failed } else { exit })
 }
@@ -140,6 +142,7 @@ async fn purge_outbox(
     let mut progress = Progress::start();
     let mut kind = Expired::Events;
     let mut after: Option<SentPosition> = None;
+
     loop {
         let page =
             PurgePage { before: &before, after: after.as_ref(), rows: size.rows(), deletes: purge.delete };
@@ -166,6 +169,7 @@ async fn purge_outbox(
             Err(StoreError::Contended(_)) if size.rows() > 1 => size.shrink(),
             Err(error) => return Err(error.into()),
         }
+
         if pace.is_stopped() {
             return Ok(false);
         }
@@ -200,6 +204,7 @@ fn print_totals(totals: &Totals, ages: &[(&OutboxConfig, Duration)], purge: &Pur
             oldest_printed.as_ref().map_or_else(String::new, |at| format!(", the oldest sent at {at}"));
         output::print(format!("{} would be purged{oldest}\n", totals.describe(*old)))?;
     }
+
     if !purge.delete && old + results > 0 {
         eprintln!("nothing was deleted: add --yes to delete these rows");
     }

@@ -42,6 +42,7 @@ pub fn print(
         all.iter().zip(&unverified).map(|(checked, unverified)| check_json(checked, unverified)).collect();
     let commands = Hold::replay_commands(repairs.iter().filter_map(|(repair, _)| Hold::of(repair)));
     let repairs: Vec<Value> = repairs.iter().map(repair_json).collect();
+
     if form == Form::Json {
         output::print_json(&json!({ "checks": checks, "repairs": repairs }))?;
     } else {
@@ -57,6 +58,7 @@ pub fn print(
                 table_from_json(&["kind", "key", "event_id", "place", "detail"], &shown)
             ))?;
         }
+
         for (name, unverified) in all.iter().map(|checked| &checked.name).zip(&unverified) {
             if let Some(reason) = unverified.reason() {
                 output::print(format_args!("\n{name}: not verified: {}\n", output::printable(&reason)))?;
@@ -64,6 +66,7 @@ pub fn print(
                 output::print(format_args!("\n{name}: unmatched: {}\n", output::printable(&unmatched)))?;
             }
         }
+
         print_repairs(repairs)?;
         for (service, commands) in commands {
             let service = output::printable(service);
@@ -73,6 +76,7 @@ pub fn print(
             ))?;
         }
     }
+
     for (Checked { name, outcome }, Unverified { unmatched, .. }) in all.iter().zip(unverified) {
         match outcome {
             Err(failure) => output::print_error(format_args!("{name}: not verified: {failure}")),

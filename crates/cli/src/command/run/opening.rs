@@ -35,6 +35,7 @@ pub async fn open(
         }
         is_unavailable
     };
+
     if config.setup.on_start {
         let databases =
             retry_while_unavailable("store", stop.clone(), is_unavailable, || set_up_databases(config));
@@ -42,12 +43,14 @@ pub async fn open(
         for error in failures {
             tracing::error!(error = %format_args!("{error:#}"), "the setup failed for one outbox");
         }
+
         let topology =
             retry_while_unavailable("broker", stop.clone(), is_broker_outage, || set_up_topology(config));
         if topology.await?.is_none() {
             return Ok(None);
         }
     }
+
     retry_while_unavailable("store", stop, is_unavailable, || prepare(config, role)).await
 }
 

@@ -121,6 +121,7 @@ impl<'b> Relays<'b> {
         if config.written == self.config.written {
             return Ok(());
         }
+
         let kept = unchanged_outboxes(&self.config, &config);
         self.stop_shared_tasks().await?;
         match with_outboxes_of(&self.store, &config, &kept).await {
@@ -142,6 +143,7 @@ impl<'b> Relays<'b> {
                 "cannot open the database of a new outbox; the relays keep the old config"
             ),
         }
+
         self.start_missing(None)
     }
 
@@ -284,6 +286,7 @@ async fn check_until_usable(
     let name = &outbox.name;
     let mut delay = RETRY_MIN;
     let mut last_logged = None::<Instant>;
+
     loop {
         match check_relayed(config, outbox, opened.clone()).await {
             Ok(checked) => {
@@ -318,6 +321,7 @@ async fn check_until_usable(
             }
             Err(_) => {}
         }
+
         opened.look_again();
         sleep(delay).await;
         delay = (2 * delay).min(RETRY_MAX);

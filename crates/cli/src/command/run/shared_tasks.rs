@@ -55,11 +55,13 @@ impl SharedTasks {
             let listening = wakeup::listen(address, wakeups.collect(), shared.stop.clone());
             shared.tasks.spawn(listening.map_err(|error| StartError::Wakeup(error.to_string()))?);
         }
+
         let databases = outboxes_by_database(store, config);
         let interval = (WATCH_INTERVAL_PER_DATABASE * u32::try_from(databases.len())?)
             .max(WATCH_INTERVAL)
             .max(config.relay.settings.poll_min);
         let polls_together = Sharing::of(config).own_poll_max.is_some();
+
         // For each login, the database to listen on and the wake-ups that its notifications trigger. Databases that
         // differ only in their schema have the same login, and get the same notifications.
         let mut listeners = BTreeMap::new();
@@ -74,11 +76,13 @@ impl SharedTasks {
                 wakeups.extend(relays.iter().map(|handle| handle.wakeup.clone()));
             }
         }
+
         if let Some(channel) = config.listen_channel() {
             for (database, wakeups) in listeners.into_values() {
                 shared.readers.spawn(listen(database, channel.clone(), wakeups));
             }
         }
+
         shared.share_leaderships(store, handles);
         if super::needs_samples(dashboard) {
             let opened = |outbox: &OutboxConfig| (outbox.name.clone(), handles[&outbox.name].outbox.clone());

@@ -35,11 +35,13 @@ pub async fn start<M: MarkerStore + 'static>(
     let Some(DestinationConfig::RocketMq(cluster)) = config.destinations.get(name) else {
         anyhow::bail!("transaction.destination {name} is not of type rocketmq");
     };
+
     let halves = rocketmq::halves(cluster, transaction)
         .await
         .context("cannot create the RocketMQ client for transaction messages")?;
     // The ledger looks up committed messages in their topics, so that lost ones are resent. It needs name servers.
     let ledger = rocketmq::admin(cluster)?.map(RocketMqLedger::new);
+
     let halves = Arc::new(halves);
     let service = TransactionService {
         markers: markers(transaction),
@@ -52,6 +54,7 @@ pub async fn start<M: MarkerStore + 'static>(
             ..ServiceSettings::default()
         },
     };
+
     tracing::info!(
         topics = ?transaction.topics, store = transaction.store.as_str(),
         "answering transaction checks"

@@ -33,17 +33,20 @@ pub(super) async fn run(config: &Arc<Config>, controls: Controls, timeout: Durat
     let deadline = Instant::now() + timeout;
     let mut check = SharedCheck::default();
     let mut dead_lettered = BTreeMap::new();
+
     loop {
         let (stop, shutdown) = shutdown();
         let dashboard = Arc::new(Dashboard::new(config, Role::Both.part(config), shutdown.clone()));
         let mut monitoring = JoinSet::new();
         listen_if_free(&dashboard, &mut monitoring).await?;
+
         let start_check = async |store: &Store| {
             let mut check = check.lock().await;
             if check.is_none() {
                 *check = Some(IdleCheck::start(Arc::clone(config), store.clone()).await);
             }
         };
+
         let controls = Controls { shutdown, reloads: reloads.clone() };
         let mut deliveries_at_stop = None;
         let stopping = async {
@@ -55,6 +58,7 @@ pub(super) async fn run(config: &Arc<Config>, controls: Controls, timeout: Durat
             stop.request();
             std::future::pending().await
         };
+
         let exit = tokio::select! {
             exit = Box::pin(run_parts(config, Role::Both, controls, &dashboard, monitoring, start_check)) => exit?,
             never = Box::pin(stopping) => never,
@@ -62,6 +66,7 @@ pub(super) async fn run(config: &Arc<Config>, controls: Controls, timeout: Durat
         if exit != Exit::Fine {
             return Ok(exit);
         }
+
         let Some(check) = check.get_mut() else {
             let servers = if config.setup.on_start { "a broker or the database" } else { "the database" };
             return report("not idle", &[format!("{servers} did not answer")]);
@@ -69,11 +74,13 @@ pub(super) async fn run(config: &Arc<Config>, controls: Controls, timeout: Durat
         for (consumer, activity) in consumer_activity(&dashboard) {
             *dead_lettered.entry(consumer).or_default() += activity.dead;
         }
+
         let mut reasons = check.find_unfinished_work().await;
         // The broker may not count a message yet that a consumer has just returned.
         if reasons.is_empty() && deliveries_at_stop != Some(count_deliveries(&dashboard)) {
             reasons.push("the run ended before it could confirm that no message is in flight".into());
         }
+
         // The summary is printed only with reasons. If no work is left, those can only be the dead letters added
         // below.
         let summary = if reasons.is_empty() {

@@ -29,10 +29,12 @@ pub async fn run(config: &Config, text: &str, arguments: &Arguments) -> anyhow::
         Some(inbox) => filter.find(inbox).await?,
         None => Matches::default(),
     };
+
     let mut pushes = Selection::find(config, &store, consumer, PushSelector::Error(text)).await;
     errors.extend(pushes.errors());
     let selected = rows.len() + pushes.remaining();
     let noun = if pushes.remaining() == 0 { "parked message" } else { "waiting message" };
+
     let (count, in_progress) = if arguments.yes {
         let audit = arguments.audit();
         let parked = match &inbox {
@@ -44,6 +46,7 @@ pub async fn run(config: &Config, text: &str, arguments: &Arguments) -> anyhow::
     } else {
         (0, 0)
     };
+
     if arguments.json {
         output::print_json(&json!({
             "dry_run": !arguments.yes,
@@ -72,6 +75,7 @@ pub async fn run(config: &Config, text: &str, arguments: &Arguments) -> anyhow::
         }
         output::print("nothing was changed; --yes moves the selection to the dead letters\n")?;
     }
+
     let mut failures = pushes.failures;
     if in_progress > 0 {
         failures.push(format!(

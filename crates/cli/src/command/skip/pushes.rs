@@ -91,6 +91,7 @@ pub async fn skip_named(
 ) -> anyhow::Result<String> {
     let mut selection = Selection::find(config, store, &arguments.consumer, PushSelector::Named(name)).await;
     selection.check_failures()?;
+
     let mut ids = Vec::new();
     for (_, pushes) in &selection.found {
         ids.extend(pushes.ids.iter().map(|id| pushes.full_id(id)));
@@ -102,6 +103,7 @@ pub async fn skip_named(
              `consign status` for the messages that wait"
         );
     };
+
     if !arguments.dry_run {
         let count = selection.skip(&arguments.audit()).await;
         selection.check_failures()?;

@@ -60,6 +60,7 @@ async fn skip(
     let lag = partitions.iter().find(|lag| lag.partition == partition);
     let lag =
         lag.context("there is no such partition; `consign status --json` lists the topic's partitions")?;
+
     // No offset means `--lost`. There is a loss if the group's committed offset is outside the partition.
     let step = match (arguments.offset, lag.loss()) {
         (None, None) => return Ok(("unchanged", "no records are lost".into())),
@@ -77,9 +78,11 @@ async fn skip(
     if arguments.dry_run {
         return Ok(("planned", format!("{text}; without --dry-run, the group continues at offset {next}")));
     }
+
     let store = parts::open_store(config).await?;
     // This commit moves nothing. It fails while the group has members, before anything is recorded.
     admin.commit(group, topic, partition, lag.committed.unwrap_or(lag.first)).await?;
+
     let mut audit = arguments.actor.audit();
     let note = audit.detail.map(|note| format!("; {note}")).unwrap_or_default();
     audit.detail = Some(format!("{text}: {}{note}", arguments.reason));
@@ -97,6 +100,7 @@ async fn skip(
         ("lost_records_accept", "`consign replay` can send the lost events again".into())
     };
     store.home.note(&audit, action, id).await?;
+
     admin
         .commit(group, topic, partition, next)
         .await
@@ -120,6 +124,7 @@ async fn read_next_record(
         "the group's next record is at offset {next}, and only that one can be skipped: use --offset {next}, or run \
          the consumer with prefetch = 1 until it stops at the record"
     );
+
     // Consumers that share a group each take their own event types.
     let takes = |other: &&ConsumerConfig| {
         (&other.source, &other.queue) == (&consumer.source, &consumer.queue)
@@ -131,6 +136,7 @@ async fn read_next_record(
         || unhandled_name(&consumer.source, &consumer.queue),
         |it| it.consumer.name().to_owned(),
     );
+
     let text = format!(
         "offset {offset} holds message {:?} of {} bytes",
         message.id.as_deref().unwrap_or_default(),

@@ -30,6 +30,7 @@ pub async fn print(config: &Config, account: &str, role: Role, is_json: bool) ->
             "SQLite has no accounts: let the process write the database's file and its folder",
         ));
     }
+
     let store = open_store_for_outboxes(config).await?;
     let mut documents = Vec::new();
     let mut lines = Vec::new();
@@ -45,6 +46,7 @@ pub async fn print(config: &Config, account: &str, role: Role, is_json: bool) ->
         } else {
             postgres_grants(&needs, url, account, &database).await?
         };
+
         let outbox = needs.shard.map(|outbox| &outbox.name);
         let owner = outbox.map_or("[store]".into(), |name| format!("outbox {name}"));
         lines.push(format!("-- In the database of {owner}, after `consign migrate`:"));
@@ -52,6 +54,7 @@ pub async fn print(config: &Config, account: &str, role: Role, is_json: bool) ->
         lines.extend(statements.iter().map(|statement| format!("{statement};")));
         documents.push(json!({ "outbox": outbox, "statements": statements, "notes": notes }));
     }
+
     if is_json {
         output::print_json(&json!({ "databases": documents }))?;
     } else {
@@ -69,6 +72,7 @@ async fn add_named_tables(
     let syntax = if needs.is_mysql() { Syntax::Common } else { Syntax::Postgres };
     let named: Vec<_> =
         needs.statements.iter().copied().flat_map(|sql| named_tables::find(sql, syntax)).collect();
+
     for (name, privilege) in named {
         let name = if needs.is_mysql() || name.contains('"') { name.to_owned() } else { name.to_lowercase() };
         match Identifier::table(&name) {
@@ -119,6 +123,7 @@ async fn postgres_grants(
     let account = quoted(account);
     let path = url.parameter("schema").or(url.parameter("currentSchema"));
     let mut schemas: Vec<String> = path.unwrap_or("public").split(',').map(quoted).collect();
+
     let mut statements =
         vec![format!("SET search_path = {}", path.map_or("DEFAULT".into(), |_| schemas.join(", ")))];
     for (table, privileges) in &needs.tables {
@@ -135,6 +140,7 @@ async fn postgres_grants(
             }
         }
     }
+
     schemas.sort();
     schemas.dedup();
     statements.push(format!("GRANT USAGE ON SCHEMA {} TO {account}", schemas.join(", ")));

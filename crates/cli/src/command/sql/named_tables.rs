@@ -16,6 +16,7 @@ const KEYWORD_FUNCTIONS: [&str; 7] = ["char", "convert", "extract", "overlay", "
 pub fn find(sql: &str, syntax: Syntax) -> Vec<(&str, Privilege)> {
     let mut tokens = sql_tokens(sql, syntax);
     tokens.retain(|token| !is_one_of(token, &["ignore", "only", "lateral"]));
+
     let mut found: Vec<(&str, Privilege)> = Vec::new();
     // The token before each open parenthesis.
     let mut before_parentheses: Vec<&str> = Vec::new();
@@ -31,6 +32,7 @@ pub fn find(sql: &str, syntax: Syntax) -> Vec<(&str, Privilege)> {
         if before_parentheses.last().is_some_and(|caller| is_one_of(caller, &KEYWORD_FUNCTIONS)) {
             continue;
         }
+
         let last = |wanted| found.iter().rfind(|(_, privilege)| *privilege == wanted).map(|(name, _)| *name);
         let (table, privileges): (_, &[Privilege]) =
             match (previous.to_lowercase().as_str(), token.to_lowercase().as_str()) {

@@ -101,6 +101,7 @@ impl<'c> Needs<'c> {
         if background_marker_retention(config).is_some() {
             self.add(&[&config.inbox.table, "consign_progress"], ALL);
         }
+
         if role == Role::Operator
             || config.reconcile.every.is_some()
             || verification_interval(config).is_some()
@@ -114,6 +115,7 @@ impl<'c> Needs<'c> {
                 self.add(&[&table.name], &[Select]);
             }
         }
+
         if role != Role::Relay {
             let statements = config.own_consumers().flat_map(|it| it.consumer.all_statements());
             self.statements.extend(statements.map(|(statement, _)| statement.sql()));
@@ -138,6 +140,7 @@ impl<'c> Needs<'c> {
 
     fn add_outbox(&mut self, config: &Config, outbox: &'c OutboxConfig, role: Role) {
         self.add_shared(config, role);
+
         let mut tables: Vec<(&str, &[Privilege])> = vec![
             (&outbox.table, &[Select, Update, Delete]),
             ("consign_attempt", &[Select, Insert, Delete]),
@@ -159,6 +162,7 @@ impl<'c> Needs<'c> {
                 self.statements.push(expression.as_str());
             }
         }
+
         for (table, privileges) in tables {
             // A consumer only reads an outbox, to verify its events.
             self.add(&[table], if role == Role::Consume { &[Select] } else { privileges });

@@ -54,6 +54,7 @@ fn print_outboxes(outboxes: &OutboxesStatus) -> anyhow::Result<()> {
         "fenced",
     ];
     print_rows(&columns, &json!(outboxes.rows))?;
+
     for outbox in &outboxes.rows {
         let Some(counts) = &outbox.counts else { continue };
         print_rows(
@@ -63,6 +64,7 @@ fn print_outboxes(outboxes: &OutboxesStatus) -> anyhow::Result<()> {
         let untaken = with_column(json!(counts.untaken), "outbox", &outbox.name);
         print_rows(&["outbox", "rows", "example", "reason", "text"], &untaken)?;
     }
+
     for order in &outboxes.order {
         let free = (order.free_partitions > 0).then(|| json!({ "partitions": order.free_partitions }));
         let shares = order.relays.iter().map(|share| json!(share)).chain(free).collect();
@@ -70,6 +72,7 @@ fn print_outboxes(outboxes: &OutboxesStatus) -> anyhow::Result<()> {
         let blocked = with_column(json!(order.blocked), "outbox", &order.name);
         print_rows(&["outbox", "aggregate_type", "aggregate_id", "dead", "waiting"], &blocked)?;
     }
+
     let events = ["outbox", "destination", "count", "oldest_seconds", "example", "error"];
     print_rows(&events, &json!(outboxes.waiting_events))?;
     let routes =

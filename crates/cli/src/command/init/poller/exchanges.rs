@@ -36,6 +36,7 @@ pub async fn ask(
         if !has_exchange_name && !is_ambiguous_key_column {
             continue;
         }
+
         let values = rows.values(name).await?;
         let may_name_exchanges = if has_exchange_name {
             // The column does not matter if all rows name the exchange that is used anyway.
@@ -49,6 +50,7 @@ pub async fn ask(
         if !may_name_exchanges {
             continue;
         }
+
         let question = format!(
             "{}.{name} has the values {values:?}. Does it name each row's exchange (yes or no)?",
             rows.table

@@ -70,6 +70,7 @@ impl Server {
         if names.is_empty() {
             return Ok(BTreeSet::new());
         }
+
         let mut probe = self.probe.clone();
         let key = if noun == "exchange" { "other_exchange" } else { noun };
         probe.set(key, names.iter().map(|name| self.entry(name)).collect::<Vec<_>>());
@@ -79,11 +80,13 @@ impl Server {
                  --column route_key= --{noun} NAME, and afterwards set columns.route_key to an SQL expression."
             ))
         })?;
+
         let findings = topology::check(&config).await?;
         // A lookup that has failed does not show that the object exists.
         if let Some(Finding { subject, text, fix, .. }) = findings.iter().find(|it| is_unreachable(it)) {
             bail!("cannot look up the {noun}s, so nothing was written: {subject}: {text}; {fix}");
         }
+
         let is_reported = |name: &&String| {
             findings.iter().any(|it| it.code == code && it.subject.starts_with(&format!("{noun} {name:?}")))
         };
@@ -128,6 +131,7 @@ impl Server {
         self.require("exchange", &exchanges.iter().filter(|name| !name.is_empty()).cloned().collect())
             .await?;
         let targets = self.find_targets(draft, routes, rows).await?;
+
         let destination = |exchange: &String| match exchanges.iter().position(|other| other == exchange) {
             Some(place @ 1..) => format!("exchange-{}", place + 1),
             _ => "main".into(),
@@ -144,12 +148,14 @@ impl Server {
                 draft.set("exchange", self.entry(exchange));
             }
         }
+
         for route in routes {
             draft.add("\n[[route]]");
             draft.set("event_type", route.event_type.as_str());
             draft.set("destination", destination(&route.exchange));
             draft.set("key", route.key());
         }
+
         if exchanges.iter().any(|name| !name.is_empty()) {
             draft.notes.push(
                 "an event waits in the table if no queue is bound to its routing key. If a type needs no subscriber, \
@@ -178,6 +184,7 @@ impl Server {
         let named: BTreeSet<String> =
             direct.map(Route::key).filter(|key| !key.contains('{')).map(Into::into).collect();
         self.require(noun, &named).await?;
+
         // Route the latest events, to find their targets, the types without a route, and the routes without an
         // event.
         let mut derived = BTreeSet::new();
@@ -192,6 +199,7 @@ impl Server {
                 unrouted.insert(&event.event_type);
             }
         }
+
         if !unused.is_empty() && !rows.events.is_empty() {
             draft.notes.push(format!("no row has one of the routed types {unused:?}. Check their spelling."));
         }
@@ -201,6 +209,7 @@ impl Server {
             let fix = "run init again with --force, and --route TYPE=NAME for each";
             draft.errors.push(Finding::error("route-missing", table, text, fix));
         }
+
         let missing = self.missing(noun, &derived).await?;
         if !missing.is_empty() {
             let text = format!("rows of {table} lead to the {noun}s {missing:?}, which do not exist");
@@ -246,6 +255,7 @@ impl Server {
             }
             _ => {}
         }
+
         let is_fifo = entries.iter().any(|entry| entry.get("type") == Some(&"fifo".into()));
         draft.set(self.broker.noun(), entries);
         if is_fifo {

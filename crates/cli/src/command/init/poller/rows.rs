@@ -50,6 +50,7 @@ impl<'a> Rows<'a> {
             Some(database) => database.table_columns(table.clone()).await?,
             None => Vec::new(),
         };
+
         let latest = match messages::read(&config, outbox, None).await {
             // A table that gets consign's columns may be unreadable until it is migrated, which the report notes.
             Err(_) if source.is_none() => Vec::new(),
@@ -65,6 +66,7 @@ impl<'a> Rows<'a> {
             key_column: None,
             events: latest.into_iter().flat_map(|row| row.event).collect(),
         };
+
         if let Some(source) = source {
             let has_sent_rows = draft.survey.as_ref().is_some_and(|survey| survey.sent != Some(0));
             rows.is_in_use = has_sent_rows || !source.keeps_rows();
@@ -140,11 +142,13 @@ impl<'a> Rows<'a> {
         let used = used.chain(&source.payload_columns).chain(&source.accepted);
         let used = used.chain(source.header_columns.iter().map(|(_, name)| name)).map(Identifier::as_str);
         let used: Vec<&str> = used.chain(self.key_column.as_deref()).collect();
+
         let is_destination =
             |word: &str| !word.is_empty() && routes.iter().any(|it| it.key() == word || it.exchange == word);
         let mentions_destination = |value: &String| {
             value.split(|next: char| !next.is_alphanumeric() && !"-_.".contains(next)).any(is_destination)
         };
+
         for Column { name, kind, .. } in &self.columns {
             let may_hold_names = matches!(kind, ColumnKind::Text | ColumnKind::Json | ColumnKind::Other);
             if !may_hold_names || used.contains(&name.as_str()) || Identifier::column(name).is_err() {

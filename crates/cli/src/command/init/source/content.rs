@@ -109,6 +109,7 @@ impl<'t> Content<'t> {
                 && (!marker.used().contains(&column.name.as_str()) || is_selecting_column(column))
                 && !named.iter().any(|name| name.eq_ignore_ascii_case(&column.name))
         };
+
         let mut content = Self {
             id: find_id(arguments, table)?,
             payload: Vec::new(),
@@ -122,6 +123,7 @@ impl<'t> Content<'t> {
         if let [id] = content.id[..] {
             content.free.retain(|column| *column != id);
         }
+
         let has_other_type = arguments.event_type.is_some() || arguments.event_type_field.is_some();
         for standard in SourceTable::COLUMNS.into_iter().filter(|it| !["event_id", "payload"].contains(it)) {
             let column = match given(arguments, table, standard)? {
@@ -138,6 +140,7 @@ impl<'t> Content<'t> {
             content.others.extend(column.map(|column| (standard, column)));
         }
         content.free.retain(|column| !marker.is_filter(column));
+
         content.find_properties(arguments, table)?;
         content.find_payload(arguments, table)?;
         let is_header = |column: &mut &Column| is_among(&Name::new(&column.name).joined(), HEADER_NAMES);
@@ -175,6 +178,7 @@ impl<'t> Content<'t> {
                 .min_by_key(|(rank, _)| *rank)
                 .map(|(_, column)| column));
         }
+
         let names = OTHER_NAMES.iter().find(|(name, _)| *name == standard).map_or("", |(_, names)| names);
         let is_amqp = arguments.broker.as_ref().is_some_and(|url| url.starts_with("amqp"));
         Ok(match standard {
@@ -256,6 +260,7 @@ impl<'t> Content<'t> {
         let large: Vec<&Column> = self.free.iter().copied().filter(is_large).collect();
         let json: Vec<&Column> =
             large.iter().copied().filter(|column| column.kind == ColumnKind::Json).collect();
+
         self.payload = match (
             given(arguments, table, "payload")?,
             self.free_named(PAYLOAD_NAMES),
@@ -378,6 +383,7 @@ impl<'t> Content<'t> {
             "columns.payload",
             if self.is_payload_object { payload.into() } else { one_or_list(payload) },
         );
+
         for (standard, column) in
             SourceTable::COLUMNS.into_iter().filter_map(|it| Some((it, self.others.get(it)?)))
         {
@@ -388,6 +394,7 @@ impl<'t> Content<'t> {
                 draft.set(&format!("property_columns.{standard}"), column.name.as_str());
             }
         }
+
         if let Some((key, value)) = &self.event_type {
             draft.set(key, value.as_str());
         }
@@ -405,6 +412,7 @@ fn find_id<'t>(arguments: &Arguments, table: &'t Facts) -> Result<Vec<&'t Column
     if let Given::Columns(columns) = given(arguments, table, "event_id")? {
         return Ok(columns);
     }
+
     // Prefer a single unique column, and otherwise take a composite key.
     let is_required = |column: &Column| !column.nullable || table.is_file;
     let unique = table.columns.iter().filter(|(column, is_unique)| *is_unique && is_required(column));
@@ -416,6 +424,7 @@ fn find_id<'t>(arguments: &Arguments, table: &'t Facts) -> Result<Vec<&'t Column
     if let Some(column) = best_named(&unique).or(unique.first().copied()) {
         return Ok(vec![column]);
     }
+
     let key = table.keys.iter().find_map(|key| {
         key.iter()
             .map(|name| table.column(name).ok().filter(|it| is_required(it)))
@@ -427,6 +436,7 @@ fn find_id<'t>(arguments: &Arguments, table: &'t Facts) -> Result<Vec<&'t Column
             "{name} has no primary key, so its rows cannot be told apart: add one, or pass --add-columns"
         ))
     })?;
+
     // The key of a partitioned table must contain the partitioning columns, although its id is unique by itself.
     let is_partitioning = |column: &Column| {
         holds_time(column, table.is_file)

@@ -21,6 +21,7 @@ pub async fn reject(table: &Existing<'_>, tables: &[String]) -> anyhow::Result<(
     if !table.columns.iter().any(|(column, is_unique)| *is_unique && column.kind == ColumnKind::Integer) {
         return Ok(());
     }
+
     let own = Name::new(table.name.local()).joined();
     let is_related = |other: &Identifier| {
         let name = Name::new(other.local());
@@ -28,6 +29,7 @@ pub async fn reject(table: &Existing<'_>, tables: &[String]) -> anyhow::Result<(
             && !other.local().starts_with("consign_")
             && (name.has(CURSOR_WORDS) || name.has("outbox relay publisher") || name.joined().contains(&own))
     };
+
     let others = tables.iter().filter_map(|name| Identifier::table(name).ok());
     for other in others.filter(is_related).take(INSPECTED_MAX) {
         let columns = table.database.table_columns(other.clone()).await?;

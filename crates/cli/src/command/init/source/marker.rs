@@ -204,6 +204,7 @@ impl<'t> Marker<'t> {
         let counts = table.counts(sample)?;
         let stored: Vec<Option<String>> = counts.iter().map(|(values, _)| values[0].clone()).collect();
         let meanings = Meanings::find(arguments, table, state, &stored)?;
+
         let is_contradiction = |values: &[Option<String>]| {
             let is_set = |value: &Option<String>| value.as_ref().is_some_and(|it| truth(it) != Some(false));
             meanings.is_pending(values[0].as_deref()) && values[1..].iter().any(is_set)
@@ -225,6 +226,7 @@ impl<'t> Marker<'t> {
                 return Err(format!("nothing was written: pass {options}").into());
             }
         }
+
         self.pending.push((state, meanings.pending()));
         self.sent.extend(meanings.sent().map(|value| (state, value)));
         self.failed.extend(meanings.failed().map(|value| (state, value)));

@@ -20,6 +20,7 @@ pub fn order_notes(config: &Config, table: &SourceTable) -> Vec<String> {
                 .into(),
         ];
     };
+
     let is_pushed = config.direct_consumers().next().is_some();
     let setting = if is_pushed { "ordered = true in [[consumer]]" } else { "mode = \"ordered\" in [relay]" };
     let remedy = format!("run init again with --force {}, which sets {setting}", order_flags(table));
@@ -28,6 +29,7 @@ pub fn order_notes(config: &Config, table: &SourceTable) -> Vec<String> {
         "events with the same {key} are published in the order of {sequence}, provided that the transactions that \
          write them do not overlap."
     );
+
     let is_ordered_mode = config.relay.settings.order != Order::Competing;
     let destinations_keep_order = !config.destinations.is_empty()
         && config.destinations.values().all(|destination| ORDER_KEEPING_TYPES.contains(&destination.kind()));
@@ -37,6 +39,7 @@ pub fn order_notes(config: &Config, table: &SourceTable) -> Vec<String> {
         DestinationConfig::RocketMq(cluster) if cluster.message_type == MessageType::Normal => Some(cluster),
         _ => None,
     });
+
     let mut notes = vec![if rocketmq.is_some_and(|cluster| !cluster.proxies.is_empty()) {
         format!(
             "the proxy spreads events over the queues of an ordinary topic, so they arrive in no order. If consumers \
@@ -65,6 +68,7 @@ pub fn order_notes(config: &Config, table: &SourceTable) -> Vec<String> {
              destination. If consumers rely on the order, {remedy}."
         )
     }];
+
     if is_pushed && is_ordered_mode {
         notes.push("if your handlers need no order, run init again with --force --ordered no.".into());
     }

@@ -28,6 +28,7 @@ pub async fn confirm(
     for name in &arguments.accept {
         accepted.push(table.column(name)?.name.clone());
     }
+
     let mut source = draft.config()?.outboxes.remove(0).append_only.expect("the section was just written");
     source.accepted = accepted.iter().filter_map(|name| Identifier::column(name).ok()).collect();
     let searches_all_rows = true;
@@ -43,6 +44,7 @@ pub async fn confirm(
             format!("cannot read all columns of {} (--accept COLUMN leaves one out)", table.name)
         })?,
     };
+
     let is_given = |standard: &str| arguments.column.iter().any(|(name, _)| name == standard);
     let mut unanswered = Vec::new();
     for contradiction in found {
@@ -68,6 +70,7 @@ pub async fn confirm(
     if !unanswered.is_empty() {
         bail!(Usage(format!("an answer is needed, and nothing was written.\n{}", unanswered.join("\n"))));
     }
+
     accepted.sort();
     accepted.dedup();
     if !accepted.is_empty() {
@@ -83,6 +86,7 @@ fn correction(table: &Existing<'_>, Contradiction { column, kind, .. }: &Contrad
     let pair = |value: &str| shell_word(&format!("{column}={value}"));
     let column = shell_word(column);
     let schedule = format!("--column available_at={column} if rows must wait for that time");
+
     match kind {
         Kind::TimeZone if table.is_file => {
             format!("{schedule} (otherwise make producers write times in UTC)")

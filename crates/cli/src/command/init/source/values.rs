@@ -187,6 +187,7 @@ impl Meanings {
         let spells_all = |(no, yes): &(&str, &str)| {
             non_null().all(|it| it.eq_ignore_ascii_case(no) || it.eq_ignore_ascii_case(yes))
         };
+
         // Find the spelling of false and true that all values fit. Without one, the column is not a flag.
         // `TRUTHS` lists such pairs, beginning with false/true and 0/1.
         let pair = match non_null().next() {
@@ -199,6 +200,7 @@ impl Meanings {
         let is_upper_case = non_null().any(|value| value.contains(char::is_uppercase));
         let [no, yes] =
             [no, yes].map(|word| if is_upper_case { word.to_uppercase() } else { word.to_owned() });
+
         let false_is_pending = match (self.meaning_of(&no), self.meaning_of(&yes)) {
             (Some(Meaning::Pending), _) | (_, Some(Meaning::Sent)) => true,
             (Some(Meaning::Sent), _) | (_, Some(Meaning::Pending)) => false,
@@ -209,6 +211,7 @@ impl Meanings {
         let (pending, sent) = if false_is_pending { (no, yes) } else { (yes, no) };
         self.add_inferred(&pending, Meaning::Pending);
         self.add_inferred(&sent, Meaning::Sent);
+
         // Without a default, a producer that leaves the flag out writes NULL, so NULL means pending. If rows already
         // have NULL, the user is asked instead: those rows may be older than the column, and sent long ago.
         if false_is_pending
