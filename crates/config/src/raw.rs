@@ -280,8 +280,8 @@ sections! {
         pub name: String = "relay".into(),
         /// `"competing"`: all relays publish, in no particular order. [`"ordered"`](../guides/ordering.md):
         /// each aggregate's events are published one at a time.
-        /// [`"exclusive"`](../operations/performance.md): one leader publishes, with one write per event, and
-        /// [in order](../guides/ordering.md#exclusive-mode) unless an event fails or is delayed.
+        /// [`"exclusive"`](../guides/ordering.md#exclusive-mode): one leader publishes, with one write per event, and
+        /// [in order](../behaviour/order.md) unless an event fails or is delayed.
         pub mode: String = "competing".into(),
         /// Ordered mode: with `"block"`, a DEAD event blocks the later events of its aggregate until you
         /// requeue or discard it. `"skip"` publishes them.

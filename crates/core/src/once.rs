@@ -28,7 +28,7 @@ pub struct Fingerprint(pub [u8; 32]);
 
 impl Fingerprint {
     /// Returns the SHA-256 of the method, a line feed, the path and query, a line feed, and the body. Valid
-    /// JSON with a JSON media type is hashed in canonical form. See `docs/reference/idempotent-apis.md`.
+    /// JSON with a JSON media type is hashed in canonical form. See `docs/guides/idempotent-apis.md`.
     pub fn of(method: &str, target: &str, content_type: &str, body: &[u8]) -> Self {
         let media = content_type.split(';').next().unwrap_or_default().trim().to_ascii_lowercase();
         let is_json = media == "application/json" || media.ends_with("+json");

@@ -34,7 +34,7 @@ fn test_vectors_match_and_every_example_uses_the_documented_sql() {
         page.lines().filter_map(|line| line.strip_suffix(';')).filter(|line| line.contains('?')).collect();
     let hashed = Call::new("a".repeat(65), "k", Fingerprint([0; 32])).unwrap().hashed_caller().unwrap();
     let hexadecimal = hashed.iter().map(|byte| format!("{byte:02x}")).collect::<Vec<_>>().concat();
-    assert!(include_str!("../../../../docs/reference/idempotent-apis.md").contains(&hexadecimal));
+    assert!(page.contains(&hexadecimal));
     assert_eq!((vectors().count(), statements.len()), (10, 4));
     for file in ["order.php", "Order.java", "order.go", "order.py"] {
         let code = std::fs::read_to_string(format!("{FOLDER}/{file}")).unwrap().replace("%s", "?");

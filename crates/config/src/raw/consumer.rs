@@ -90,7 +90,7 @@ sections! {
         pub key: Option<String>,
         /// The bindings that a duplicate must share with the first message. They are stored in marker columns:
         /// `["user_id"]`, or `{ column = "binding" }`. `[]` compares nothing. If `key` uses `{event_id}`, the
-        /// default is [the type and the whole payload](../guides/sql-consumers.md#reused-ids). Otherwise a SQL
+        /// default is [the type and the whole payload](../behaviour/duplicates.md#keys-and-conflicts). Otherwise a SQL
         /// consumer needs this key or `fingerprint`.
         pub compare: Option<RawCompare>,
         /// Instead of `compare`: the bindings whose SHA-256 is stored in the column `fingerprint`.
@@ -107,7 +107,7 @@ sections! {
         pub attempts_max: u64 = ConsumerSettings::default().attempts_max.into(),
         /// The delay before the first retry. It doubles up to one minute.
         pub retry_delay_seconds: u64 = ConsumerSettings::default().retry_delay.as_secs(),
-        /// While every message fails with a [data error](../operations/repair.md#a-run-of-bad-messages), the consumer
+        /// While every message fails with a [data error](../behaviour/failures.md#consumers), the consumer
         /// reads at full speed until this many are parked. 1 to 1000000.
         pub parked_max: u64 = consign_core::internal::PARKED_MAX.into(),
         /// What to do after recording a conflict in `consign_conflict`: `"record_and_ack"`, `"dead_letter"`,

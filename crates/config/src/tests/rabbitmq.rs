@@ -10,7 +10,7 @@ fn topology(keys: &str) -> Topology {
     points_broker(&read(&text).unwrap()).topology.clone()
 }
 
-/// docs/guides/ordering.md: one queue per key, one consumer per queue.
+/// docs/behaviour/order.md: one queue per key, one consumer per queue.
 #[test]
 fn a_topology_that_keeps_the_order_can_be_declared() {
     let topology = topology(
