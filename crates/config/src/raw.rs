@@ -160,7 +160,7 @@ sections! {
         pub tls_client_cert_file: Option<String>,
         /// The client's private key (PEM).
         pub tls_client_key_file: Option<String>,
-        /// Maximum number of [connections](databases.md#connections) to each database for the transactions of consumers,
+        /// Maximum number of [connections](../operations/production.md#database-connections) to each database for the transactions of consumers,
         /// and separately for commands and background work, 1 to 1000. Relays have up to nine more.
         pub connections: u64 = 8,
         /// If outboxes have their own `url`: the [most connections](../operations/scale-out.md#connections) of a

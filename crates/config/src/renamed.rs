@@ -5,7 +5,7 @@ use toml::de::DeValue;
 
 use super::shape::Shape;
 
-/// Each old name with its new one. `docs/reference/names.md` lists them too.
+/// Each old name with its new one. `docs/operations/upgrade.md` lists them too.
 pub const KEYS: [(&str, &str); 3] = [
     ("external", "declared_elsewhere"),
     ("second_copy", "duplicates"),

@@ -2,7 +2,7 @@
 //!
 //! Both services carry only non-empty text, and SQS accepts ten attributes with restricted names. A header that
 //! does not fit goes into one attribute as JSON, and a payload that does not fit is encoded.
-//! `docs/reference/aws.md` specifies the format.
+//! `docs/guides/aws.md` specifies the format.
 
 use std::collections::BTreeMap;
 

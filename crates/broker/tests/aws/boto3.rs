@@ -1,4 +1,4 @@
-//! boto3 reads what consign writes, and writes what consign reads. The scripts follow `docs/reference/aws.md`.
+//! boto3 reads what consign writes, and writes what consign reads. The scripts follow `docs/guides/aws.md`.
 
 use std::process::Command;
 

@@ -251,7 +251,7 @@ async fn consumers_that_drain_under_load_cause_no_duplicates() {
 }
 
 /// When a channel closes, RabbitMQ discards the acks that it has buffered for a busy quorum queue, so duplicates are
-/// possible. `docs/reference/rabbitmq.md` states this limit.
+/// possible. `docs/guides/rabbitmq.md` states this limit.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RabbitMQ"]
 async fn consumers_that_drain_under_load_lose_nothing_in_a_quorum_queue() {

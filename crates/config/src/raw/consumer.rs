@@ -66,7 +66,7 @@ sections! {
         /// with a partner's webhook. It then shows as "not verified" without a warning, and its losses go unnoticed.
         pub keeps_records: bool = true,
         /// How long a consumer of any kind may need to write its record after it has taken a message, up to 86400.
-        /// [Continuous verification](../reference/verification.md#missing-or-waiting) waits that long for it.
+        /// [Continuous verification](../operations/reconcile.md#missing-or-waiting) waits that long for it.
         pub processing_seconds: u64 = 0,
         /// Maximum unacknowledged messages.
         pub prefetch: u64 = Subscription::PREFETCH.get().into(),

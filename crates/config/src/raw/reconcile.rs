@@ -22,7 +22,7 @@ sections! {
     }
 
     pub struct RawReconcile {
-        /// Running processes [verify the new events](../reference/verification.md) of each
+        /// Running processes [verify the new events](../operations/reconcile.md) of each
         /// consumer at this interval, up to 600. 0 turns that off.
         pub verify_seconds: u64 = 60,
         /// Running processes repeat each full check this long after its last run, one process at a time.
