@@ -85,12 +85,14 @@ pub fn check(file: &Path, content: &str) -> Vec<String> {
 }
 
 fn check_module(file: &Path, content: &str, report: &mut impl FnMut(usize, String)) {
-    let lines = content.lines().count();
+    let lines = content.lines().filter(|line| !line.is_empty()).count();
     let generated = file.iter().any(|part| part == GENERATED);
     if lines > LINES_MAX && !generated {
         report(
             LINES_MAX + 1,
-            format!("the file has {lines} lines, but the limit is {LINES_MAX}; split it by subject"),
+            format!(
+                "the file has {lines} non-blank lines, but the limit is {LINES_MAX}; split it by subject"
+            ),
         );
     }
     let path = file.to_string_lossy();
@@ -159,6 +161,7 @@ mod tests {
 
         assert_eq!(found("a.rs", &long).len(), 1);
         assert_eq!(found("a.rs", &long[3..]).len(), 0);
+        assert_eq!(found("a.rs", &long[3..].replace("//", "\n//")).len(), 0, "blank lines do not count");
         assert_eq!(found("crates/x/src/generated.rs", &long).len(), 1);
         assert_eq!(found("crates/x/src/generated/a.rs", &long).len(), 0);
         assert_eq!(found("crates/x/src/utils.rs", "").len(), 1);
