@@ -87,6 +87,31 @@ pub enum SaslMechanism {
     OAuthBearer,
 }
 
+impl Tls {
+    fn configure(&self, config: &mut ClientConfig) {
+        config.set("enable.ssl.certificate.verification", "true");
+        config.set("ssl.endpoint.identification.algorithm", "https");
+
+        for (key, file) in [
+            ("ssl.ca.location", &self.ca_file),
+            ("ssl.certificate.location", &self.client_cert),
+            ("ssl.key.location", &self.client_key),
+        ] {
+            if let Some(file) = file {
+                config.set(key, file.to_string_lossy());
+            }
+        }
+
+        // A vendored OpenSSL does not know where this system keeps its certificates. With "probe", librdkafka tries the
+        // usual paths, but then ignores OpenSSL's variables (`rd_kafka_ssl_set_certs` in rdkafka_ssl.c).
+        let is_set = |name| std::env::var_os(name).is_some_and(|value| !value.is_empty());
+        let has_own_authorities = self.ca_file.is_some() || is_set("SSL_CERT_FILE") || is_set("SSL_CERT_DIR");
+        if cfg!(feature = "vendored-openssl") && !has_own_authorities {
+            config.set("ssl.ca.location", "probe");
+        }
+    }
+}
+
 impl Sasl {
     /// Returns a login with the default mechanism.
     pub fn new(user: impl Into<String>, password: impl Into<String>) -> Self {
@@ -182,6 +207,7 @@ impl ConnectOptions {
             Malformed::Port => invalid(&format!("a port is not a number from 1 to 65535; {ENCODE}")),
             Malformed::Path | Malformed::Encoding(_) => invalid(ENCODE),
         })?;
+
         let tls = match parts.scheme.as_str() {
             "kafka" => None,
             "kafkas" => Some(Tls::default()),
@@ -193,6 +219,7 @@ impl ConnectOptions {
         if parts.user.as_deref() == Some("") {
             return Err(invalid("the user before the @ is empty"));
         }
+
         let server = |(host, port): &(String, Option<u16>)| match port.unwrap_or(DEFAULT_PORT) {
             port if host.contains(':') => format!("[{host}]:{port}"),
             port => format!("{host}:{port}"),
@@ -226,10 +253,12 @@ impl ConnectOptions {
             (None, Some(_)) => "sasl_plaintext",
             (Some(_), Some(_)) => "sasl_ssl",
         };
+
         // By default OpenSSL frees its state when the process exits, which can crash librdkafka's threads. They
         // use it even without TLS, for random numbers (`rd_seed` in rdrand.c). This call sets
         // OPENSSL_INIT_NO_ATEXIT; see OPENSSL_init_crypto(3).
         openssl_sys::init();
+
         let mut config = ClientConfig::new();
         config
             .set_log_level(RDKafkaLogLevel::Warning)
@@ -242,18 +271,9 @@ impl ConnectOptions {
             .set("socket.keepalive.enable", "true")
             .set("socket.nagle.disable", "true")
             .set("reconnect.backoff.max.ms", "2000");
+
         if let Some(tls) = &self.tls {
-            config.set("enable.ssl.certificate.verification", "true");
-            config.set("ssl.endpoint.identification.algorithm", "https");
-            for (key, file) in [
-                ("ssl.ca.location", &tls.ca_file),
-                ("ssl.certificate.location", &tls.client_cert),
-                ("ssl.key.location", &tls.client_key),
-            ] {
-                if let Some(file) = file {
-                    config.set(key, file.to_string_lossy());
-                }
-            }
+            tls.configure(&mut config);
         }
         if let Some(sasl) = &self.sasl {
             config.set("sasl.mechanism", sasl.mechanism.name());
