@@ -104,6 +104,7 @@ pub async fn confirm_changes(
             updated.changes == history.changes,
             "consumer {consumer:?} does not run with this name and key yet: start it, and then confirm the change"
         );
+
         let mut confirmed = Vec::new();
         for change in &mut history.changes {
             if change.after.is_named(config, consumer) && !change.is_confirmed {
@@ -111,6 +112,7 @@ pub async fn confirm_changes(
                 confirmed.push(change.to_string());
             }
         }
+
         let action = Some((audit, "change_confirm", consumer));
         if confirmed.is_empty() || entry.replace(&store.home, &history.to_json(), action).await? {
             return Ok(confirmed);

@@ -66,6 +66,7 @@ pub async fn too_old(
              check whether its consumer has applied it, and give --force if not"
         )));
     }
+
     let horizon = config.inbox.replay_horizon;
     let mut too_old = None;
     if ids.is_empty() {
@@ -86,6 +87,7 @@ pub async fn too_old(
             too_old = too_old.or(letter);
         }
     }
+
     let Some(letter) = too_old else { return Ok(None) };
     let times = times::LetterTimes::read(store, config, std::slice::from_ref(&letter)).await?;
     let evidence = format!("{} dates from {}", letter.id(), times.printed(&letter, letter.at()));

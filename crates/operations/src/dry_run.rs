@@ -116,6 +116,7 @@ async fn run_steps(
     {
         return Ok(Some(held));
     }
+
     for (index, (statement, values)) in change.steps().enumerate() {
         let rows = match tx.execute(statement.sql(), values).await {
             Ok(rows) => statement.matched(rows),
@@ -129,6 +130,7 @@ async fn run_steps(
             return Ok(Some(Outcome::Refused(text)));
         }
     }
+
     if let Some(event) = change.pushed()
         && let Err(error) = tx.push(event.clone()).await
     {
@@ -137,6 +139,7 @@ async fn run_steps(
     if let Err(error) = tx.check_deferred_constraints().await {
         return classify_error(error).map(Some);
     }
+
     Ok(Some(if change.is_skipped() { Outcome::Skipped } else { Outcome::Applied }))
 }
 

@@ -78,6 +78,7 @@ impl Open {
             Some(_) => next.into(),
             None => format!("{next} (if the event is DEAD, requeue it first)"),
         };
+
         Some(Self {
             event_id: record.event_id.clone(),
             destination: record.destination.clone(),
@@ -174,6 +175,7 @@ pub async fn resolve(
     let options = find_provider(config, destination.as_str()).with_context(|| {
         format!("the event goes to {destination}, which is not an HTTP provider: requeue or discard it")
     })?;
+
     // Choose the follow-up event: the one that the operator named, or else the only one that means success.
     let follow_up = match follow_up {
         Some(named) => {
@@ -201,6 +203,7 @@ pub async fn resolve(
         follow_up: follow_up.clone(),
         ..Answer::bare(Verdict::Confirmed, LearntBy::Person)
     };
+
     // A result under this id may belong to an earlier event. `effects_of` returns only this event's own.
     let records = outbox.effects(std::slice::from_ref(id)).await?;
     ensure!(
@@ -208,6 +211,7 @@ pub async fn resolve(
         "the event was never sent, because its id was used before for another request: run `consign dead requeue ID \
          --new-effect`, or discard it"
     );
+
     let key = records.key(id);
     let harmless = options.second_copy == SecondCopy::Harmless;
     let ending = Ending { event: Arc::new(event), destination, key, answer, conclusive: true, harmless };

@@ -78,6 +78,7 @@ pub(crate) async fn read_depth(
                 .map(|it| Ok(total_lag(it).map(Depth::new)))),
         }
     };
+
     let text = if config.destinations[broker].topic_of(queue).is_some() {
         "the group or its topic does not exist: check their names in the config, and see `consign topology check`"
     } else {

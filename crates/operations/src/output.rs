@@ -74,6 +74,7 @@ impl Table {
         let mut lines = String::new();
         let columns = self.header.len();
         let cell = |row: &'_ [String], column: usize| row.get(column).cloned().unwrap_or_default();
+
         let widths: Vec<usize> = (0..columns)
             .map(|column| {
                 let cells = self.rows.iter().filter_map(|row| row.get(column)).chain(self.header.get(column));
@@ -86,6 +87,7 @@ impl Table {
                 cells.peek().is_some() && cells.all(|cell| is_number(cell))
             })
             .collect();
+
         for row in std::iter::once(&self.header).chain(&self.rows) {
             let mut line = String::new();
             for column in 0..columns {

@@ -71,6 +71,7 @@ pub async fn set(
         Some(destination) => (Pausable::Destination, destination.as_str()),
         None => (kind, name),
     };
+
     let word = kind.word();
     let known = names(config, kind);
     let pauses = list(config, store).await?.unwrap_or_default();
@@ -79,6 +80,7 @@ pub async fn set(
     if !known.contains(&name) && (paused || !is_paused(name)) {
         bail!("there is no {word} {name:?} to pause or resume: this config has {known:?}");
     }
+
     // If one of several databases fails, the others are still changed before the error is returned.
     let mut changed = false;
     let mut failure = Ok(());
@@ -104,6 +106,7 @@ pub async fn set(
         }
     }
     failure?;
+
     // The rest only builds the text, which says when the change takes effect and what else it affects.
     let others: Vec<&str> = together(config, kind, name).into_iter().filter(|other| *other != name).collect();
     let consumer =
@@ -123,6 +126,7 @@ pub async fn set(
         _ if others.is_empty() => "all processes stop within seconds, until `consign resume`".into(),
         _ => format!("it stops within seconds, and so does {}, which shares its queue", others.join(", ")),
     };
+
     let unpaused_destination =
         consumer.and_then(ConsumerConfig::push_to).filter(|_| paused && push_destination.is_none());
     let stored = unpaused_destination

@@ -122,6 +122,7 @@ impl Places {
         let others = neighbours.iter().filter_map(|(name, config)| Some((Some(name), config.as_ref().ok()?)));
         let services: Vec<_> = std::iter::once((None, config)).chain(others).collect();
         let readers: Vec<_> = services.iter().map(|(_, config)| OutboxReader::new(config)).collect();
+
         let mut senders = Vec::new();
         let mut receivers = Vec::new();
         for (&(neighbour, config), reader) in services.iter().zip(&readers) {
@@ -140,6 +141,7 @@ impl Places {
                     }
                 });
             }
+
             receivers.push(async move {
                 let inbox = match store {
                     Some(store) => store.inbox(config).map_err(|error| failure(&error)),
@@ -150,6 +152,7 @@ impl Places {
                 let inbox_of_program = |consumer: &str| {
                     marker_database(config, consumer).map_or(&inbox, |name| &other_inboxes[name]).clone()
                 };
+
                 let receivers = config.consumers.iter().map(|consumer| Receiver {
                     name: name(neighbour, consumer.consumer.name()),
                     config: Arc::clone(config),
@@ -160,6 +163,7 @@ impl Places {
                         inbox.clone()
                     },
                 });
+
                 let of_queues = config.push_consumers().map(|consumer| (consumer.consumer.name(), false));
                 let pushing =
                     of_queues.chain(config.direct_consumers().map(|(consumer, _)| (consumer, true)));
@@ -174,6 +178,7 @@ impl Places {
                 (receivers.collect::<Vec<_>>(), handlers.collect::<Vec<_>>())
             });
         }
+
         let (senders, receivers) = tokio::join!(join_all(senders), join_all(receivers));
         let (receivers, handlers): (Vec<_>, Vec<_>) = receivers.into_iter().unzip();
         Self {

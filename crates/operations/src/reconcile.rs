@@ -171,6 +171,7 @@ impl<'r> Reconciler<'r> {
         );
         let work = Work::take(self.config)?;
         let folder = if self.options.continues { work.resume(&plan)? } else { work.begin(&plan)? };
+
         let mut all = Vec::new();
         for (number, name) in self.options.checks.iter().enumerate() {
             let outcome_file = format!("outcome-{number}");
@@ -180,6 +181,7 @@ impl<'r> Reconciler<'r> {
                 all.push(Checked { name: name.clone(), outcome: Ok(outcome) });
                 continue;
             }
+
             let keys_folder = folder.inner(&number.to_string())?;
             let mut unverified = Unverified::default();
             let outcome = self
@@ -187,6 +189,7 @@ impl<'r> Reconciler<'r> {
                 .await
                 .map_err(|error| format!("{error:#}"));
             consign_failpoint::pass("reconcile.after_second_look");
+
             // All discrepancies are counted, but only the `named` ones are listed with their keys.
             let named = outcome.as_ref().map_or(&[][..], |outcome| &outcome.named);
             let found = unverified
@@ -201,6 +204,7 @@ impl<'r> Reconciler<'r> {
                     "cannot record the run, so metrics and the dashboard will not show it"
                 );
             }
+
             if let Ok(outcome) = &outcome {
                 folder.write(&outcome_file, &(outcome, &unverified))?;
                 self.keep_unverified(name, unverified);
@@ -208,6 +212,7 @@ impl<'r> Reconciler<'r> {
             }
             all.push(Checked { name: name.clone(), outcome });
         }
+
         // After a failed check, the folder stays, so that a resumed run repeats only what is unfinished.
         if all.iter().all(|checked| checked.outcome.is_ok()) {
             folder.remove()?;

@@ -163,12 +163,14 @@ pub async fn messages(inbox: &Inbox, limit: u32) -> Result<Groups, StoreError> {
     let messages = inbox.parked_messages(limit).await?;
     let truncated =
         messages.chunk_by(|one, next| one.consumer == next.consumer).any(|own| own.len() >= limit as usize);
+
     let old = match inbox.messages_before_cutoff(limit).await {
         // The table of dead deliveries does not exist.
         Err(error) if is_missing(&error) => Vec::new(),
         old => old?,
     };
     let truncated = truncated || old.len() >= limit as usize;
+
     let member = |message: ParkedMessage, cause| {
         let ParkedMessage { consumer, trace_id, detail, age, .. } = message;
         Group {
@@ -207,6 +209,7 @@ fn stuck_event(config: &Config, event: WaitingEvent, keeps_errors: bool) -> Opti
         Due::Since(overdue) if !event.leased => Some(overdue).filter(|overdue| *overdue >= GRACE),
         Due::Since(_) | Due::In(_) => None,
     };
+
     let mut age = event.age;
     let (cause, error) = match (&route, event.last_error) {
         (_, Some(error)) if error == no_rule => (Cause::NoRoute, error),
@@ -247,6 +250,7 @@ fn stuck_event(config: &Config, event: WaitingEvent, keeps_errors: bool) -> Opti
             (Cause::Unclaimed, error.into())
         }
     };
+
     let target = route.ok().filter(|_| cause != Cause::NoRoute).map(|name| name.to_string());
     let event_types = BTreeSet::from([event.event_type]);
     Some(Group { target, cause, error, count: 1, age, example: Some(event.event_id), event_types })

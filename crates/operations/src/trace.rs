@@ -120,6 +120,7 @@ impl Tracer<'_> {
         let event_id = traced.event_id.as_str();
         let mut lines = Lines::of(event_id, report);
         judge::intent(&mut lines, &sender.name, traced);
+
         let attempts = query(store.attempts(&EventId::stored(event_id), ATTEMPTS_MAX)).await;
         let route =
             traced.event.as_ref().ok().map(|event| config.routes.resolve_from(&sender.outbox.name, event));
@@ -129,6 +130,7 @@ impl Tracer<'_> {
             Some(Ok(route)) => Destination::Inferred(route.destination.as_str()),
             Some(Err(_)) | None => Destination::Unnamed,
         };
+
         // `copies` says whether the event has reached the broker: certainly, perhaps, or not at all.
         let mut copies = judge::broker(&mut lines, destination, traced, &attempts);
         let destination = destination.name();
@@ -142,6 +144,7 @@ impl Tracer<'_> {
             lines.gap("whether the event is being published", Reason::NotQueryable, why);
             copies = if copies == Copies::None { Copies::Perhaps } else { copies };
         }
+
         let (Ok(event), Some(route)) = (&traced.event, &route) else { return };
         // Report a missing route, unless a stored error has already named it.
         if let (Err(no_route), Copies::None, true) = (route, copies, config.produces())
@@ -149,6 +152,7 @@ impl Tracer<'_> {
         {
             lines.fact((Handoff::Broker, destination), Evidence::Missing, None, no_route.to_string());
         }
+
         // An HTTP call has no queue and no consumers, so the trace ends with its result.
         if config.providers().any(|(name, _)| name.as_str() == destination) {
             // A result that an earlier event left under the same id proves nothing about an unsent event.
@@ -170,12 +174,14 @@ impl Tracer<'_> {
             }
             return;
         }
+
         let position = match route {
             Ok(route) if copies != Copies::None => {
                 locate(&mut lines, config, route, event_id, judge::since_sent(traced, &attempts)).await
             }
             Ok(_) | Err(_) => None,
         };
+
         // Query all consumers that may receive the event, concurrently.
         let mut consumer_traces = Vec::new();
         for receiver in &self.places.receivers {
@@ -197,6 +203,7 @@ impl Tracer<'_> {
             }
         }
         let effects = join_all(consumer_traces).await;
+
         if let (Ok(route), Copies::Out | Copies::Perhaps) = (route, copies) {
             self.report_unconsumed_queues(config, &mut lines, event, route);
             if effects.is_empty() {
@@ -205,6 +212,7 @@ impl Tracer<'_> {
             }
         }
         self.report_unreadable_configs(&mut lines);
+
         let (effects, pushed): (Vec<_>, Vec<_>) = effects.into_iter().unzip();
         for effect in effects {
             report.add(effect);
@@ -288,6 +296,7 @@ async fn trace_consumer(
             || DeadQueue::of(&receiver.config, &receiver.consumer).is_some(),
         operation: &operation,
     };
+
     let mut report = Report::default();
     let mut lines = Lines::of(journey.event_id, &mut report);
     if receiver.consumer.is_external()
@@ -297,6 +306,7 @@ async fn trace_consumer(
         lines.fact((Handoff::Effect, to.name), Evidence::Unknown, None, KEEPS_NO_RECORDS);
         return (report, None);
     }
+
     // The consumer records events in a table of its own, and writes no markers.
     if let Some(table) = AppliedTable::of(places, receiver).filter(|_| journey.copies != Copies::None) {
         if table.report(&mut lines, sender, event).await {
@@ -305,12 +315,14 @@ async fn trace_consumer(
         }
         return (report, None);
     }
+
     let answer = receiver.delivery_under_either_id(&message, operation.as_ref().ok()).await;
     // A conflict that an operator has reprocessed was pushed under an id of its own.
     let conflict = answer.as_ref().ok().and_then(|found| found.conflict.as_ref());
     if conflict.is_some_and(|conflict| conflict.resolution.as_deref() == Some("reprocessed")) {
         message.headers.push((REPROCESSED_HEADER.into(), "1".into()));
     }
+
     // A marker that is older than the event may belong to an earlier event with the same id.
     if let Ok(found) = &answer
         && judge::state_of(found, operation.as_ref().ok(), journey.event_id) == ConsumerState::Applied
@@ -325,12 +337,14 @@ async fn trace_consumer(
     {
         return (report, None);
     }
+
     // With `push_to`, the marker shows only that the message was stored, so the push decides.
     if let (Ok(found), Ok(operation), Some(id)) = (&answer, &operation, receiver.pushed_id(&message))
         && push::report(&mut lines, places, receiver, journey, (found, operation), &id).await
     {
         return (report, Some(id));
     }
+
     judge::effect(&mut lines, journey, to, &answer);
     if judge::should_query_queue(journey, to, &answer) {
         let queue_info = look_in_queue(receiver, journey.event_id, position).await;

@@ -82,6 +82,7 @@ impl<'a> WaitingPushes<'a> {
         let is_stored = config.direct_destination(consumer).is_none();
         let mut found =
             Self { ids: BTreeSet::new(), errors: Vec::new(), config, outbox, table, selector, is_stored };
+
         // Relays move rows in both directions during the scan, so the claimed ones are read before and after the others.
         for status in ["SENDING", "NEW", "SENDING"] {
             let mut criteria = Criteria::new(status);

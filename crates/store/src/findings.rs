@@ -120,6 +120,7 @@ async fn outbox_findings(
             || Finding::error("outbox-table-missing", table.as_str(), "the table does not exist", MIGRATE);
         return Ok(vec![dotted.unwrap_or_else(missing)]);
     };
+
     let is_view = catalog::is_view(session, table).await?;
     let lacking = shape.missing(&OUTBOX_REQUIRED);
     if !lacking.is_empty() {
@@ -130,6 +131,7 @@ async fn outbox_findings(
             missing_columns_fix(&lacking, is_view),
         )]);
     }
+
     let indexed = catalog::has_pending_index(session, mapping).await?;
     let driver_findings = session.outbox(mapping, &shape, indexed).await?;
     let portable = match portable_findings(session, mapping, &shape, is_view, indexed).await {
@@ -163,6 +165,7 @@ async fn portable_findings(
         Err(finding) => Some(finding),
     });
     findings.extend(ids::byte_order_finding(session, mapping, shape).await?);
+
     // Only the order of events needs `sequence`, and a migration does not add it to an existing table.
     let optional: Vec<&str> =
         shape.missing(&OUTBOX_OPTIONAL).into_iter().filter(|column| *column != "sequence").collect();
@@ -177,6 +180,7 @@ async fn portable_findings(
             if is_view { VIEW } else { MIGRATE },
         ));
     }
+
     // A view has no indexes. The check of the claim's query plan covers the underlying table.
     if !is_view {
         findings.extend(duplicate_ids::missing_key_finding(session, mapping, shape).await?);
@@ -187,6 +191,7 @@ async fn portable_findings(
             Finding::error("outbox-index", table.as_str(), text, MIGRATE)
         });
     }
+
     findings.extend(mutable_columns::columns(session, mapping, shape).await?);
     findings.extend(headers::unreadable_header_findings(session, mapping, shape).await?);
     findings.extend(systemic_failures::findings(session, mapping, shape).await?);
@@ -259,6 +264,7 @@ async fn inbox_findings(
                 MIGRATE,
             ));
         }
+
         for name in ["consumer_name", "business_key"] {
             if !shape.has(name) {
                 findings.push(Finding::error(
@@ -269,15 +275,18 @@ async fn inbox_findings(
                 ));
             }
         }
+
         let indexes = session.indexes(table).await?;
         findings.extend(session.markers(mapping, &shape, &indexes).await?);
     } else {
         let text = "the table does not exist";
         findings.push(Finding::error("marker-table-missing", table.as_str(), text, MIGRATE));
     }
+
     for (own, consequence) in OWN_TABLES {
         findings.extend(own_table(session, own, consequence).await?);
     }
+
     let parked = Identifier::table("consign_parked_delivery").expect("the constant is a valid table name");
     if catalog::exists(session, &parked).await? {
         match held::read_held_deliveries(session).await {
@@ -321,6 +330,7 @@ async fn own_table(
             MIGRATE,
         )));
     };
+
     let outdated = added.iter().any(|column| !present.contains(*column));
     Ok(outdated.then(|| {
         Finding::error(

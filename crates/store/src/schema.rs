@@ -318,6 +318,7 @@ impl Tables {
             statements.extend(self.missing_outbox(session, mapping).await?);
             let attempt = (ATTEMPT_ADDED.as_slice(), CREATE_CONSIGN_ATTEMPT, EXTEND_CONSIGN_ATTEMPT);
             statements.extend(create_or_extend(session, "consign_attempt", attempt).await?);
+
             // Relays on a server divide an outbox's partitions among themselves through these tables.
             if !session.dialect().locks_all {
                 statements
@@ -328,6 +329,7 @@ impl Tables {
                 statements.extend(self.missing_source_tables(session).await?);
             }
         }
+
         if let Some(mapping) = &self.markers {
             statements.extend(missing_markers(session, mapping, self.push_index).await?);
             statements.extend(missing_comparison(session, mapping, &self.comparison).await?);
@@ -337,15 +339,18 @@ impl Tables {
             let added = [&DEAD_DELIVERY_ADDED[..], &["longblob"]].concat();
             let dead = (added.as_slice(), CREATE_CONSIGN_DEAD_DELIVERY, EXTEND_CONSIGN_DEAD_DELIVERY);
             statements.extend(create_or_extend(session, "consign_dead_delivery", dead).await?);
+
             statements.extend(missing_table(session, "consign_progress", CREATE_CONSIGN_PROGRESS).await?);
             let parked = missing_table(session, "consign_parked_delivery", CREATE_CONSIGN_PARKED_DELIVERY);
             statements.extend(parked.await?);
         }
+
         if self.outbox.is_some() || self.markers.is_some() {
             statements.extend(missing_table(session, "consign_audit", CREATE_CONSIGN_AUDIT).await?);
             statements.extend(missing_table(session, "consign_trouble", CREATE_CONSIGN_TROUBLE).await?);
             statements.extend(missing_table(session, "consign_pause", CREATE_CONSIGN_PAUSE).await?);
         }
+
         if self.operations {
             statements.extend(missing_table(session, "consign_process", CREATE_CONSIGN_PROCESS).await?);
             statements.extend(missing_table(session, "consign_reconcile", CREATE_CONSIGN_RECONCILE).await?);
@@ -353,6 +358,7 @@ impl Tables {
                 .extend(missing_table(session, "consign_discrepancy", CREATE_CONSIGN_DISCREPANCY).await?);
             statements.extend(missing_table(session, "consign_history", CREATE_CONSIGN_HISTORY).await?);
         }
+
         if self.effects {
             statements.extend(crate::effect::tables::migration(session).await?);
         }
@@ -364,6 +370,7 @@ impl Tables {
             statements
                 .extend(missing_table(session, "consign_transaction", CREATE_CONSIGN_TRANSACTION).await?);
         }
+
         Ok(statements)
     }
 
@@ -411,6 +418,7 @@ impl Tables {
             ];
             return Ok(vec![render(dialect, CREATE_OUTBOX_EVENT, &names, &enabled_flags(flags).collect())]);
         };
+
         let table = mapping.table();
         let lacking = shape.missing(&OUTBOX_REQUIRED);
         // A view cannot be altered, and only the application can supply the columns with its own data.
@@ -423,6 +431,7 @@ impl Tables {
             let remedy = missing_columns_fix(&lacking, is_view);
             return Err(StoreError::Schema(format!("{table} exists and lacks {columns}: {remedy}")).into());
         }
+
         self.extend_outbox(session, server, mapping, &shape, names).await
     }
 
@@ -440,6 +449,7 @@ impl Tables {
         if catalog::has_pending_index(session, mapping).await? {
             present.insert(Flag::IDX_PENDING.name().into());
         }
+
         // The flag that adds the index for ordered claims, if that is needed and possible.
         let index = match index_flag(shape) {
             Some(flag) if self.ordered && aggregate_index(session, mapping, shape).await?.is_none() => {
@@ -448,6 +458,7 @@ impl Tables {
             _ => None,
         };
         present.extend(index.map(|flag| flag.name().to_owned()));
+
         // `visible` keeps the new columns from being hidden, where a hidden timestamp would get NULL instead of
         // the current time. `untyped` omits `aggregate_type` from an index that would be too long.
         let visible =
@@ -457,6 +468,7 @@ impl Tables {
         present.insert(Flag::SEQUENCE.name().into());
         let gains_columns =
             !shape.is_complete() || OUTBOX_OPTIONAL.iter().any(|&column| !present.contains(column));
+
         // The bookkeeping columns record a successful attempt in the row, reserve space, and save the producer's
         // delay. consign works without them, and a new visible column breaks statements that have no column list.
         // So a server without invisible columns gets only some of them, and only if the table gains other columns
@@ -468,10 +480,12 @@ impl Tables {
             |column: &str| server.invisible_columns || gains_columns && is_wanted_if_visible(column);
         let need_not_add = |column: &&str| !is_wanted(column) || shape.others.contains_key(*column);
         present.extend(bookkeeping.iter().copied().filter(need_not_add).map(str::to_owned));
+
         let mut wanted = bookkeeping.iter().copied().chain([Flag::IDX_PENDING.name()]);
         if index.is_none() && !gains_columns && wanted.all(|name| present.contains(name)) {
             return Ok(Vec::new());
         }
+
         let indexes = session.indexes(mapping.table()).await?;
         for (name, taken) in
             [("idx_pending", Flag::IDX_PENDING_TAKEN), ("idx_aggregate", Flag::IDX_AGGREGATE_TAKEN)]
@@ -489,6 +503,7 @@ impl Tables {
                 present.insert(taken.name().into());
             }
         }
+
         Ok(vec![render(session.dialect(), EXTEND_OUTBOX_EVENT, &names, &present)])
     }
 }

@@ -254,6 +254,7 @@ impl<'a> Rendering<'a> {
                 rest = after;
                 continue;
             }
+
             // Measure the next token. A quoted text, a block comment, `::` and `@@` are taken whole, so that
             // nothing in them is read as a parameter or macro. An optimizer hint (`/*+`) may contain names,
             // so it is scanned.
@@ -268,6 +269,7 @@ impl<'a> Rendering<'a> {
                 let begins = |&(_, next): &(usize, char)| "'-/I:@".contains(next) || is_quote(next);
                 rest.char_indices().skip(1).find(begins).map_or(rest.len(), |(at, _)| at)
             };
+
             let (token, after) = rest.split_at(length);
             rest = after;
             if is_quote(next) {
@@ -292,6 +294,7 @@ impl<'a> Rendering<'a> {
             out.sql().push_str(self.names?.verbatim(number.parse().ok()?)?);
             return Some(rest);
         }
+
         if let Some((body, rest)) = self.expand(text) {
             let before = (out.sql().len(), out.0.len());
             self.render_lines(&body, item, out);
@@ -301,6 +304,7 @@ impl<'a> Rendering<'a> {
             }
             return Some(rest);
         }
+
         let (part, rest) = if let Some(rest) = text.strip_prefix("IN (?)") {
             (Part::List(String::new()), rest)
         } else if let Some((name, rest)) = text.strip_prefix("IN (:").map(split_name) {

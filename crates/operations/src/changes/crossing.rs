@@ -76,6 +76,7 @@ impl ConsumerChanges {
             }
             read => read.context("cannot check whether a consumer has changed its name or key")?,
         };
+
         if neighbour.is_none() {
             self.handler_moves = HandlerMoves::new(config, &history);
         }

@@ -84,6 +84,7 @@ async fn find_applied_types(
     // All outboxes have the same routes.
     let outbox = config.outboxes.iter().find(|outbox| outbox.database.is_none());
     let Some(outbox) = outbox.filter(|_| !others.is_empty()) else { return Ok(types) };
+
     let outbox = store.outbox(outbox)?;
     let inbox = store.inbox(config)?;
     let markers = unless_missing(sample_markers(&inbox, consumer.consumer.name(), MARKERS_MAX).await)?;
@@ -91,6 +92,7 @@ async fn find_applied_types(
     if ids.is_empty() {
         return Ok(types);
     }
+
     let mut filter = ReplayFilter { ids, ..ReplayFilter::default() };
     for destination in others {
         filter.destination = Some(DestinationFilter::new(destination.as_str(), &config.routes));
@@ -130,12 +132,14 @@ impl Subscriber<'_> {
         if !is_subscribed || !self.is_bypassed_by(rule, event_type) {
             return None;
         }
+
         let queue = self.queue;
         let loser = match self.consumers().find(|it| it.events.is_empty() || it.events.contains(event_type)) {
             Some(it) => format!("consumer {:?} on queue {queue:?}", it.consumer.name()),
             None if self.consumers().next().is_none() => format!("queue {queue:?}"),
             None => return None,
         };
+
         Some(Finding::warning(
             "route-diverts-events",
             format!("route {:?}", rule.event_type),

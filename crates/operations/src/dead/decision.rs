@@ -109,6 +109,7 @@ impl Decider<'_> {
         let withheld = self.find_withheld(verb, batch).await?;
         let why_withheld = |id: &LetterId| withheld.get(&event_id(id)?);
         let allowed: Vec<LetterId> = batch.iter().filter(|id| why_withheld(id).is_none()).cloned().collect();
+
         // The release commits before the requeue, after which a relay may claim the event at once. If the requeue
         // then fails, the release remains, but the row is still DEAD, so no relay pushes it.
         for (event, cutoff) in old_pushes.iter().filter(|(event, _)| !withheld.contains_key(&event.id)) {
@@ -116,6 +117,7 @@ impl Decider<'_> {
         }
         let decided = self.execute(verb, &allowed).await?;
         let maybe_sent = self.find_maybe_sent(batch).await;
+
         let mut results = Vec::with_capacity(batch.len());
         for id in batch {
             let warning = if maybe_sent.contains(id) {
@@ -212,11 +214,13 @@ impl Decider<'_> {
         if verb == Verb::Discard || self.config.direct_consumers().next().is_none() {
             return Ok(Vec::new());
         }
+
         let outbox = letter::outbox(self.config, name.as_deref())?;
         let ids: Vec<EventId> = batch.iter().filter_map(event_id).collect();
         let table = self.store.outbox(outbox)?;
         // Read the events by their ids, for their routes and due times.
         let rows = table.revisit(&ids.iter().map(EventId::as_str).collect::<Vec<_>>()).await?;
+
         let mut held = Vec::new();
         for (consumer, destination) in self.config.direct_consumers() {
             let cutoff = Arc::new(push_cutoff(self.store, consumer, outbox, &table));

@@ -34,6 +34,7 @@ pub fn notes(config: &Config, consumer: Option<&str>) -> Vec<String> {
                 declared.queue
             ));
         }
+
         let Some(route) = &declared.dead_letter else { continue };
         notes.push(format!(
             "dead letters of consumer {name:?} are not in this list: they go to destination {:?} under the key {:?}, {}",

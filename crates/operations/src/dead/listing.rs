@@ -143,6 +143,7 @@ impl Filters {
         let mut side_error = None;
         let mut has_listed_a_side = false;
         let mut outbox_errors = Vec::new();
+
         for side in self.sides() {
             // `of_half` turns a missing table into an empty list, unless the user selected that side or the
             // config uses it.
@@ -172,6 +173,7 @@ impl Filters {
                 }
             }
         }
+
         let is_complete = side_error.is_none() && outbox_errors.is_empty();
         listing.notes.append(&mut outbox_errors);
         // Notes are enough only if one side could be listed.
@@ -181,6 +183,7 @@ impl Filters {
         if self.only_side() != Some(Side::Outbox) {
             listing.notes.extend(elsewhere::notes(config, self.consumer.as_deref()));
         }
+
         // Both sides use the same timestamp format and the same server's clock.
         listing.letters.sort_by(|one, other| one.at().cmp(other.at()));
         let limit = usize::try_from(limit).unwrap_or(usize::MAX);
@@ -204,6 +207,7 @@ impl Filters {
         let destination = self.destination.as_ref();
         let destination = destination.map(|name| DestinationFilter::new(name.as_str(), &config.routes));
         let filter = DeadFilter { destination, ..self.to_store_filter(limit) };
+
         let mut letters = Vec::new();
         let filter = &filter;
         let read = |outbox| async move { anyhow::Ok(store.outbox(outbox)?.dead(filter).await?) };
@@ -238,6 +242,7 @@ impl Filters {
         };
         let deliveries = store.inbox(config)?.dead_deliveries(&filter).await?;
         let mut letters: Vec<Letter> = deliveries.into_iter().map(Letter::Delivery).collect();
+
         // Add the dead pushes, unless the outbox side lists them too. A consumer without a queue (a *direct* one)
         // has the DEAD events of its destination.
         for (_, to) in
@@ -246,6 +251,7 @@ impl Filters {
             let of_destination = Self { destination: Some(to.to_string()), ..self.clone() };
             letters.extend(of_destination.list_events(store, config, limit, outbox_errors).await?);
         }
+
         // A consumer with a queue stores its pushes in the push outbox.
         if let Some(outbox) = config.push_outbox().filter(|_| self.only_side().is_some()) {
             for consumer in

@@ -26,6 +26,7 @@ pub async fn findings_by_outbox(
     let general = |finding| (None, finding);
     let mut findings: Vec<OutboxFinding> = config_findings(config).into_iter().map(general).collect();
     let mut failing_destinations = Vec::new();
+
     let opened = match store {
         Some(store) => Ok(store.clone()),
         None => open_store_for_outboxes(config).await,
@@ -49,6 +50,7 @@ pub async fn findings_by_outbox(
                 findings.extend(found.into_iter().map(|finding| (Some(outbox.name.clone()), finding)));
                 failing_destinations.extend(destinations);
             }
+
             findings.extend(StoredPauses::read(config, store).await.findings().into_iter().map(general));
             match consumer_findings(config, store).await {
                 // An earlier finding reports the outage.
@@ -63,6 +65,7 @@ pub async fn findings_by_outbox(
             "start the database, or correct [store] url and its secret",
         ))),
     }
+
     findings.extend(internal::check_publish_paths(config).await?.into_iter().map(general));
     // Run these concurrently, so that a broker that does not answer costs only one timeout.
     let (unread, dead, runtime) =
@@ -71,6 +74,7 @@ pub async fn findings_by_outbox(
         });
     findings.extend(unread.into_iter().chain(dead).map(general));
     add_runtime_problems(&mut findings, runtime.unwrap_or_default());
+
     // Drop the "fine" finding of a provider that accepts connections but fails requests.
     findings.retain(|(_, finding)| {
         finding.code != "provider" || !failing_destinations.contains(&finding.subject)
@@ -130,12 +134,14 @@ pub fn select_findings(all: &[OutboxFinding]) -> Shown<'_> {
     if counts.len() <= MANY_OUTBOXES {
         return Shown { findings: all.iter().map(|(_, finding)| finding).collect(), total: None };
     }
+
     let mut troubled: Vec<_> = counts.iter().filter(|(_, counts)| **counts != (0, 0)).collect();
     troubled.sort_by_key(|(_, counts)| Reverse(**counts));
     let worst: BTreeSet<&str> = troubled.iter().take(MANY_OUTBOXES).map(|(name, _)| **name).collect();
     let is_shown = |(outbox, finding): &&OutboxFinding| {
         outbox.as_deref().is_none_or(|name| worst.contains(name) && finding.severity != Severity::Fine)
     };
+
     let with_errors = troubled.iter().filter(|(_, (errors, _))| *errors > 0).count();
     let hidden = if troubled.len() > worst.len() {
         format!("; the worst {MANY_OUTBOXES} are shown")

@@ -38,6 +38,7 @@ pub(super) fn list(
         problems.extend(absent.or(late).filter(|_| !counts.is_read_only));
         problems.extend(dead_events(&row.name, counts));
     }
+
     // Here, `paused` means that the circuit breaker is open, and not that an operator has paused the route.
     for route in status.stuck.iter().filter(|route| route.paused) {
         // The route's events already show the same error.
@@ -47,6 +48,7 @@ pub(super) fn list(
             .any(|it| it.outbox == route.outbox && it.destination.as_ref() == Some(&route.destination));
         problems.extend((!is_listed).then(|| open_circuit(config, route)));
     }
+
     problems.extend(status.order.iter().filter_map(blocked_aggregates));
     problems.extend(status.order.iter().filter_map(scheduled_blocker));
     problems.extend(status.effects.iter().flat_map(open_calls));
@@ -76,6 +78,7 @@ fn absent_relay(
     if !counts.has_due_events || service.is_some_and(|service| has_failing_relay(config, service, outbox)) {
         return None;
     }
+
     let free =
         status.order.iter().find(|order| order.name == outbox.name).map_or(0, |order| order.free_partitions);
     let text = if free > 0 {
@@ -85,6 +88,7 @@ fn absent_relay(
     } else {
         return None;
     };
+
     // Not every relay stores a report, so one may be running.
     let problem = RuntimeProblem::error("relay-not-running", Subject::Outbox(outbox.name.clone()), text)
         .with_fix(

@@ -51,6 +51,7 @@ pub async fn check(
             );
             continue;
         }
+
         let reported = Arc::new(Reported::read(home, recipient).await?);
         // The scans skip the period whose losses an operator has accepted.
         let mut narrowed = recipient.clone();
@@ -60,6 +61,7 @@ pub async fn check(
             None => push::check(run, &narrowed, &reported, folder, unverified).await?,
         };
         of_recipient.add_reported(Box::pin(reported.discrepancies(run, recipient)).await?);
+
         match &mut outcome {
             Some(outcome) => outcome.add_findings(of_recipient),
             None => outcome = Some(of_recipient),
@@ -100,6 +102,7 @@ async fn check_queue(
         )
         .await?
     };
+
     // Messages of which the consumer has no record may still be in its queue. The broker is asked about the
     // first, and its answer is applied to all.
     let first = outcome.named.iter().find(|found| found.is_lost()).and_then(Discrepancy::event_id);

@@ -152,6 +152,7 @@ impl Verifier {
             self.opened = None;
             return Ok(());
         }
+
         let routing = routing_of(&self.config);
         let is_current =
             |it: &Opened| it.routing == routing && it.rounds_with_problems < ROUNDS_UNTIL_REOPENING;
@@ -162,11 +163,13 @@ impl Verifier {
                 routing,
             ),
         };
+
         let previous: Vec<_> =
             turns.iter().map(|turn| turn.stored.report(&turn.name, turn.entry.now)).collect();
         Box::pin(self.run_turns(&mut opened, &mut turns, deadline)).await;
         opened.rounds_with_problems += u32::from(turns.iter().any(|turn| turn.stored.needs_attention()));
         self.opened = Some(opened);
+
         for (Turn { name, entry, stored, .. }, previous) in turns.into_iter().zip(previous) {
             let report = stored.report(&name, entry.now);
             // The write returns false if another process has changed the state. This round is then discarded.
@@ -347,10 +350,12 @@ impl Consumer {
             }
         };
         let records = &*self.records.insert(records);
+
         // The pushes that could not be searched for may have markers.
         if stored.needed_index.is_some() && records.needed_index().is_none() {
             stored.verification.reopen_unmatched(turn.entry.now);
         }
+
         // An external consumer with neither `applied` nor `events` may not write markers at all.
         let is_undeclared = self.recipient.applied().is_none()
             && self
@@ -361,6 +366,7 @@ impl Consumer {
         if awaits_first_record && !can_catch_up(&stored.verification, turn.entry.now) {
             stored.verification = Verification::default();
         }
+
         let progress = read_progress(&mut self.queue, &self.recipient, stored).await?;
         let settings =
             Settings { is_foreign: stored.is_foreign, processing_time: stored.processing_time, ..settings };
@@ -411,6 +417,7 @@ async fn read_progress(
     if stored.verification.summary().waiting == 0 && !awaits_queue && !was_missing {
         return Some(Progress::Unknown);
     }
+
     match queue.read(recipient).await {
         Ok(progress) => {
             // A successful read gives no progress only during a pause.

@@ -53,6 +53,7 @@ struct KeySummary {
 pub async fn check(run: &Reconciler<'_>, check: &DeclaredCheck, folder: &Folder) -> anyhow::Result<Outcome> {
     let left = segments(run, check, "left", [&check.left, &check.right]).await.context("left")?;
     let right = segments(run, check, "right", [&check.right, &check.left]).await.context("right")?;
+
     let mut outcome = Outcome::default();
     let mut candidates_by_pass = Vec::new();
     for pass in ["first", "second"] {
@@ -74,6 +75,7 @@ pub async fn check(run: &Reconciler<'_>, check: &DeclaredCheck, folder: &Folder)
         }
         candidates_by_pass.push(folder.lines("suspects")?);
     }
+
     // Both files are sorted by key. Report the candidates that are in both, and count the second pass's other
     // candidates as undecided.
     let mut earlier: Option<Discrepancy> = candidates_by_pass[0].next()?;
@@ -124,6 +126,7 @@ async fn segments(
     // The config of the other service whose database this side reads, if any.
     let neighbour =
         side.database.as_ref().and_then(|name| run.places.neighbours.get(name)).cloned().transpose()?;
+
     if let Some(rows) = rows(side) {
         // The side reads a table.
         let configured_store =
@@ -145,6 +148,7 @@ async fn segments(
         };
         return Ok(vec![Segment::Rows(Box::new(table), Box::new(to_entry))]);
     }
+
     // The side reads events, possibly from several outboxes.
     let mut segments = Vec::new();
     for (outbox_index, sender) in outboxes_of(run, side) {
@@ -155,6 +159,7 @@ async fn segments(
             if event.headers.iter().any(|(name, _)| name == consign_core::declared::PUSHED_HEADER) {
                 return None;
             }
+
             let id = event.id.as_str();
             let not_utf8 = |column| format!("{column} of the event {id} is not UTF-8");
             // `garbled` lists the columns that are not UTF-8. An event with an unreadable type is kept and
@@ -165,6 +170,7 @@ async fn segments(
             {
                 return None;
             }
+
             let cells = fields(&side).map(|name| {
                 let cell = if garbled.contains(&name) {
                     Err(not_utf8(name))
@@ -181,6 +187,7 @@ async fn segments(
         };
         segments.push(Segment::Events(sender.store.clone()?, Arc::new(to_entry)));
     }
+
     ensure!(
         !segments.is_empty(),
         "that database has no known outbox: set config in its [database.NAME] to the config of a service \
@@ -246,12 +253,14 @@ async fn compare(
     // Templates of different shapes, such as "{shop}/{id}" and "{reference}", are compared as text only.
     let shape = |side: &Side| side.key.fill(std::iter::repeat("{}"));
     let same_shape = shape(&check.left) == shape(&check.right);
+
     while let Some(key) = lefts.next_key(&rights) {
         let left = summarize(&mut lefts, &key, &check.left).await?;
         let right = summarize(&mut rights, &key, &check.right).await?;
         outcome.counts.left += u64::from(left.rows > 0);
         outcome.counts.right += u64::from(right.rows > 0);
         let Some((kind, detail)) = disagreement(check, &left, &right, same_shape) else { continue };
+
         // Only a `Due` key becomes a candidate. An `Undecided` one is too recent, and is counted as skipped.
         let weight = match kind {
             Kind::Missing => left.weight,
@@ -271,6 +280,7 @@ async fn compare(
             })?;
         }
     }
+
     candidates.finish()?;
     Ok(outcome)
 }
@@ -296,6 +306,7 @@ fn disagreement(
         };
         return Some((kind, flaws.join("; ")));
     }
+
     match (&left.value, &right.value) {
         _ if same_shape && !are_same_key(&left.parts, &right.parts) => {
             Some((Kind::Different, format!("between {} and {}, {KEY_COLLISION}", left_name(), right_name())))
@@ -324,6 +335,7 @@ async fn summarize(entries: &mut Sorted, key: &str, side: &Side) -> anyhow::Resu
         } else if !are_same_key(&summary.parts, &parts) {
             summary.flaw = Some(KEY_COLLISION.into());
         }
+
         match (value, &side.measure) {
             (Err(flaw), _) => summary.flaw = Some(flaw),
             (Ok(Cell::Null), Measure::Sum(_)) => {}
@@ -340,11 +352,13 @@ async fn summarize(entries: &mut Sorted, key: &str, side: &Side) -> anyhow::Resu
             }
             (Ok(value), Measure::Presence | Measure::Value(_)) => summary.value = Some(value),
         }
+
         summary.rows += 1;
         summary.weight = summary.weight.max(Some(weight));
         summary.has_recent_row |= weight == Weight::Undecided;
         summary.origin = origin;
     }
+
     if matches!(side.measure, Measure::Sum(_)) {
         // No rows sum to 0. Only NULLs sum to NULL, as in SQL, since they do not prove a balance of 0.
         let sum = sum.or_else(|| (summary.rows == 0).then(BigDecimal::default));
@@ -352,6 +366,7 @@ async fn summarize(entries: &mut Sorted, key: &str, side: &Side) -> anyhow::Resu
     } else if summary.rows > 1 && summary.flaw.is_none() {
         summary.flaw = Some(format!("the key is not unique ({} rows)", summary.rows));
     }
+
     // A repair must not pick one of several rows.
     if summary.flaw.is_some() && matches!(summary.origin, Origin::Row(_)) {
         summary.origin = Origin::Unknown;

@@ -72,6 +72,7 @@ pub async fn check(
         || run.places.neighbours.values().any(Result::is_err);
     let senders: Vec<_> =
         run.places.senders.iter().enumerate().filter(|(_, sender)| sender.config.publishes()).collect();
+
     let grace = run.options.grace;
     // A retention of zero excuses every marker without an event.
     let kept = if has_other_producers { Some(Duration::ZERO) } else { events_kept(&senders) };
@@ -81,9 +82,11 @@ pub async fn check(
         .iter()
         .map(|&sender| event_scan(sender, receiver, window, scope.since))
         .collect::<anyhow::Result<_>>()?;
+
     // Scan markers first. Each marker's event was committed earlier, so the second scan cannot miss it.
     let right = run.walk(&format!("{name}, markers"), &markers, folder.inner("right")?).await?;
     let left = run.walk(&format!("{name}, events"), &events, folder.inner("left")?).await?;
+
     // The application owns a source table, and may delete sent rows at any time.
     let has_source_table = senders.iter().any(|(_, sender)| sender.outbox.append_only.is_some());
     let scope = Scope { extra: scope.extra && !has_source_table, ..scope };
@@ -109,6 +112,7 @@ async fn marker_scan(receiver: &Receiver, window: Window, since: Option<i64>) ->
         Some(micros) => database_time(inbox.database()).await?.saturating_sub(Duration::from_micros(micros)),
         None => Duration::MAX,
     };
+
     let table = &receiver.config.inbox;
     let actual = |column| table.actual(column).to_owned();
     let has_event_id = inbox.keeps("event_id").await?;
@@ -118,15 +122,18 @@ async fn marker_scan(receiver: &Receiver, window: Window, since: Option<i64>) ->
         DeclaredComparison::Columns(compared) => Some(compared),
         DeclaredComparison::Fingerprint(_) => None,
     };
+
     // Whatever the comparison, the fingerprint shows whether a marker is provisional: left by a failed handler that
     // committed only part of its work.
     let reads_fingerprint = compared.is_none() || inbox.keeps("fingerprint").await?;
     let compares_fingerprint = compared.is_none() || receiver.consumer.consumer.compares_content();
     columns.extend(reads_fingerprint.then(|| actual("fingerprint")));
     columns.extend(compared.into_iter().flatten().map(|compared| compared.column.clone()));
+
     let at = inbox.keeps("applied_at").await?.then(|| actual("applied_at"));
     let rows = Rows { at, ..marker_rows(receiver, columns) };
     let walk = inbox.database().walk(rows).await?;
+
     let consumer = receiver.consumer.consumer.name().to_owned();
     let table = Box::new(walk.clone());
     let receiver = receiver.clone();
@@ -138,6 +145,7 @@ async fn marker_scan(receiver: &Receiver, window: Window, since: Option<i64>) ->
         let event_id = if has_event_id { cells.next() } else { None };
         let event_id = event_id.as_ref().and_then(Cell::text).filter(|id| !id.is_empty());
         let fingerprint = if reads_fingerprint { cells.next() } else { None };
+
         let text = key::text(&parts[0]).to_owned();
         // A derived key contains a RocketMQ message id, which cannot be traced back to its event.
         let needs_no_event = age > Some(age_max) || receiver.is_derived_key(&text);
@@ -155,6 +163,7 @@ async fn marker_scan(receiver: &Receiver, window: Window, since: Option<i64>) ->
                 Ok(content(fingerprint.filter(|_| compares_fingerprint).into_iter().chain(cells))),
             ),
         };
+
         let origin = event_id.map_or(Origin::Unknown, |id| Origin::Marker(id.to_owned()));
         let weight = if needs_no_event && value.is_ok() { Weight::Excused } else { window.weigh(age) };
         Some(Entry { key, parts: Vec::new(), value, weight, origin })
@@ -174,6 +183,7 @@ fn event_scan(
     let producer = Arc::clone(&sender.config);
     let outbox_name = sender.outbox.name.clone();
     let receiver = receiver.clone();
+
     let entry = move |OutboxRow { walked, .. }| {
         let event = &walked.event;
         let by_time = expects_by_time(since, event);
@@ -188,6 +198,7 @@ fn event_scan(
             // The config lacks the bindings, or a consistent-hash exchange may have chosen another queue.
             Reach::Unknown | Reach::Shares => Weight::Undecided,
         };
+
         // Use the most lenient weight. By the event's `age`, its marker may have been purged. By `rest`, the time
         // since its last publish, the message may still be on its way.
         let weight = weight_max.min(window.weigh(walked.age)).min(window.weigh(walked.rest));
@@ -236,6 +247,7 @@ async fn compare(
     while let Some(key) = events.next_key(&markers) {
         let marker = markers.next_of(&key).await?;
         outcome.counts.right += u64::from(marker.is_some());
+
         let mut is_undecided = false;
         let mut candidate = |kind, Entry { key, value, weight, origin, .. }| {
             is_undecided |= matches!(weight, Weight::Undecided | Weight::Undated);
@@ -255,6 +267,7 @@ async fn compare(
                 Ok(())
             }
         };
+
         // The table's unique key prevents this, except on SQLite between a text and a blob of the same bytes.
         while let Some(second) = markers.next_of(&key).await? {
             candidate(
@@ -262,6 +275,7 @@ async fn compare(
                 Entry { value: Err("the key has more than one marker".into()), ..second },
             )?;
         }
+
         // The strictest weight of the key's events, or `None` if it has no event.
         let mut strictest_weight = None;
         while let Some(event) = events.next_of(&key).await? {
@@ -272,6 +286,7 @@ async fn compare(
                 Some(_) | None => {}
             }
         }
+
         if let (Some(marker), None) = (marker, strictest_weight)
             && (scope.extra || marker.value.is_err())
         {
@@ -280,6 +295,7 @@ async fn compare(
         outcome.counts.left += u64::from(strictest_weight > Some(Weight::Unsent));
         outcome.counts.unjudged += u64::from(is_undecided);
     }
+
     candidates.finish()?;
     Ok(outcome)
 }
@@ -305,6 +321,7 @@ async fn recheck(
             return filter.flush(outcome).await;
         }
         seen += batch.len();
+
         let mut verdicts = verdicts_of(run, receiver, &batch).await?;
         for candidate in batch {
             let (kind, place, detail) = match (candidate.kind, verdicts.remove(&candidate.origin)) {
@@ -323,6 +340,7 @@ async fn recheck(
                 filter.add(Discrepancy { kind, place, detail, ..candidate }, outcome).await?;
             }
         }
+
         (run.progress)(format!("{}: candidates rechecked: {seen}", receiver.name));
         run.throttle(asked, BATCH).await;
     }
@@ -346,6 +364,7 @@ async fn verdicts_of(
         if ids.is_empty() {
             continue;
         }
+
         // Read the events again, parse them as the consumer would, and look them up in its tables.
         let mut rows = sender.store.clone()?.revisit_rows(&ids).await?;
         rows.retain(|row| row.walked.is_sent);
@@ -353,10 +372,12 @@ async fn verdicts_of(
         let read: Vec<_> = rows.iter().map(|row| receiver.read(&row.walked.event, outbox)).collect();
         let asked: Vec<_> =
             read.iter().map(|(message, operation)| (message, operation.as_ref().ok())).collect();
+
         let mut traced = receiver.inbox.clone()?.trace_all(receiver.consumer.consumer.name(), &asked).await?;
         let markers = asked.iter().zip(&mut traced);
         let markers = markers.filter_map(|((_, operation), found)| operation.zip(found.marker.as_mut()));
         reread_compared_columns(receiver, markers.collect()).await?;
+
         for ((row, (_, operation)), found) in rows.iter().zip(&read).zip(&traced) {
             let id = row.walked.event.id.as_str();
             let verdict = match (verdict(receiver, id, operation, found), &row.problem) {
@@ -384,6 +405,7 @@ async fn reread_compared_columns(
     if names.is_empty() {
         return Ok(());
     }
+
     let table = &receiver.config.inbox;
     let columns = std::iter::once(table.actual("business_key")).chain(names.iter().copied());
     let walk = receiver
@@ -394,6 +416,7 @@ async fn reread_compared_columns(
         .await?;
     let keys: Vec<&str> = markers.iter().map(|(operation, _)| operation.key.as_str()).collect();
     let rows = walk.find(&keys).await?;
+
     for (operation, marker) in markers {
         let row = rows.iter().find(|row| row.cells[0].text() == Some(&operation.key));
         for (place, &name) in names.iter().enumerate() {
@@ -426,6 +449,7 @@ fn verdict(
     let see = |command: &str, record: &TracedRecord| {
         record.id.map(|id| format!("; see `consign {command}{id}`")).unwrap_or_default()
     };
+
     Some(match state_of(found, operation.as_ref().ok(), event_id) {
         ConsumerState::Applied
         | ConsumerState::Replaced

@@ -87,12 +87,14 @@ pub async fn check(
             return Ok(Compared::default());
         }
     };
+
     let folder = folder.inner("records")?;
     let mut outcome = Outcome::default();
     let mut coverage = scan_events(run, &records, reported, &folder, &mut outcome).await?;
     if folder.read::<Candidate>("suspects")?.is_none() {
         return Ok(Compared { outcome, derives_all_keys: coverage.types_by_id.is_empty() });
     }
+
     drop_found_by_id(run, &records, &folder, &mut coverage, &mut outcome).await?;
     let mut derives_all_keys = coverage.types_by_id.is_empty();
     let mut candidates = folder.lines("unmarked")?;
@@ -100,6 +102,7 @@ pub async fn check(
     let mut filter = SupersededFilter::new(run, recipient);
     let mut unmatched = 0;
     let mut batch = Vec::new();
+
     while let Some(Candidate { weight, event, .. }) = candidates.next()? {
         let is_absent = event.record == Record::Absent;
         let type_has_records = is_absent && coverage.types_by_key.contains(&event.event_type);
@@ -129,9 +132,11 @@ pub async fn check(
             recheck(run, &records, &std::mem::take(&mut batch), &mut filter, &mut outcome).await?;
         }
     }
+
     recheck(run, &records, &batch, &mut filter, &mut outcome).await?;
     filter.flush(&mut outcome).await?;
     outcome.counts.unjudged += unmatched;
+
     // No event at all has a record. That suggests a wrong config, so report the check as not verified.
     if outcome.counts.right == 0 && (unmatched + outcome.counts.missing > 0 || coverage.shows_clean_up()) {
         unverified.add_reason(records.explain_no_match(records.is_empty().await?).reason);
@@ -277,8 +282,10 @@ async fn scan_events(
         };
         segments.push(Segment::Lookups(Box::new(scan)));
     }
+
     let mut events =
         run.walk(&format!("{}, records", recipient.name), &segments, folder.inner("events")?).await?;
+
     let mut coverage = Coverage::default();
     let mut candidates = folder.draft("suspects")?;
     while let Some(Entry { key, weight, origin, .. }) = events.next().await? {
@@ -313,6 +320,7 @@ impl LookupScan {
         page.kept.retain(|walked| recipient.expects(sender, &walked.event) != Expectation::No);
         let events: Vec<&Event> = page.kept.iter().map(|walked| &walked.event).collect();
         let found = records.look_up(sender, &events).await?;
+
         let entries = page.kept.into_iter().zip(found).map(|(walked, record)| {
             let event = walked.event;
             let weight_max = match recipient.expects(sender, &event) {
@@ -401,6 +409,7 @@ pub async fn discrepancies_of(
     rows.sort_by(|one, other| one.walked.event.id.as_str().cmp(other.walked.event.id.as_str()));
     let events: Vec<&Event> = rows.iter().map(|row| &row.walked.event).collect();
     let found = records.look_up(sender, &events).await?;
+
     let absent = rows.into_iter().zip(found).filter(|(_, record)| *record == Record::Absent);
     let discrepancies = absent.map(|(OutboxRow { walked, problem, .. }, _)| {
         let id = walked.event.id.to_string();

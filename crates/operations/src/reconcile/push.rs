@@ -96,6 +96,7 @@ async fn add_unaccepted(
             outcome.counts.unjudged += u64::from(weight == Weight::Undecided);
             let (Weight::Due, Origin::Event(outbox_index, id)) = (weight, &origin) else { continue };
             let sender = &run.places.senders[*outbox_index];
+
             // The push may have succeeded since the scan. `dead_event` reads a row with any status.
             let asked = Instant::now();
             let row = sender.store.clone()?.dead_event(&EventId::stored(id.as_str())).await?;
@@ -103,6 +104,7 @@ async fn add_unaccepted(
             let Some(row) = row.filter(|row| !matches!(row.status.as_str(), "SENT" | "DISCARDED")) else {
                 continue;
             };
+
             let (place, detail) = if row.status == "DEAD" {
                 let letter =
                     shell_operand(&LetterId::of_event(&sender.config, &sender.outbox, id).to_string());
@@ -139,6 +141,7 @@ async fn add_partly_applied(
     if !inbox.keeps("fingerprint").await? {
         return Ok(());
     }
+
     let table = &handler.config.inbox;
     let actual = |column| table.actual(column).to_owned();
     let mut columns = vec![actual("business_key"), actual("fingerprint")];
@@ -150,6 +153,7 @@ async fn add_partly_applied(
         at: inbox.keeps("applied_at").await?.then(|| actual("applied_at")),
         ..Rows::default()
     };
+
     let window = Window { grace: run.options.grace, kept: None };
     let entry = move |TypedRow { cells, age, .. }| {
         // The cells follow `columns`: the business key, the fingerprint and, if the table has it, the push's id.
@@ -164,6 +168,7 @@ async fn add_partly_applied(
                 .map_or(Origin::Unknown, |push| Origin::Marker(push.into())),
         })
     };
+
     let segment = [Segment::Rows(Box::new(inbox.database().walk(rows).await?), Box::new(entry))];
     let subject = format!("{name}, markers of the handler");
     let mut markers = run.walk(&subject, &segment, folder.inner("handler")?).await?;

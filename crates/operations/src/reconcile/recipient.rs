@@ -278,6 +278,7 @@ impl Recipient {
             }
             Role::Handler(_) => return event.business_key.clone(),
         };
+
         let outbox = outbox_header(&sender.config, &sender.outbox.name);
         let template = receiver.consumer.consumer.key();
         let from_bindings = bindings.as_ref().and_then(|bindings| {

@@ -283,6 +283,7 @@ impl Records {
                 has_marker_without_id: false,
             })
             .collect();
+
         let business_key = |search: &Search<'_>| recipient.key(sender, search.event);
         if let Some(receiver) = recipient.receiver() {
             self.find_keys(not_found_yet(&mut searches), business_key).await?;
@@ -310,6 +311,7 @@ impl Records {
                 |search: &Search<'_>| business_key(search).filter(|key| *key != search.message_id);
             self.find_keys(not_found_yet(&mut searches), other_key).await?;
         }
+
         self.find_event_ids(not_found_yet(&mut searches), |id| Some(id.to_owned())).await?;
         self.find_event_ids(not_found_yet(&mut searches), |id| recipient.derived_id(id)).await?;
         Ok(searches.into_iter().map(|search| search.record).collect())
@@ -450,6 +452,7 @@ async fn find_conflicts(
     if repeated.is_empty() {
         return Ok(());
     }
+
     let operations: Vec<_> = repeated.iter().map(|(operation, _)| operation).collect();
     let markers = receiver.inbox.clone()?.markers(&operations).await?;
     let mut conflicts = Vec::new();
@@ -459,6 +462,7 @@ async fn find_conflicts(
             conflicts.push(search);
         }
     }
+
     if receiver.consumer.is_external() {
         return Ok(());
     }
@@ -475,10 +479,12 @@ async fn find_deliveries(
     if searches.is_empty() {
         return Ok(());
     }
+
     let outbox = outbox_header(&sender.config, &sender.outbox.name);
     let read: Vec<_> = searches.iter().map(|search| receiver.read(search.event, outbox)).collect();
     let asked: Vec<_> = read.iter().map(|(message, operation)| (message, operation.as_ref().ok())).collect();
     let traced = receiver.inbox.clone()?.trace_all(receiver.consumer.consumer.name(), &asked).await?;
+
     for ((search, (_, operation)), found) in searches.into_iter().zip(asked).zip(&traced) {
         search.record = match state_of(found, operation, &search.message_id) {
             ConsumerState::Applied => Record::Applied,

@@ -185,6 +185,7 @@ impl Reconciler<'_> {
         });
         // An error stops the resending. It becomes the result of each replay that has no entry in `resent` yet.
         let failure = resending.await.err().map(|error| format!("{error:#}")).unwrap_or_default();
+
         let mut results = Vec::new();
         for (index, repair) in plan.iter().enumerate() {
             results.push(match (repair.step, Hold::of(repair)) {

@@ -95,6 +95,7 @@ impl<'r> SupersededFilter<'r> {
             let page = outbox.walk_rows(&after, SCAN_ROWS, Some).await?;
             let mut others = self.keyed_events(sender, page.kept).await?;
             others.retain(|other| lost.contains_key(&other.key));
+
             let events: Vec<&Event> = others.iter().map(|other| &other.event).collect();
             let found = records.look_up(sender, &events).await?;
             for (other, record) in others.iter().zip(found) {
@@ -105,6 +106,7 @@ impl<'r> SupersededFilter<'r> {
                     superseded.extend(earlier.map(|(_, id)| id));
                 }
             }
+
             if page.rows < SCAN_ROWS {
                 return Ok(superseded);
             }

@@ -97,12 +97,14 @@ impl Reconciler<'_> {
         let mut bytes = 0;
         let mut rows = PAGE_ROWS.start;
         let mut piece_bytes = PIECE_BYTES.start;
+
         while let Some(segment) = side.get(checkpoint.segment) {
             let started = Instant::now();
             let page = segment.page_with_retries(&checkpoint.behind, &mut rows).await?;
             let is_last = page.rows < rows;
             rows = if started.elapsed() < FAST_QUERY { rows * 2 } else { rows / 2 }
                 .clamp(PAGE_ROWS.start, PAGE_ROWS.end);
+
             bytes += page.kept.iter().map(Entry::bytes).sum::<usize>();
             entries.extend(page.kept);
             checkpoint.rows += u64::from(page.rows);
@@ -111,6 +113,7 @@ impl Reconciler<'_> {
             } else {
                 (checkpoint.segment, page.end)
             };
+
             // Write a piece, and only then the checkpoint that includes it.
             if is_last || bytes >= piece_bytes {
                 let to = folder.clone();
@@ -123,9 +126,11 @@ impl Reconciler<'_> {
                 piece_bytes = PIECE_BYTES.end.min(piece_bytes * 4);
                 consign_failpoint::pass("reconcile.mid_walk");
             }
+
             (self.progress)(format!("{what}: rows read: {}", checkpoint.rows));
             self.throttle(started, page.rows).await;
         }
+
         consign_failpoint::pass("reconcile.after_walk");
         merge_pieces(&folder, checkpoint).await
     }

@@ -124,6 +124,7 @@ pub(super) async fn read_backlogs(
             || !is_listed && config.destinations.get(&it.source).is_some_and(reports_queue_depths)
     });
     let readings = selected.map(|consumer| async move { (consumer, read_backlog(config, consumer).await) });
+
     let mut external = Vec::new();
     let mut own = Vec::new();
     for (consumer, (mut row, errors)) in join_all(readings).await {

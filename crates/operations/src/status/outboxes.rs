@@ -184,6 +184,7 @@ pub(super) async fn read(
     let selected = config.outboxes.iter().filter(|outbox| only.is_none_or(|name| name == outbox.name));
     let mut all = OutboxesStatus::default();
     let explanations = waiting::Explanations::default();
+
     for (outbox, found) in
         for_each_outbox(selected, |outbox| read_one(config, store, outbox, totals, &explanations)).await
     {
@@ -237,6 +238,7 @@ async fn read_one(
         Totals::Count => store.outbox_status(config, outbox).await?,
         Totals::Skip => unsent_status(&table).await?,
     };
+
     let faulty = status.untaken.iter().filter(|rows| needs_correction(rows));
     notes.problems.extend(faulty.map(|rows| RuntimeProblem::from(rows.finding.clone())));
     // The error is only a detail of the problem, and `dead list` reports why it cannot be read.
@@ -245,6 +247,7 @@ async fn read_one(
     } else {
         None
     };
+
     let owner = table.owner().await?;
     if let Some(owner) = &owner {
         notes.inform(format!(
@@ -253,6 +256,7 @@ async fn read_one(
     } else if config.has_leader(outbox) {
         notes.warn(format!("{subject}: no relay is the leader"));
     }
+
     let source = read_source(config, store, outbox, totals, &mut notes).await?;
     let keeps_rows = outbox.append_only.as_ref().is_some_and(SourceTable::keeps_rows);
     let has_pending_rows = source.as_ref().is_some_and(|source| source.waiting > 0);
@@ -262,6 +266,7 @@ async fn read_one(
         Some(source) if has_pending_rows => count_due_rows(&table.intake(source.clone()), 1).await? > 0,
         Some(_) | None => false,
     };
+
     let counts = OutboxCounts {
         has_due_events,
         is_read_only: false,
@@ -280,6 +285,7 @@ async fn read_one(
         append_only: source.clone(),
         source,
     };
+
     let mut found = OutboxesStatus {
         rows: vec![OutboxRow { name: outbox.name.clone(), counts: Some(counts) }],
         order: Vec::new(),
@@ -288,6 +294,7 @@ async fn read_one(
         waiting_events: waiting::events(config, store, outbox, explanations, &mut notes).await?,
     };
     notes.counts_timed_out(&subject, &status.gave_up);
+
     match store.order_status(config, outbox).await {
         Ok(None) => {}
         Ok(Some(order)) => {
@@ -318,6 +325,7 @@ async fn read_scheduled(
     let found = find_scheduled_blockers(&table, outbox.append_only.as_ref(), None).await;
     let mut blockers = notes.unless_failed(&format!("{subject}: the scheduled events"), found);
     blockers.sort_by_key(|blocker| Reverse(blocker.followers.len()));
+
     for blocker in blockers.iter().take(NOTES_MAX) {
         let due_at = match &blocker.due_at {
             Some(stored) => LocalTimes::print(table.database(), stored).await,
@@ -335,6 +343,7 @@ async fn read_scheduled(
         let others = counted(blockers.len() - NOTES_MAX, "more aggregate");
         notes.warn(format!("{subject}: scheduled events hold back {others}; see `consign status --json`"));
     }
+
     let rows = blockers.into_iter().take(BLOCKED_MAX as usize).map(|it| ScheduledRow {
         event_id: it.event_id,
         aggregate_type: it.aggregate_type,
@@ -412,6 +421,7 @@ async fn read_open_calls(
                 format!("the HTTP call of event {} {}", call.event_id, call.text),
             ));
         }
+
         rows.push(OpenCalls {
             outbox: outbox.name.clone(),
             destination: name.as_str().into(),

@@ -87,11 +87,13 @@ pub(super) async fn events(
         }
     };
     note_omissions(notes, &subject, &sample);
+
     for group in sample.groups.iter_mut().filter(|group| group.cause == Cause::Unclaimed) {
         let destination = DestinationName::new(group.target.as_deref().unwrap_or_default());
         let explanation = explanations.get(config, destination).await;
         group.error = format!("{}; {explanation}", group.error);
     }
+
     for note in sample.shown().iter().filter_map(|group| failing_pushes_note(config, group)) {
         notes.warn(note);
     }
@@ -101,6 +103,7 @@ pub(super) async fn events(
         .iter()
         .filter(|it| it.cause == Cause::NoRoute || config.produces() && it.cause != Cause::Paused);
     notes.problems.extend(own.map(|group| stuck_events(config, &outbox.name, group, sample.truncated)));
+
     let rows = sample.shown().iter().map(|group| WaitingEvents {
         outbox: outbox.name.clone(),
         destination: group.target.clone(),

@@ -126,6 +126,7 @@ async fn read_routed_dead(
     let mut queues = dead_letter_queues(config, consumer);
     queues
         .retain(|queue| DeadQueue::of(config, consumer).is_none_or(|counted| counted.name != queue.as_str()));
+
     let mut depths = Vec::new();
     for queue in queues {
         let depth = match find_listed(service, &route.destination, &queue) {

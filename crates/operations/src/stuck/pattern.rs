@@ -16,6 +16,7 @@ pub fn of(error: &str, id: Option<&str>) -> String {
     let mut previous = "";
     let follows =
         |previous: &str, words: &[&str]| words.iter().any(|word| word.eq_ignore_ascii_case(previous));
+
     while let Some(first) = rest.chars().next() {
         let length = match first {
             '"' | '\'' | '`' => quoted_length(rest, first),
@@ -30,6 +31,7 @@ pub fn of(error: &str, id: Option<&str>) -> String {
         };
         let token;
         (token, rest) = rest.split_at(length);
+
         if token.len() == 3
             && token.bytes().all(|byte| byte.is_ascii_digit())
             && follows(previous, &WORDS_BEFORE_STATUS)
@@ -37,6 +39,7 @@ pub fn of(error: &str, id: Option<&str>) -> String {
             // The response body follows, which may differ in any way.
             return pattern + token;
         }
+
         let is_value = if first.is_alphanumeric() {
             Some(token) == id || token.contains(|letter: char| letter.is_numeric() || ":@=".contains(letter))
         } else {

@@ -37,6 +37,7 @@ impl AppliedTable {
                 Err(obstacle) => Err(obstacle.reason),
             })
         });
+
         let absent = format!("{table} has no row for the event");
         // The outer error is a failed query. The inner one says why the consumer's records cannot be opened.
         match query(lookup).await {

@@ -83,6 +83,7 @@ pub async fn trace_event(tracer: Tracer<'_>, report: &mut Report, text: &str) ->
     if report.facts.iter().any(|fact| fact.event == text && fact.evidence == Evidence::Recorded) {
         return Lookup::Traced;
     }
+
     let id = &EventId::stored(text);
     let queries = tracer.places.senders.iter().map(|sender| async move {
         let store = sender.store.as_ref().map_err(Clone::clone)?;
@@ -91,6 +92,7 @@ pub async fn trace_event(tracer: Tracer<'_>, report: &mut Report, text: &str) ->
         Ok(traced.map(|traced| Found { sender, store, traced, read_at }))
     });
     let answers: Vec<Answer<Option<Found<'_>>>> = join_all(queries).await;
+
     let mut failures = Failures::default();
     let mut is_traced = false;
     for (sender, answer) in tracer.places.senders.iter().zip(answers) {
@@ -103,6 +105,7 @@ pub async fn trace_event(tracer: Tracer<'_>, report: &mut Report, text: &str) ->
             Err(failure) => failures.add(sender, failure),
         }
     }
+
     let found = if is_traced || by_waiting_row(tracer, report, &mut failures, text).await {
         Some(Lookup::Traced)
     } else if failures.is_empty() {
@@ -138,6 +141,7 @@ async fn by_waiting_row(tracer: Tracer<'_>, report: &mut Report, failures: &mut 
                 None => "no publish is confirmed yet; the leader may be publishing the event now".into(),
             }))
         });
+
         match why.await {
             Ok(None) => continue,
             Ok(Some(why)) => {
@@ -184,11 +188,13 @@ async fn by_remaining_records(
                 continue;
             }
         };
+
         let provider = records
             .and_then(|records| Some((records.results.get(id.as_str())?.destination.clone(), records)));
         if attempts.is_empty() && provider.is_none() {
             continue;
         }
+
         let mut lines = Lines::of(id.as_str(), report);
         let why = format!("the event's row was deleted: {}", deletion(outbox));
         lines.unknown((Handoff::Intent, name), Reason::RowGone, &why);

@@ -195,6 +195,7 @@ pub fn attempts(lines: &mut Lines<'_>, destination: Destination<'_>, attempts: &
         one.outcome != "confirmed"
             && (&one.relay, &one.outcome, &one.detail) == (&next.relay, &next.outcome, &next.detail)
     };
+
     for run in attempts.chunk_by(same_failure).rev() {
         let attempt = &run[0];
         let relay = &attempt.relay;
@@ -249,6 +250,7 @@ fn status_line(
         (tries, logged) if logged > tries as usize => format!(" after {}", counted(tries, "counted attempt")),
         (tries, _) => format!(" after {}", counted(tries, "attempt")),
     };
+
     let due = traced.available_at.as_ref();
     let (evidence, at, text) = match traced.status.as_str() {
         "SENT" if confirmed => return,
@@ -305,16 +307,19 @@ pub fn effect(
         Ok(found) => found,
         Err(failure) => return lines.unknown(stage, failure.reason, &failure.text),
     };
+
     let operation = to.operation.as_ref().ok();
     let key = operation.map(|operation| operation.key.as_str()).unwrap_or_default();
     let content = operation.map(|operation| operation.comparison.text()).unwrap_or_default();
     let content = journey.contents.of(&content);
     let shown = if content.is_empty() { String::new() } else { format!(": {content}") };
     let at = found.applied_at.as_ref();
+
     if found.marker.is_some() && !found.dated {
         let why = "the marker table has no column applied_at";
         lines.gap(format!("when {} applied the event", to.name), Reason::Undated, why);
     }
+
     match state_of(found, operation, journey.event_id) {
         ConsumerState::Applied => {
             lines.fact(stage, Evidence::Proved, at, format!("{key} was applied by this event{shown}"));
@@ -419,6 +424,7 @@ pub fn state_of<'a>(
             Err(unknown) => ConsumerState::OtherComparison(unknown.0),
         };
     }
+
     // A key has no marker while its reprocessed message waits. A repair must not send its other events again.
     if is_replaced {
         return ConsumerState::Replaced;
@@ -429,6 +435,7 @@ pub fn state_of<'a>(
     if let Some(dead) = &found.dead {
         return ConsumerState::Dead(dead);
     }
+
     let guard = operation.and_then(|operation| operation.guard.as_ref());
     let verdict = guard.map(|guard| guard.judge(found.progress.as_ref()));
     if verdict != Some(Verdict::Stale) {
@@ -478,6 +485,7 @@ pub fn whereabouts(lines: &mut Lines<'_>, to: Addressee<'_>, queue_info: &Answer
         consign_broker::admin::CONSUMERS_UNKNOWN => "the broker does not report its consumers".to_owned(),
         consumers => format!("{consumers} consumers are connected"),
     };
+
     match queue_info {
         Err(failure) => lines.unknown(stage, failure.reason, &failure.text),
         Ok(QueueInfo::Unknown(why)) => lines.unknown(stage, Reason::NotQueryable, why),
@@ -533,6 +541,7 @@ pub fn whereabouts(lines: &mut Lines<'_>, to: Addressee<'_>, queue_info: &Answer
             lines.fact(stage, Evidence::Missing, None, text);
         }
     }
+
     let is_in_queue = matches!(
         queue_info,
         Ok(QueueInfo::Stored { is_passed: false, .. } | QueueInfo::Searched(Look { copies: 1.., .. }))

@@ -35,6 +35,7 @@ pub async fn report_if_older(
     let (Ok(inbox), Some(written), Some(event)) = (inbox, applied_at.and_then(|it| parse(it)), event) else {
         return false;
     };
+
     let stage = (Handoff::Effect, consumer);
     // `moment` reads only the database's clock, so the outbox table need not exist.
     let clock = Outbox::new(inbox.database().clone(), OutboxMapping::default(), "trace");
@@ -45,6 +46,7 @@ pub async fn report_if_older(
             return true;
         }
     };
+
     // Slow queries can only make the event seem older.
     let lead = marker_age.saturating_sub(event.age.saturating_add(event.read_at.elapsed()));
     let Some((evidence, explanation)) = judge(lead) else { return false };

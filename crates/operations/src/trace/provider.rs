@@ -35,6 +35,7 @@ pub fn report(
         Ok(records) => records,
         Err(failure) => return lines.unknown(here, failure.reason, &failure.text),
     };
+
     if let Some(result) = records.results.get(id) {
         // The routes may have changed since the call.
         let called = result.destination.as_str();
@@ -45,6 +46,7 @@ pub fn report(
         // The verdict takes the last fact of each place, so this one must share its place with the handler's record.
         let here = (Handoff::Effect, consumer.as_deref().unwrap_or(called));
         let is_handler = is_direct || !config.sole_pushers(called).is_empty();
+
         let answer = &result.answer;
         let (evidence, how) = match (answer.verdict, answer.learnt_by) {
             (Verdict::Rejected, _) if is_direct => (Evidence::Missing, "the handler rejected the push"),
@@ -57,6 +59,7 @@ pub fn report(
             (Verdict::Confirmed, LearntBy::Lookup) => (Evidence::Proved, "a lookup confirmed the call"),
             (Verdict::Confirmed, LearntBy::Person) => (Evidence::Recorded, "an operator confirmed the call"),
         };
+
         let body = (!answer.body.is_empty())
             .then(|| shortened(contents.of(&String::from_utf8_lossy(&answer.body)), BODY_SHOWN));
         let status = answer.status.map(|status| status.to_string());
@@ -74,6 +77,7 @@ pub fn report(
             }
         }
         lines.fact(here, evidence, Some(&result.answered_at), text);
+
         // A second reference shows that the provider executed the call twice. `doubled` stays set until an operator
         // resolves that.
         if result.second_reference.is_some() {
@@ -81,6 +85,7 @@ pub fn report(
             lines.fact(here, evidence, None, format!("the call {}", Open::doubled(result).text));
         }
     }
+
     // A push to a handler that deduplicates is simply retried, so an unknown outcome is not reported as a
     // doubt.
     let retries_safely = push::retries_safely(config, destination);

@@ -104,6 +104,7 @@ pub async fn report_direct(
     else {
         return;
     };
+
     let here = (Handoff::Effect, handler.name.as_str());
     let id = push_id(&sender.outbox.name, &call.key);
     match Box::pin(find_record(places, handler, &id, &call.event_id)).await {

@@ -200,6 +200,7 @@ impl<'a> OutboxSearch<'a> {
             Sought::Aggregate(_) => ("aggregate_id", "aggregate_id"),
             Sought::Key(_) => ("business_key", "event_id or business_key"),
         };
+
         for (sender, found) in &self.answers {
             let here = (Handoff::Intent, sender.name.as_str());
             if found.events.is_empty() {
@@ -210,6 +211,7 @@ impl<'a> OutboxSearch<'a> {
                     lines.fact(here, Evidence::Missing, None, text);
                 }
             }
+
             if found.more {
                 let why = format!("only the newest {EVENTS_MAX} events are traced");
                 lines.gap("earlier events", Reason::NotSearched, why);

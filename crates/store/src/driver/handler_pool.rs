@@ -94,6 +94,7 @@ impl<S: Server> HandlerPool<S> {
                 }
             }
         };
+
         let acquired = timeout(self.connector.connect_timeout, acquiring.boxed()).await;
         acquired.unwrap_or(Err(timeout_error))
     }

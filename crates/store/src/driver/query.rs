@@ -294,6 +294,7 @@ impl Query {
         // An index past the end repeats the last value, which pads a list and reuses a single value in each row.
         let value_at =
             |values: &'q [Bind<'static>], item: usize| Argument::Value(&values[item.min(values.len() - 1)]);
+
         for part in &draft.0 {
             match part {
                 Part::Sql(sql) => out.sql.push_str(sql),
@@ -324,6 +325,7 @@ impl Query {
                             rows = rows.max(self.values(name, piece)?.1);
                         }
                     }
+
                     for row in 0..rows {
                         out.sql.push_str(if row == 0 { "" } else { joiner });
                         self.fill(section, piece, Some(row), out)?;

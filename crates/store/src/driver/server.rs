@@ -281,6 +281,7 @@ impl<S: Server> Pools<S> {
                 &self.general
             }
         };
+
         let mut connection = pool.acquire().await.map_err(|error| self.connect_error(&error))?;
         let body = async {
             if let Some(begin) = self.server().begin(purpose) {
@@ -289,6 +290,7 @@ impl<S: Server> Pools<S> {
             }
             work(&mut self.server().session_for(connection.inner(), purpose)).await
         };
+
         // An operator's command can set its own time limit. It applies only to reads, which hold no row locks.
         let lookup_timeout = lookup::command_timeout().filter(|_| purpose.is_none());
         let limit = lookup_timeout.unwrap_or(self.unit_timeout);

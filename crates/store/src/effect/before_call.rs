@@ -98,12 +98,14 @@ async fn record_call_with_reused_id(
     if call.is_first(&known) && adopt(session, tables, call, &known).await? {
         known = insert_and_read(session, tables, call).await?;
     }
+
     let other_outbox =
         known.others.get(id).and_then(|others| others.first()).map(|origin| origin.outbox.clone());
     let conflict = call.conflict(&known, tables);
     // The key derives from the id, so the provider would treat this call as a duplicate of the other request.
     let needs_new_key =
         conflict.is_some() || call.was_corrected(&known) || other_outbox.is_some() && call.is_first(&known);
+
     // Unmigrated tables have one record per id, so they cannot serve two outboxes. A conflict within this
     // outbox refuses the call unless a duplicate is harmless.
     let rejection = match &other_outbox {
@@ -117,6 +119,7 @@ async fn record_call_with_reused_id(
         }
         return Ok(Err(conflict));
     }
+
     // The insert added no record, because a unique index on the id still holds the other outbox's.
     if other_outbox.is_some() && !known.records.doubts.contains_key(id) {
         tables.allow_shared_ids(session).await?;
@@ -124,6 +127,7 @@ async fn record_call_with_reused_id(
     if needs_new_key {
         tables.renew(session, id).await?;
     }
+
     // The steps above may have removed or prevented this call's record, so insert it again.
     Ok(Ok(read_call_history(&insert_and_read(session, tables, call).await?.records, &call.outgoing)?))
 }

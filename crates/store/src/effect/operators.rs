@@ -248,6 +248,7 @@ impl CallUpdate {
     ) -> Result<(), UnitError> {
         let ids = texts(changed);
         let tables = Tables::of(session, prepared).await?;
+
         match self {
             Self::Resolved(ending) if !ids.is_empty() => {
                 results::record(session, tables, &[ending], Detail::Full)

@@ -140,6 +140,7 @@ pub(super) async fn record(
     let ids: Vec<&str> = endings.iter().map(|ending| ending.event.id.as_str()).collect();
     let locked = true;
     let known = tables.read(session, &ids, locked).await?.records;
+
     let mut new_results = Vec::new();
     let mut replaced_results = Vec::new();
     let mut resolved_doubts = Vec::new();
@@ -151,11 +152,13 @@ pub(super) async fn record(
         if known.doubts.contains_key(id) && (ending.conclusive || known.doubt(id).is_none()) {
             resolved_doubts.push(id);
         }
+
         // An earlier success remains the result.
         if known.done(id).is_some() {
             flag_if_duplicate(session, tables, Table::Results, ending, ending.answer.done_as()).await?;
             continue;
         }
+
         // An earlier rejection is replaced. Its follow-up event is not repeated for the same verdict.
         let rejected = known.results.get(id).map(|result| &result.answer);
         if !rejected
@@ -166,8 +169,10 @@ pub(super) async fn record(
         replaced_results.extend(rejected.map(|_| id));
         new_results.push(ending);
     }
+
     tables.delete(session, Table::Results, &replaced_results).await?;
     insert_results(session, tables, &new_results, &known).await?;
+
     // Compare each new result with the references that other attempts saved in the in-doubt record.
     for ending in new_results {
         let Some(record) = known.doubts.get(ending.event.id.as_str()) else { continue };
@@ -177,6 +182,7 @@ pub(super) async fn record(
             flag_if_duplicate(session, tables, Table::Results, ending, late).await?;
         }
     }
+
     tables.delete(session, Table::InDoubt, &resolved_doubts).await?;
     append_follow_ups(session, tables.prepared, follow_ups).await
 }

@@ -39,6 +39,7 @@ pub(super) async fn missing_key_finding(
         return Ok(None);
     }
     let repeated = find_repeated_ids(session, mapping, shape, Among::AllRows).await?;
+
     let dialect = session.dialect();
     let table = mapping.table();
     let index = NewIndex {
@@ -48,6 +49,7 @@ pub(super) async fn missing_key_finding(
         definition: format!("({})", mapping.names()["event_id"].quoted(dialect.quote)),
     };
     let add = index.statements(session).await?;
+
     let mut text =
         "the column has no unique key of its own, so duplicate ids are possible: relays do not publish \
          unsent rows that share an id"
@@ -55,6 +57,7 @@ pub(super) async fn missing_key_finding(
     if !repeated.is_empty() {
         text = format!("{text}; duplicate ids found: {}", format_ids(&repeated));
     }
+
     let subject = subject(table, &shape.columns["event_id"]);
     Ok(Some(if dialect.partitioned_tables {
         Finding::warning(

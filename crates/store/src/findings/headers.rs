@@ -21,6 +21,7 @@ pub(super) async fn unreadable_header_findings(
     let (Some(column), Some(ids)) = (shape.column("headers"), ids::usable_id_format(mapping, shape)) else {
         return Ok(None);
     };
+
     let select = query(&Sql::new(session.dialect(), WAITING_HEADERS, mapping.names(), shape));
     let rows = run_sample(session, select.set("limit", UNTAKEN_MAX)).await?;
     let mut unreadable = Vec::new();
@@ -29,6 +30,7 @@ pub(super) async fn unreadable_header_findings(
             unreadable.push((ids.find(row, "event_id")?.unwrap_or_default(), reason));
         }
     }
+
     Ok(unreadable.first().map(|(id, reason)| {
         Finding::warning(
             "outbox-headers",

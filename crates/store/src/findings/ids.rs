@@ -36,6 +36,7 @@ pub(crate) fn read(
             text_copy_fix(dialect, mapping, column),
         ));
     };
+
     let problem = "is a number, which is unique only within its table: an event of another outbox may have the same \
          id, and consumers would skip one of the two as a duplicate";
     let fix =
@@ -44,9 +45,11 @@ pub(crate) fn read(
     let finding = |make: fn(_, _, _, _) -> Finding| {
         make("outbox-id-prefix", subject(table, column), problem.to_owned(), fix.to_owned())
     };
+
     let ids = Ids::new(kind, settings);
     // Such a database fails even a comparison with an id that the column cannot hold, as one with NUL.
     let ids = if dialect.rejects_unstorable { ids.storable_in(column) } else { ids };
+
     // Numeric ids need a prefix. An empty one is a deliberate choice, so it is only a warning.
     match settings.prefix.as_deref() {
         None if is_number => Err(finding(Finding::error)),

@@ -53,6 +53,7 @@ fn parenthesized(text: &str) -> Option<Vec<Token>> {
     let mut rest = text.strip_prefix('(')?;
     let mut tokens = Vec::new();
     let mut depth = 1;
+
     while depth > 0 {
         let next = rest.chars().next()?;
         let length = if next == '\'' {

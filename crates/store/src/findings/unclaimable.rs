@@ -161,6 +161,7 @@ impl Search<'_, '_> {
             );
             self.add(matches, Finding::error("outbox-status-null", self.subject("status"), text, fix));
         }
+
         if self.nullable("available_at")
             && let Some(matches) = self.count(sql::UNTAKEN_NULL_DUE, None).await?
         {
@@ -171,6 +172,7 @@ impl Search<'_, '_> {
             ));
             self.add(matches, Finding::error("outbox-date-null", self.subject("available_at"), text, fix));
         }
+
         if (self.any_type || self.nullable("event_id"))
             && let Some(matches) = self.count(sql::UNTAKEN_ID, None).await?
         {
@@ -203,6 +205,7 @@ impl Search<'_, '_> {
             let now = fix_sql(dialect, mapping, &[], "@now");
             format!("make producers write UTC timestamps in the format of {now}, and: {update}")
         };
+
         if self.any_type
             && let Some(matches) = self.count(sql::UNTAKEN_MISDATED, None).await?
         {
@@ -212,6 +215,7 @@ impl Search<'_, '_> {
             let fix = with_producer_advice(self.update("@repair_due_times"));
             self.add(matches, Finding::error("outbox-date-form", self.subject("available_at"), text, fix));
         }
+
         if let Some(matches) = self.count(sql::UNTAKEN_AHEAD, None).await? {
             let hours = matches.minutes_ahead / 60;
             let minutes = matches.minutes_ahead % 60;
@@ -230,6 +234,7 @@ impl Search<'_, '_> {
             };
             self.add(matches, Finding::error("outbox-time-zone", self.subject("created_at"), text, fix));
         }
+
         if let Some(matches) = self.count(sql::UNTAKEN_FAR, None).await? {
             let text = matches.describe("found {} with status NEW due more than a day from now");
             let fix =
@@ -237,6 +242,7 @@ impl Search<'_, '_> {
             let fix = format!("if the delay is not intended: {fix}");
             self.add(matches, Finding::warning("outbox-due-far", self.subject("available_at"), text, fix));
         }
+
         if let Some(matches) = self.count(sql::UNTAKEN_LEASED, None).await? {
             let text = matches.describe(
                 "found {} with status SENDING leased for more than a day: no relay retries an event \

@@ -81,6 +81,7 @@ impl<D: SqlxBackend> Inbox<D> {
         // The message is never the cause here: the caller's transaction may be aborted already.
         let begun = session.begin_operation(SET_SAVEPOINT).await;
         begun.map_err(|error| ProcessError::Store(self.store().classify(&error)))?;
+
         let result = match insert_marker(session, &prepared, operation).await {
             Ok(Insertion::Inserted) => match apply_guard(session, &prepared, operation).await {
                 Ok(Processed::Applied) => self.check_cutoff(&operation.consumer, message).await,
@@ -92,6 +93,7 @@ impl<D: SqlxBackend> Inbox<D> {
                 .map_err(NotApplied::Unit),
             Err(error) => Err(error.into()),
         };
+
         // End the savepoint in every case. The writes that stay are a new marker or a conflict record.
         let end = if matches!(result, Ok(Processed::Stale) | Err(_)) {
             ROLL_BACK_AND_RELEASE
@@ -99,6 +101,7 @@ impl<D: SqlxBackend> Inbox<D> {
             RELEASE_SAVEPOINT
         };
         let ended = session.run(end).await.map_err(|error| self.process_error(error));
+
         match result {
             Ok(processed) => ended.map(|()| processed),
             Err(NotApplied::Process(error)) => ended.and(Err(error)),
@@ -152,6 +155,7 @@ impl<D: SqlxBackend> Inbox<D> {
             }
             return Err(explain_unexpected_key(key_error).into());
         };
+
         match operation.same_as(&existing) {
             Ok(true) => Ok(Processed::Duplicate),
             Ok(false) => {
@@ -209,6 +213,7 @@ async fn apply_guard(
     let wanted = ProgressKeys::new(consumer, &[aggregate])?;
     let current = prepared.progress.lock(session, &wanted).await.map_err(failure::with_migration_advice)?;
     let current = current.into_iter().next().flatten();
+
     let progress = match guard.judge(current.as_ref()) {
         Verdict::Apply(progress) => progress,
         Verdict::Stale => {
@@ -233,6 +238,7 @@ async fn apply_guard(
             return Err(NotApplied::Process(ProcessError::Handler(reason)));
         }
     };
+
     let advances = [Advance { aggregate, progress, first: current.is_none() }];
     prepared.progress.save(session, prepared.progress.build_saves(consumer, &advances)?).await?;
     Ok(Processed::Applied)

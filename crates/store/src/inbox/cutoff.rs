@@ -103,6 +103,7 @@ pub(super) async fn announce_cutoff(
         }
         .boxed()
     });
+
     match unit.await {
         Ok(()) => tokio::time::sleep(PURGE_WAITS).await,
         Err(StoreError::Schema(reason)) => tracing::warn!(

@@ -49,8 +49,10 @@ impl MarkerDemand {
             let text = "the table does not exist";
             return vec![Finding::error("marker-table-missing", table.as_str(), text, MIGRATE)];
         };
+
         let mut findings = Vec::new();
         findings.extend(self.key_length_findings(table, shape));
+
         let typing = dialect.typing;
         let time_type = dialect.marker_time_type;
         for wanted in &self.columns {
@@ -70,6 +72,7 @@ impl MarkerDemand {
                 )),
             }
         }
+
         let optional = [
             ("fingerprint", self.fingerprint, "which the consumer compares to detect conflicts"),
             (
@@ -103,6 +106,7 @@ impl MarkerDemand {
                 "widen the column to VARCHAR(64)",
             ));
         }
+
         let longest = self.key_characters_max as u64;
         if let Some(column) = shape.column("business_key")
             && let Some(limit) = column.length.filter(|limit| *limit < longest)
@@ -138,6 +142,7 @@ fn column_type_finding(
         let text = format!("the column's type is {}, {text}", column.declared);
         Some(Finding::warning("comparison-column-type", subject(table, column), text, fix))
     };
+
     let text = matches!(column.kind, ColumnKind::Text | ColumnKind::Bytes);
     match kind {
         ValueType::Integer | ValueType::Boolean | ValueType::Decimal if column.kind == ColumnKind::Float => {

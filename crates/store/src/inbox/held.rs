@@ -80,6 +80,7 @@ pub(crate) fn finding(held: &HeldDeliveries) -> Finding {
     let HeldDeliveries { consumer, deliveries, age, reason } = held;
     let messages = counted(*deliveries, "message");
     let seconds = age.as_secs();
+
     if *deliveries == 1 {
         return Finding::warning(
             "delivery-held",
@@ -95,6 +96,7 @@ pub(crate) fn finding(held: &HeldDeliveries) -> Finding {
             ),
         );
     }
+
     Finding::error(
         "deliveries-held",
         consumer,

@@ -169,6 +169,7 @@ impl Prepared {
             Comparison::Fingerprint(_) => vec!["fingerprint".to_owned()],
         };
         let by_fingerprint = matches!(comparison, Comparison::Fingerprint(_)) && !columns.is_empty();
+
         cached(&self.inserts, columns, |columns| {
             let identifiers = if by_fingerprint {
                 if !self.shape.has("fingerprint") {
@@ -178,6 +179,7 @@ impl Prepared {
             } else {
                 self.identifiers(columns)?
             };
+
             let present = self.shape.present();
             let rendering = self.dialect.rendering().names(self.mapping.names()).present(&present);
             let rendering = rendering.list("comparison", identifiers.iter().collect());
@@ -246,6 +248,7 @@ impl Prepared {
                 operation.comparison_version
             )));
         }
+
         let check_stored = |value: &Value, column: &Column| {
             (self.dialect.check_value)(value, column).map_err(StoreError::Data)
         };
@@ -259,6 +262,7 @@ impl Prepared {
                 column.name, column.declared
             )));
         }
+
         let texts = [
             ("consumer_name", Some(operation.consumer.as_str())),
             ("business_key", Some(operation.key.as_str())),
@@ -268,6 +272,7 @@ impl Prepared {
             let (Some(column), Some(text)) = (self.shape.column(name), text) else { continue };
             check_stored(&Value::Text(text.into()), column)?;
         }
+
         if let Comparison::Columns(columns) = &operation.comparison {
             for compared in columns {
                 if let Some(column) = self.column(&compared.column) {

@@ -50,6 +50,7 @@ impl<D: Backend> Parking for Inbox<D> {
             Err(StoreError::Data(rejection)) => rejection,
             other => return other,
         };
+
         // The caller dead-letters a message that cannot be parked, so verify that the message is the cause.
         // If the table rejects an empty message too, report an outage instead. The probe is always rolled
         // back.
@@ -81,12 +82,14 @@ impl<D: Backend> Parking for Inbox<D> {
         if limit == 0 {
             return Ok(Vec::new());
         }
+
         let name = consumer.to_owned();
         let poll = self.store().read(move |session| async move { poll(session, &name, limit).await }.boxed());
         let found = poll.await?;
         if !found.any_due && found.unblocked.is_empty() {
             return Ok(Vec::new());
         }
+
         let name = consumer.to_owned();
         let unit = self.store().transact(Purpose::General, move |session| {
             async move {

@@ -87,6 +87,7 @@ impl<D: Backend> Inbox<D> {
     ) -> Result<PurgeReport, StoreError> {
         let (statements, applied_before, cutoff_micros) = self.prepare_purge(purge).await?;
         check_clocks(self.store()).await?;
+
         let page_size = purge.page.clamp(1, PAGE_MAX);
         let mut report = PurgeReport::default();
         let mut announced = BTreeSet::new();
@@ -96,12 +97,14 @@ impl<D: Backend> Inbox<D> {
             if remaining == 0 {
                 return Ok(report);
             }
+
             let began = Instant::now();
             let found = self
                 .read_page(&statements, applied_before.clone(), after.take(), page_size, remaining)
                 .await?;
             report.examined += found.examined;
             report.undated += found.undated;
+
             // Record each consumer's cut-off once, before its first marker is deleted.
             let consumers = found.old.iter().map(|(consumer, _)| consumer.clone());
             let consumers: Vec<_> = consumers.filter(|consumer| announced.insert(consumer.clone())).collect();
@@ -113,6 +116,7 @@ impl<D: Backend> Inbox<D> {
                 report.purged += purged;
                 report.pages += u64::from(purged > 0);
             }
+
             if !found.more {
                 report.finished = true;
                 return Ok(report);
@@ -190,6 +194,7 @@ impl<D: Backend> Inbox<D> {
                 let (consumer, key) = after.unzip();
                 let select = query(&text).set("applied_before", applied_before).set("limit", limit);
                 let rows = select.set("consumer", consumer).set("key", key).fetch_all(session).await?;
+
                 let mut page = Page::default();
                 for row in &rows {
                     let key: Key = (row.get("consumer_name")?, row.get("business_key")?);
@@ -206,6 +211,7 @@ impl<D: Backend> Inbox<D> {
                         break;
                     }
                 }
+
                 // More markers may follow if the page was full, or if the loop stopped early.
                 page.more = rows.len() as u64 == u64::from(limit) || page.examined < rows.len() as u64;
                 Ok(page)

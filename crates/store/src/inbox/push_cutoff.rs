@@ -106,6 +106,7 @@ impl PushCutoff {
         if let Some(reading) = cached.filter(|reading| asked < reading.expires) {
             return Ok(reading.value);
         }
+
         let began = Instant::now();
         let select = query(&Sql::own(self.home.dialect(), CUTOFF_SELECT)).set("consumer", &self.marker_name);
         let reading = match self.home.list(select, |row| row.get::<Option<i64>>(0)).await {

@@ -59,6 +59,7 @@ pub(super) fn conflict<'a>(
             (Some(_), None) | (None, _) => None,
         };
         let (existing, existing_bytes) = existing.unzip();
+
         bind_message(query(&session.own(CONFLICT_RECORD)), &draft.message)
             .set("consumer", &draft.consumer)
             .set("key", &draft.key)
@@ -163,6 +164,7 @@ pub(super) fn record_dead_letter<'a>(
         let Some(largest) = exceeded_limit(session, &draft.message).await? else {
             return row.write(session, &|| bind_dead_letter(&upsert, draft)).await.map(drop);
         };
+
         let largest = usize::try_from(largest).unwrap_or(usize::MAX);
         // Each part repeats the headers. The lower bound keeps a part from being empty if they are very
         // large.
@@ -223,6 +225,7 @@ pub(super) fn status<'a>(
         let dialect = database.dialect();
         let own_text = |file| Sql::own(dialect, file);
         let markers = Sql::new(dialect, MARKER_COUNT, mapping.names(), &TableShape::default());
+
         let mut counter = Counter::new(database);
         let mut status = InboxStatus::default();
         for (name, table, text, number) in [
@@ -245,6 +248,7 @@ pub(super) fn status<'a>(
                 *number = counter.count(name, query(&text)).await?;
             }
         }
+
         if status.parked.is_some_and(|parked| parked > 0) {
             status.held = database.read(|session| read_held_deliveries(session).boxed()).await?;
         }

@@ -105,6 +105,7 @@ impl<D: Backend> Inbox<D> {
         let keys: Vec<String> = operations.iter().map(|operation| operation.key.clone()).collect();
         let guards = operations.iter().filter_map(|operation| operation.guard.as_ref());
         let aggregates: Vec<String> = guards.map(|guard| guard.aggregate.clone()).collect();
+
         // Parked rows and dead letters are found by the message's digests, and conflicts by its business key.
         let name = consumer.to_owned();
         let digests: Vec<String> = identities.iter().flat_map(|identity| identity.digests.clone()).collect();
@@ -120,8 +121,10 @@ impl<D: Backend> Inbox<D> {
             .boxed()
         });
         let (parked, dead, conflicts, progress) = reading.await?;
+
         let mut markers = self.markers(&operations).await?.into_iter();
         let dated = self.keeps("applied_at").await?;
+
         let traced = messages.iter().zip(&identities).map(|((_, operation), identity)| TracedDelivery {
             marker: operation.and_then(|_| markers.next()?),
             applied_at: None,

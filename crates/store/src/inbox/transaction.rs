@@ -208,6 +208,7 @@ impl Open {
         });
         let found = step.await;
         let found = found.map_err(|error| self.classify(&error)).map_err(|error| self.fail(error))?;
+
         // Where an error would abort the transaction (PostgreSQL), the INSERT skips taken keys instead of failing.
         let is_taken = if self.database().dialect().errors_abort {
             // The other markers were inserted, so one is missing only if a collation merged two of these keys,
@@ -217,6 +218,7 @@ impl Open {
             // The failed INSERT has locked any existing marker.
             found.iter().any(Option::is_some)
         };
+
         if is_taken {
             self.fail(StoreError::Data("a marker with this business key already exists".into()));
             return Ok(Mark::Taken);
@@ -383,6 +385,7 @@ impl Open {
             if may_end {
                 self.set_guard_savepoint().await?;
             }
+
             let must_check_open = may_end && self.database().dialect().errors_abort;
             let is_first_use = self.record_statement(sql);
             let prepared = Arc::clone(&self.prepared);
@@ -402,6 +405,7 @@ impl Open {
                 }
                 .boxed()
             });
+
             match step.await {
                 Ok(rows) => Ok(rows),
                 Err(UnitError::Sql(error)) if must_check_open && is_savepoint_gone(&error) => {
@@ -434,6 +438,7 @@ impl Open {
                 let _ = self.rollback().await;
                 return Err(CommitError::RolledBack(error));
             }
+
             let Some(live) = self.live.take() else { return Err(CommitError::RolledBack(abandoned_error())) };
             let limit = self.database().unit_timeout();
             let has_guard_savepoint = self.has_guard_savepoint;

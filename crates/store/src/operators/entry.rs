@@ -84,6 +84,7 @@ impl VersionedEntry {
             .set("facts", format!("{PREFIX}{text}"))
             .set("duration", micros(self.retention));
         let draft = action.map(|(audit, action, subject)| AuditDraft::new(audit, action, subject));
+
         let unit = database.transact(Purpose::General, move |session| {
             async move {
                 let is_stored = if exists {

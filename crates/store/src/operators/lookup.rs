@@ -64,6 +64,7 @@ impl KeyLookup {
         let table = Identifier::table(&rows.table).map_err(|error| StoreError::Schema(error.to_string()))?;
         let mut names = Names::from([(MarkerMapping::TABLE, table.clone())]);
         let (shape, indexes) = read_definition(database, names.clone()).await?;
+
         let column = |name: &String| {
             shape.others.get(&name.to_ascii_lowercase()).ok_or_else(|| {
                 let known: Vec<&str> = shape.others.values().map(|column| column.name.as_str()).collect();
@@ -73,6 +74,7 @@ impl KeyLookup {
         let identifier = |column: &Column| {
             Identifier::column(&column.name).map_err(|error| StoreError::Schema(error.to_string()))
         };
+
         let dialect = database.dialect();
         let key = column(&rows.columns[0])?;
         let key_type = KeyType::of(key, dialect.scanning.has_storage_classes);
@@ -86,6 +88,7 @@ impl KeyLookup {
         }
         // A condition may end with a comment.
         names.add_verbatim(format!("({}\n)", rows.condition.as_deref().unwrap_or("TRUE")));
+
         let render = |by_key| {
             let flags = [
                 (Flag::BY_KEY, by_key),
@@ -95,6 +98,7 @@ impl KeyLookup {
             ];
             Sql::with_flags(dialect, ROW_LOOKUP, &names, &TableShape::default(), flags)
         };
+
         // SQLite lists no index for the column that is the row id.
         let is_indexed = key.numbered && dialect.scanning.row_id.is_some()
             || indexes.is_none_or(|indexes| indexes.iter().any(|index| can_seek_key(index, rows)));
@@ -103,6 +107,7 @@ impl KeyLookup {
         } else {
             Some(index_on_key(database, &names, key).statements_for(database).await?)
         };
+
         Ok(Self {
             database: database.clone(),
             key_type,

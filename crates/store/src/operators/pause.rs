@@ -91,10 +91,12 @@ impl Database {
         if audit_entry.subject != subject {
             return Err(StoreError::Data(format!("the {}'s name is too long to be paused", kind.word())));
         }
+
         let statement = query(&Sql::own(self.dialect(), if paused { PAUSE_INSERT } else { PAUSE_DELETE }))
             .set("subject", &subject)
             .set("actor", Bind::lossy(&audit_entry.actor))
             .set("note", Bind::lossy(&audit_entry.detail));
+
         let unit = self.transact(Purpose::General, move |session| {
             async move {
                 let changed = if paused {

@@ -39,6 +39,7 @@ impl Database {
                 .set("facts", Bind::lossy(facts))
                 .set("duration", micros(duration))
         });
+
         let unit = self.transact(Purpose::General, move |session| {
             async move {
                 if renew.execute(session).await.map_err(with_migration_advice)? == 1 {

@@ -89,6 +89,7 @@ impl Database {
                 let last = query(&session.own(RECONCILE_SELECT)).set("check", &check).set("limit", 1);
                 let last = last.fetch_optional(session).await.map_err(with_migration_advice)?;
                 let run = 1 + last.map_or(Ok(0), |row| row.get::<i64>("run"))?;
+
                 let Counts { left, right, missing, extra, different, unjudged } =
                     outcome.clone().unwrap_or_default();
                 let failure = outcome.as_ref().err().map(|failure| cut(failure, TEXT_BYTES_MAX));
@@ -96,6 +97,7 @@ impl Database {
                 let insert = insert.set("left", left).set("right", right).set("missing", missing);
                 let insert = insert.set("extra", extra).set("different", different).set("unjudged", unjudged);
                 insert.set("failure", Bind::lossy(failure)).execute(session).await?;
+
                 let forget = query(&session.own(RECONCILE_FORGET)).set("check", &check);
                 forget.set("run", run - RUNS_KEPT).execute(session).await?;
                 if outcome.is_ok() {
@@ -145,6 +147,7 @@ async fn replace(
         since.insert((known.kind, known.key), known.first_seen_at);
     }
     query(&session.own(DISCREPANCY_FORGET)).set("check", check).execute(session).await?;
+
     // A known key is looked up in the form that was stored, which may lack NUL characters.
     let first_seen_at = |record: &DiscrepancyRecord| {
         let key = cut(&record.key, TEXT_BYTES_MAX);

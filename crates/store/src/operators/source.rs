@@ -76,6 +76,7 @@ impl<D: Backend> Outbox<D> {
             }
             status => status?,
         };
+
         let mut findings = self.retry_findings(table).await?;
         findings.extend(source.storage_findings().await?);
         for own in ["consign_intake", "consign_passed_by", "consign_receipt", "consign_copy"] {
@@ -83,6 +84,7 @@ impl<D: Backend> Outbox<D> {
             findings.extend(self.store().storage_findings(&own).await?);
         }
         findings.extend(marker::findings(self.store(), &source, table, depth).await?);
+
         // An operator must *adopt* a table with existing rows, and so decide whether they are published.
         if table.is_append_only() && status.adopted.is_none() && status.waiting > 0 {
             let text =
@@ -91,6 +93,7 @@ impl<D: Backend> Outbox<D> {
                 "run `consign adopt --existing-rows publish`, or `consign adopt --existing-rows delete`";
             findings.push(Finding::error("append-only-not-adopted", name, text, fix));
         }
+
         // The relay skips a row that it can neither mark or delete, nor move to the retry table.
         if let Some(row) = source.passed_by(None, 1).await?.pop() {
             let rows = counted(status.passed_by, "row");
@@ -100,6 +103,7 @@ impl<D: Backend> Outbox<D> {
             let fix = "remove that cause; the relay tries again by itself";
             findings.push(Finding::error("append-only-passed-by", name, text, fix));
         }
+
         findings.extend(reused_ids_finding(&source, table, status.rows_met).await?);
         let outdated = match source.outdated_copies().await {
             // The findings above report a missing table.
@@ -120,9 +124,11 @@ impl<D: Backend> Outbox<D> {
             );
             findings.push(Finding::warning("source-copy-outdated", name, text, fix));
         }
+
         if self.can_detect_deletes(table) {
             findings.extend(self.delete_findings(table, status.adopted.is_some()).await?);
         }
+
         if findings.is_empty() {
             let step = if table.keeps_rows() { "mark" } else { "delete" };
             findings.push(Finding::fine(
@@ -151,6 +157,7 @@ impl<D: Backend> Outbox<D> {
                 format!("{STOP_DELETING}. Then clear this error with `DELETE FROM consign_foreign_delete`");
             findings.push(Finding::error("append-only-rows-deleted", name, text, fix));
         }
+
         match deletes::count(self.store(), &table.table).await? {
             Err(why) => findings.push(Finding::warning(
                 "append-only-counters",
@@ -179,6 +186,7 @@ impl<D: Backend> Outbox<D> {
             Err(StoreError::Schema(_)) => return Ok(Vec::new()),
             shape => shape?,
         };
+
         let mut findings = Vec::new();
         let quote = self.dialect().quote;
         let retry_table = self.mapping().table();
@@ -189,6 +197,7 @@ impl<D: Backend> Outbox<D> {
         let written =
             written.filter_map(|standard| Some(self.mapping().names().get(standard)?.quoted(quote)));
         let columns = written.collect::<Vec<_>>().join(", ");
+
         let source = self.intake(table.clone());
         if let Err(StoreError::Schema(text)) = source.check_retry_table().await {
             findings.push(Finding::error(
@@ -198,6 +207,7 @@ impl<D: Backend> Outbox<D> {
                 "correct [[outbox]]",
             ));
         }
+
         if let Err(StoreError::Schema(text)) = source.probe_writes().await {
             let fix = if table.keeps_rows() {
                 format!(
@@ -209,6 +219,7 @@ impl<D: Backend> Outbox<D> {
             };
             findings.push(Finding::error("append-only-rights", table.table.as_str(), text, fix));
         }
+
         // EXPLAIN checks the privileges, and fires no trigger.
         let insert = (
             "INSERT",
@@ -223,6 +234,7 @@ impl<D: Backend> Outbox<D> {
                 findings.push(Finding::error("append-only-rights", retry_table.as_str(), text, fix));
             }
         }
+
         let source_columns = self.store().table_columns(table.table.clone()).await?;
         let mut unfit = Vec::new();
         for standard in CONTENT_COLUMNS {
@@ -257,6 +269,7 @@ impl<D: Backend> Outbox<D> {
                 .iter()
                 .any(|(it, _)| it.name.eq_ignore_ascii_case(name.as_str()) && it.kind == ColumnKind::Bytes)
         };
+
         // Reject what the trigger cannot do. Header names become SQL strings, which limits their characters.
         let refusal = if dialect.template(COPY_TRIGGER).is_empty() {
             Some(
@@ -278,11 +291,13 @@ impl<D: Backend> Outbox<D> {
         if let Some(why) = refusal {
             return Err(StoreError::Schema(format!("cannot write a trigger for {}: {why}", table.table)));
         }
+
         let own = names.clone();
         let shape = self
             .store()
             .read(|session| async move { catalog::shape(session, OutboxMapping::TABLE, &own).await }.boxed());
         let payload = shape.await?.and_then(|shape| Some(shape.column("payload")?.kind));
+
         // Map the names in `copy_trigger.sql`. The table's name is cut so that the whole name has at most 63
         // bytes. An absent optional column maps to any column, because the flags below omit its lines.
         let trigger = format!("consign_copy_{:.50}", table.table.local());
@@ -299,6 +314,7 @@ impl<D: Backend> Outbox<D> {
         ] {
             names.insert(standard, actual.clone());
         }
+
         let flags = enabled_flags([
             (Flag::BINARY_ID, is_bytes(&table.event_id)),
             (Flag::FROM_BYTES, is_bytes(&table.payload)),
@@ -308,6 +324,7 @@ impl<D: Backend> Outbox<D> {
             (Flag::TEXT_PAYLOAD, payload == Some(ColumnKind::Text)),
         ])
         .collect();
+
         // Fill in the `{…}` placeholders. `{pairs}` are the arguments that build a JSON object from header
         // columns.
         let pair = |(header, column): &(String, Identifier)| {
@@ -316,6 +333,7 @@ impl<D: Backend> Outbox<D> {
         let pairs: Vec<String> = table.header_columns.iter().map(pair).collect();
         let sql = dialect.rendering().names(&names).present(&flags).render(dialect.template(COPY_TRIGGER));
         let sql = sql.replace("{pairs}", &pairs.join(", "));
+
         // Find a dollar quote for the function's body that the SQL does not contain. A name can have dollar
         // signs.
         let tag = (0..sql.len()).map(|number| format!("$body{number}$")).find(|tag| !sql.contains(tag));

@@ -203,6 +203,7 @@ impl Database {
                 "table {table} does not exist, or the account is not allowed to read it"
             ))
         })?;
+
         let dialect = self.dialect();
         let quote = dialect.quote;
         let qualified = |name: &str| {
@@ -220,6 +221,7 @@ impl Database {
             let form = (dialect.scanning.form)(*kind, &declared.to_ascii_lowercase());
             Ok::<_, StoreError>(ScannedColumn { name: qualified(name), kind: *kind, form })
         };
+
         if let Some(at) = &rows.at {
             if scanned_column(at)?.kind == ColumnKind::Integer {
                 return Err(unusable_table_error(format!(
@@ -228,6 +230,7 @@ impl Database {
             }
             names.insert("at", Identifier::column(&column(at)?.name).map_err(unusable_table_error)?);
         }
+
         // Page by a unique key, or else by the database's hidden row id.
         let mut key: Vec<ScannedColumn> = match (
             choose_key(dialect, &shape, &indexes),
@@ -244,6 +247,7 @@ impl Database {
                 )));
             }
         };
+
         let mut only = rows
             .only
             .map(|(column, text)| Ok::<_, StoreError>((scanned_column(&column)?, text)))
@@ -251,6 +255,7 @@ impl Database {
         // If `only` fixes the key's first column, seek to that value and page by the remaining columns.
         let key_prefix = only.take_if(|(column, _)| key.len() > 1 && key[0].name == column.name);
         key.drain(..usize::from(key_prefix.is_some()));
+
         let columns = rows.columns.iter().map(scanned_column).collect::<Result<_, _>>()?;
         let condition = rows.condition.unwrap_or_else(|| "TRUE".into());
         Ok(TableWalk { database: self.clone(), names, condition, key_prefix, filter: only, key, columns })
@@ -369,10 +374,12 @@ impl TableWalk {
         // ends a trailing comment.
         let cast = self.database.dialect().rendering().render("@bytes(@text('payload'))");
         let payload = cast.replace("'payload'", &format!("({}\n)", lacking.payload));
+
         let same: Vec<String> = self.key.iter().map(|column| format!("{} = ?", column.name)).collect();
         let values = (0..self.key.len()).map(|index| self.bind_key_column(&lacking.row, index));
         let values: Vec<_> = values.collect::<Result<_, _>>()?;
         let select = self.select(&payload, &same.join(" AND "), Locking::ForUpdate).bind_all(values).bind(1);
+
         let reason = match select.fetch_optional(session).await? {
             Some(row) if row.get(MATCHES_COLUMN)? => {
                 match (age(&row, AGE_COLUMN)?, row.get(LEADING_COLUMNS)?) {

@@ -80,6 +80,7 @@ impl Appending<'_> {
             let Prepared { ids, shape, .. } = self.prepared;
             let events = events.into_iter().map(|event| Appended::new(ids.assign_id(event, shape)?, shape));
             let mut events = events.collect::<Result<Vec<_>, _>>()?;
+
             if session.dialect().rejects_unstorable {
                 events.iter().try_for_each(|event| event.check_nul(shape))?;
             }
@@ -89,6 +90,7 @@ impl Appending<'_> {
                 let length = event.payload.as_ref().map_or(0, bytes::Bytes::len) as u64;
                 return Err(AppendError::TooLong { field: "payload", length, limit: packet as u64 });
             }
+
             if events.iter().any(|event| self.is_numbered(event)) {
                 // Insert one by one, because a multi-row INSERT's auto-increment values may have gaps.
                 for event in &mut events {

@@ -78,6 +78,7 @@ impl AttemptLogger {
         let text = |file| Sql::with_flags(dialect, file, names, shape, flags);
         let has_inline = has_inline_columns(shape);
         let prefers_inline = matches!(keeping.attempts, AttemptLog::Inline | AttemptLog::Failures);
+
         Ok(Self {
             relay: cut(relay, RELAY_BYTES_MAX).to_owned(),
             ids: ids.clone(),

@@ -79,10 +79,12 @@ async fn claim_in(
         .collect::<Result<_, _>>()?;
     due.retain(|row| !skipped.contains(&row.id));
     due.truncate(request.limit as usize);
+
     let found = due.len();
     let is_last_page = u64::from(request.limit) > due.len() as u64;
     let repeated = duplicate_ids::postpone(session, prepared, due.iter().map(|row| &row.id)).await?;
     due.retain(|row| !repeated.contains(&row.id));
+
     let taken = rows_that_fit(&due, prepared, request);
     let deferred = found - due.len();
     let more = taken < due.len() || (found > 0 && !is_last_page);
@@ -91,6 +93,7 @@ async fn claim_in(
     if due.is_empty() {
         return Ok(Claimed { more, deferred, ..Claimed::default() });
     }
+
     failpoint::pass("claim.after_select");
     let ids = due.iter().map(|row| row.id.clone()).collect::<Vec<_>>();
     mark(session, prepared, request, &ids, None).await?;
@@ -125,6 +128,7 @@ pub(super) async fn into_claims(
     let unread = due.iter().filter(|row| row.stored.is_none() && row.payload_bytes <= payload_bytes_max);
     let unread = unread.map(|row| row.id.as_str()).collect::<Vec<_>>();
     let mut read = fetch(session, prepared, query(&prepared.claim_read).set("token", token), &unread).await?;
+
     let mut claimed = Claimed::default();
     for Due { id, stored, suspect, payload_bytes, history, .. } in due {
         let too_long = (payload_bytes > payload_bytes_max)
@@ -139,6 +143,7 @@ pub(super) async fn into_claims(
             Err(settlement) => claimed.malformed.push(settlement),
         }
     }
+
     failpoint::pass("claim.before_commit");
     Ok(claimed)
 }

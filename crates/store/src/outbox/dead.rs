@@ -43,6 +43,7 @@ impl<D: Backend> Outbox<D> {
         if filter.reason_contains.is_some() && !prepared.shape.has("last_error") {
             return Ok(Vec::new());
         }
+
         let flags = [
             (Flag::BY_EVENT_TYPE, filter.event_type.is_some()),
             (Flag::BY_DESTINATION, filter.destination.is_some()),
@@ -59,6 +60,7 @@ impl<D: Backend> Outbox<D> {
             .set("age", filter.older_than.map(micros))
             .set("limit", filter.limit);
         let select = destination::bind_destination(select, filter.destination.as_ref());
+
         let mut events = self.store().list(select, |row| decode_dead_event(row, &prepared)).await?;
         for payload in events.iter_mut().filter_map(|event| event.payload.as_mut()) {
             // For a text column, the server truncated to characters, not bytes.

@@ -135,6 +135,7 @@ impl<D: Backend> Outbox<D> {
         let lock_eligible = Sql::with_flags(dialect, EVENTS_LOCK, names, shape, eligible);
         let flags = prepared.table_flags().chain([prepared.log.moved_flag()]);
         let update = Sql::with_flags(dialect, operator_action.file, names, shape, flags);
+
         let action = operator_action.action;
         let error = operator_action.error.and_then(|text| prepared.last_error(text));
         let audit = audit.clone();
@@ -142,6 +143,7 @@ impl<D: Backend> Outbox<D> {
         // Change rows in key order to avoid deadlocks.
         ids.sort_unstable_by(|one, other| one.as_str().cmp(other.as_str()));
         ids.dedup();
+
         let transaction = self.store().transact(Purpose::General, move |session| {
             async move {
                 let with_ids = |text, ids: &[EventId]| {
@@ -154,6 +156,7 @@ impl<D: Backend> Outbox<D> {
                 if found.is_empty() {
                     return Ok(found);
                 }
+
                 if action == REPLAY.action {
                     prepared.log.log_before_replay(session, &found).await?;
                 }
@@ -163,6 +166,7 @@ impl<D: Backend> Outbox<D> {
                     let text = format!("the operator action changed {changed} rows instead of {wanted}");
                     return Err(StoreError::Mismatch(text).into());
                 }
+
                 let drafts = found.iter().map(|id| AuditDraft::new(&audit, action, id.as_str()));
                 audit::insert_all(session, &drafts.collect::<Vec<_>>()).await?;
                 if let Some(call_update) = &call_update {

@@ -155,12 +155,14 @@ impl<D: Backend> ExclusiveOutbox<D> {
         if self.outbox.dialect().locks_all {
             return self.outbox.claim(request).await;
         }
+
         let mut schedule = self.schedule.lock().await;
         let now = self.leadership.now();
         let is_takeover_due = self.leadership.token().is_none() && now >= schedule.next_idle_takeover;
         if is_takeover_due {
             schedule.next_idle_takeover = now.plus(IDLE_TAKEOVER_INTERVAL);
         }
+
         let taking = async {
             let Some(token) = self.leadership.acquire().await? else { return Ok(Claimed::default()) };
             let table = Arc::clone(&table);
@@ -175,6 +177,7 @@ impl<D: Backend> ExclusiveOutbox<D> {
             };
             self.outbox.reset_if_stale(taken)
         };
+
         // `unless_idle` skips the work while no event is due, so the periodic check of the lease bypasses it.
         if is_takeover_due {
             taking.await
@@ -249,6 +252,7 @@ impl<D: Backend> ExclusiveOutbox<D> {
         if let Some(table) = cached().as_ref().filter(|table| Arc::ptr_eq(&table.prepared, &prepared)) {
             return Ok(Arc::clone(table));
         }
+
         let leader_lease = self.leadership.lease().await?;
         let dialect = self.outbox.dialect();
         let names = &prepared.names;
@@ -260,6 +264,7 @@ impl<D: Backend> ExclusiveOutbox<D> {
             Sql::with_flags(dialect, file, names, shape, flags.chain(further.iter().copied()))
         };
         let text = |file| render(file, &[]);
+
         let table = Table {
             leader_lease,
             select_ids: [sql::LEADER_SELECT, sql::LEADER_RESUME].map(text),
@@ -271,6 +276,7 @@ impl<D: Backend> ExclusiveOutbox<D> {
             in_sequence: keeps_order.then(|| Arc::new(sequence::Statements::new(render))),
             prepared: Arc::clone(&prepared),
         };
+
         if !self.is_retry_table
             && let Some(warning) = prepared.order_index.warning(dialect, self.outbox.mapping())
         {
@@ -283,6 +289,7 @@ impl<D: Backend> ExclusiveOutbox<D> {
                  see docs/operations/performance.md"
             );
         }
+
         Ok(Arc::clone(cached().insert(Arc::new(table))))
     }
 }

@@ -54,6 +54,7 @@ impl<D: Backend> Outbox<D> {
         if let Some(source_rows) = &self.source_rows {
             return source_rows.find(criteria, newest_first, after, limit).await;
         }
+
         let prepared = self.prepared().await?;
         let select = |file, bounded| {
             let flags =
@@ -62,6 +63,7 @@ impl<D: Backend> Outbox<D> {
                 .set("due_at", after.map(|after| &after.due_at))
                 .set("id", after.map(|after| prepared.ids.bind(&after.event_id)))
         };
+
         // A filter that matches few rows could scan the whole table. So first find the *edge* in the index:
         // the last row that this page may examine, and the row beyond it, where the search stops.
         let mut edge = Vec::new();
@@ -69,12 +71,14 @@ impl<D: Backend> Outbox<D> {
             let select = select(EVENT_EDGE, false).set("depth", EXAMINED_MAX - 1);
             edge = self.store().list(select, |row| decode_position(row, &prepared)).await?;
         }
+
         let beyond = edge.get(1).and_then(Option::as_ref);
         let select = select(EVENT_FIND, beyond.is_some())
             .set("edge_due_at", beyond.map(|beyond| &beyond.due_at))
             .set("edge_id", beyond.map(|beyond| prepared.ids.bind(&beyond.event_id)))
             .set("limit", limit.saturating_add(1));
         let found = self.store().list(select, |row| decode_event(row, &prepared)).await?;
+
         // If the page is not full and rows lie beyond the edge, the next page starts at the edge.
         let last_examined = beyond.and(edge.first()).cloned().flatten();
         Ok(Page::new(found, limit, last_examined, |last| last.position.clone()))
@@ -93,6 +97,7 @@ impl<D: Backend> Outbox<D> {
         if let Some(source_rows) = &self.source_rows {
             return source_rows.find_by_prefix(prefix, after, limit).await;
         }
+
         let prepared = self.prepared().await?;
         let ids = &prepared.ids;
         let is_uuid = matches!(ids.kind(), IdKind::Uuid | IdKind::Bytes(_));
@@ -100,6 +105,7 @@ impl<D: Backend> Outbox<D> {
         let depth = if is_uuid { EXAMINED_MAX } else { limit.saturating_mul(10) };
         // Event ids may have a configured prefix of their own, which the operator may have left out.
         let start = format!("{}{}", ids.prefix(), prefix.strip_prefix(ids.prefix()).unwrap_or(prefix));
+
         let mut found = Vec::new();
         let mut edge = None;
         // Read the ranges of the id index that can hold a match, such as 42, 420 to 429 and so on for numeric
@@ -119,6 +125,7 @@ impl<D: Backend> Outbox<D> {
                 .set("id", after.map(|after| ids.bind(after)))
                 .set("depth", depth);
             let read = self.store().list(select, |row| ids.find(row, "event_id")).await?;
+
             // If the limit on examined UUIDs was reached, the next page continues after the last one.
             edge = read.get(EXAMINED_MAX as usize - 1).filter(|_| is_uuid).cloned().flatten();
             let starts =
@@ -128,6 +135,7 @@ impl<D: Backend> Outbox<D> {
                 break;
             }
         }
+
         let Page { items, next, is_cut } = Page::new(found, limit, edge, |last| Some(last.clone()));
         Ok(Page { items: self.find_by_ids(&items).await?, next, is_cut })
     }

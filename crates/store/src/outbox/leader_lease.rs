@@ -111,6 +111,7 @@ impl LeaderLease {
         if expected.token.is_none() {
             insert(session, &self.outbox).await?;
         }
+
         let (relay, token) = to.unzip();
         let update = query(&session.own(OWNER_CHANGE))
             .set("outbox", &self.outbox)
@@ -123,6 +124,7 @@ impl LeaderLease {
             .execute(session)
             .await?
             == 1;
+
         if changed && self.configured_name != self.outbox {
             insert(session, &self.configured_name).await?;
             query(&session.own(OWNER_COPY))

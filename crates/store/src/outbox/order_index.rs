@@ -40,6 +40,7 @@ impl OrderIndex {
         let (Some(status), Some(sequence)) = (shape.column("status"), shape.column("sequence")) else {
             return Ok(Self::Unsupported);
         };
+
         let is_counter = sequence.kind == ColumnKind::Integer && sequence.numbered && !sequence.nullable;
         // If the leader puts a row back unsent, a due time that is rounded up would let later rows overtake it.
         // `fraction` is the column's number of digits after the second.
@@ -54,6 +55,7 @@ impl OrderIndex {
         {
             return Ok(Self::Unsupported);
         }
+
         let select = catalog::table_query(session, INTROSPECT_ORDER_INDEX, mapping.table())
             .set("status", status.name.as_str())
             .set("sequence", sequence.name.as_str())

@@ -233,12 +233,14 @@ impl Statements {
         if let Some(index) = index {
             names.insert("idx_aggregate", index);
         }
+
         let render = |file, option: Option<Flag>| {
             let flags = [(Flag::BLOCK, settings.dead == DeadHead::Block), (Flag::REPEATS, ids_may_repeat)];
             let flags = flags.into_iter().chain(option.map(|flag| (flag, true)));
             Sql::with_flags(dialect, file, &names, shape, prepared.table_flags().chain(flags))
         };
         let text = |file| render(file, None);
+
         Ok(Self {
             page: text(page),
             page_shared: render(page, Some(Flag::SHARED)),

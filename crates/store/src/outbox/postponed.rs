@@ -91,6 +91,7 @@ impl<D: Backend> Outbox<D> {
         let ordered = order != Order::Competing;
         let (Resumed::Only(listed) | Resumed::Except(listed)) = resumed;
         let is_except = matches!(resumed, Resumed::Except(_));
+
         // The statement gets a list of `last_error` texts, each with whether its rows are woken. `BEHIND`
         // marks a row that waits for an earlier event of its aggregate. The list must not be empty.
         let reasons =
@@ -101,6 +102,7 @@ impl<D: Backend> Outbox<D> {
         let flags = [(Flag::WAKING, true), (Flag::FOLLOWERS, ordered), (Flag::OTHER_PAUSES, is_except)];
         let bind =
             |select: Query| select.cases("errors", &errors).cases("wakes", &wakes).set("pause", PAUSE_PREFIX);
+
         let all = Criteria::new("NEW");
         // Outside ordered mode, only `last_error` identifies the rows, and some destination must be resumed.
         let may_find_rows = ordered || !errors.is_empty() && (is_except || !listed.is_empty());
@@ -114,6 +116,7 @@ impl<D: Backend> Outbox<D> {
                 rows.truncate(WOKEN_MAX);
             }
         }
+
         let names = &prepared.names;
         let shape = &prepared.shape;
         let update = Sql::with_flags(self.dialect(), EVENT_RETRY, names, shape, prepared.table_flags());
@@ -127,6 +130,7 @@ impl<D: Backend> Outbox<D> {
             });
             transaction.await?;
         }
+
         Ok((!rows.is_empty()).then(|| BuildHasherDefault::<DefaultHasher>::default().hash_one(&rows)))
     }
 

@@ -148,6 +148,7 @@ impl Prepared {
             };
             return Err(StoreError::Schema(format!("table {table} does not exist: {remedy}")).into());
         };
+
         let lacking = shape.missing(&OUTBOX_REQUIRED);
         if !lacking.is_empty() {
             let table = mapping.table();
@@ -155,6 +156,7 @@ impl Prepared {
             let remedy = missing_columns_fix(&lacking, catalog::is_view(session, table).await?);
             return Err(StoreError::Schema(format!("{table} lacks {columns}: {remedy}")).into());
         }
+
         let (ids, warning) =
             ids::read(dialect, mapping, &shape).map_err(|Finding { subject, text, fix, .. }| {
                 StoreError::Schema(format!("{subject} {text}: {fix}"))
@@ -165,6 +167,7 @@ impl Prepared {
         if let Some(reason) = session.misread_status(mapping, &shape).await? {
             return Err(StoreError::Schema(reason).into());
         }
+
         session.cache_indexes(mapping.table()).await?;
         let log = AttemptLogger::read(session, names, &shape, &ids, keeping, relay).await?;
         let deletes_sent = keeping.on_sent == OnSent::Delete;
@@ -178,6 +181,7 @@ impl Prepared {
         let is_view = catalog::is_view(session, mapping.table()).await?;
         let labels_publications = options.labels_publications && shape.records_replays();
         let order_index = OrderIndex::read(session, mapping, &shape).await?;
+
         let mut table_flags = vec![
             log.inline_flag(),
             (Flag::ROOM, shape.others.contains_key(PADDING_COLUMN)),
@@ -189,6 +193,7 @@ impl Prepared {
             (Flag::ENUM_STATUS, status_column::declared(&shape.columns["status"]).is_some()),
         ];
         table_flags.extend(preserved_timestamps(session, mapping, &shape, is_view).await?);
+
         let text = |file| Sql::with_flags(dialect, file, names, &shape, table_flags.iter().copied());
         let optional = OptionalColumns::of(&shape);
         Ok(Self {

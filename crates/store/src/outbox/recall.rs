@@ -147,6 +147,7 @@ impl Recaller {
         // The list must not be empty, and no UTF-8 text equals this byte.
         let listed: Vec<_> =
             listed.iter().map(|name| name.clone().into_bytes()).chain([vec![0xFF]]).collect();
+
         let flags = [
             // Continues after the previous page. This flag is unrelated to the reason `BEHIND`.
             (Flag::BEHIND, after.is_some()),
@@ -161,6 +162,7 @@ impl Recaller {
         if let Some(row) = after {
             select = select.set("due_at", &row.due_at).set("id", prepared.ids.bind(&row.id));
         }
+
         let read = |row: &Row| {
             Ok(WaitingRow {
                 insert_position: row.get("place")?,

@@ -99,6 +99,7 @@ impl RejectedRows {
         if ids.is_empty() {
             return Ok(());
         }
+
         // The usual case: no savepoint. A failure turns savepoints on for the next run.
         if self.state().savepoints_until.is_none_or(|until| until <= Instant::now()) {
             return change.apply(session, ids).await.inspect_err(|error| {
@@ -107,12 +108,14 @@ impl RejectedRows {
                 }
             });
         }
+
         session.run(SAVEPOINT).await?;
         let error = match change.apply(session, ids).await {
             Err(error) if may_concern_rows(&error.meaning()) => error,
             result => return result,
         };
         let _ = session.run(UNDO).await;
+
         // Test the statement itself. It matches no row here, so a wrong row count is expected.
         let without_rows = async {
             match dry_run(change, session, &[NO_ROW.into()]).await {

@@ -40,6 +40,7 @@ impl<D: Backend> Outbox<D> {
         if let Some(source_rows) = &self.source_rows {
             return source_rows.replay_page(filter, after, rows).await;
         }
+
         let prepared = self.prepared().await?;
         let shape = &prepared.shape;
         let flags = [
@@ -52,12 +53,14 @@ impl<D: Backend> Outbox<D> {
             (Flag::AFTER, after.is_some()),
         ];
         let limit = if filter.ids.is_empty() { rows.max(1) } else { u32::MAX };
+
         // Bind a numeric aggregate id as a number, so that ids above 2^53 are not rounded.
         let by_number = shape.column("aggregate_id").is_some_and(|column| column.kind == ColumnKind::Integer);
         let aggregate = match &filter.aggregate {
             Some(id) if by_number => id.parse().map_or(Bind::Null, |id: i64| Bind::Integer(id.into())),
             other => other.as_deref().into(),
         };
+
         let select = self
             .search_query(REPLAY_PAGE, &prepared, flags)
             .set("event_type", &filter.event_type)
@@ -70,6 +73,7 @@ impl<D: Backend> Outbox<D> {
             .set("limit", limit)
             .once();
         let select = destination::bind_destination(select, filter.destination.as_ref());
+
         let reading = self.store().read(move |session| {
             async move {
                 let ids = &prepared.ids;

@@ -153,6 +153,7 @@ impl<D: Backend> Outbox<D> {
                 .set("due_at", after.map(|position| &position.due_at))
                 .set("id", after.map(|position| prepared.ids.bind(&position.event_id)))
                 .set("limit", rows);
+
         let reading = self.store().read(move |session| {
             async move {
                 let found = select.fetch_all(session).await?;

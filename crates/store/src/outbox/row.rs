@@ -102,11 +102,13 @@ impl StoredRow {
             route_key: text("route_key", self.route_key)?,
             created_at_micros: self.created_at_micros,
         };
+
         // Consumers rely on the possible-duplicate header, so a producer must not be able to set it.
         event.headers.retain(|(name, _)| name != REPEAT);
         if self.repeated {
             event.mark_repeat();
         }
+
         pushed_payload::decode(&mut event)?;
         event.check().map_err(|invalid| invalid.to_string())?;
         Ok(event)

@@ -83,16 +83,19 @@ fn decode_event(row: &Row, prepared: &Prepared) -> Result<Option<WaitingEvent>, 
         Ok::<_, sqlx::Error>(bytes.map(|bytes| String::from_utf8_lossy(&bytes).into_owned()))
     };
     let duration = |micros: i64| Duration::from_micros(count(micros));
+
     let (Some(event_id), Some(overdue)) =
         (prepared.ids.find(row, "event_id")?, row.get::<Option<i64>>("overdue_micros")?)
     else {
         return Ok(None);
     };
+
     let claimed: bool = row.get("claimed")?;
     let outcome = text("last_outcome")?;
     // A claim increments `attempts` in advance.
     let has_attempts = row.get::<Option<i64>>("attempts")? > Some(claimed.into());
     let is_requeued = matches!(outcome.as_deref(), Some("requeued" | "replayed"));
+
     Ok(Some(WaitingEvent {
         event_id,
         event_type: text("event_type")?.unwrap_or_default(),

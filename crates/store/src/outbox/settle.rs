@@ -45,6 +45,7 @@ pub(crate) fn settle<'a>(
             Err(error) if is_rejection(&error) => error,
             result => return result,
         };
+
         // A settlement's `ending` is the response of an HTTP provider.
         if let [only] = &batch.settlements[..]
             && only.ending().is_some()
@@ -81,9 +82,11 @@ async fn settle_with(
     if batch.settlements.is_empty() {
         return Ok(Vec::new());
     }
+
     let orders = Arc::new(batch.orders());
     let call_results = Endings::of(batch, detail);
     let repeat = batch.repeat;
+
     if !repeat {
         let prepared = Arc::clone(&prepared);
         let orders = Arc::clone(&orders);
@@ -108,6 +111,7 @@ async fn settle_with(
             return fast_result;
         }
     }
+
     database
         .transact(Purpose::Settle, move |session| {
             async move {
@@ -227,6 +231,7 @@ async fn settle_row_by_row(
 ) -> Result<Vec<Settled>, UnitError> {
     let mut locked =
         lock_rows(session, prepared, orders.iter().map(|order| order.id.as_str()).collect()).await?;
+
     let mut results = Vec::with_capacity(orders.len());
     let mut owned = Vec::new();
     let mut settled: HashSet<&str> = HashSet::new();
@@ -254,6 +259,7 @@ async fn settle_row_by_row(
         }
         results.push(result);
     }
+
     update_groups(session, prepared, &groups(owned), true).await?;
     Ok(results)
 }

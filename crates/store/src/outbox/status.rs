@@ -130,6 +130,7 @@ impl<D: Backend> Outbox<D> {
             Sql::with_flags(dialect, file, names, &prepared.shape, [prepared.order_index.flag()])
         });
         let expired = Sql::new(dialect, OUTBOX_EXPIRED, names, &prepared.shape);
+
         let mut counter = Counter::new(self.store());
         let mut status = OutboxStatus {
             new: counter.count("new", with_status("NEW")).await?,
@@ -144,6 +145,7 @@ impl<D: Backend> Outbox<D> {
             status.sent = counter.count("sent", with_status("SENT")).await?;
             status.discarded = counter.count("discarded", with_status("DISCARDED")).await?;
         }
+
         // Only the attempt log records fenced settles.
         if totals == Totals::Count && prepared.log.exists() {
             let is_shared = log == LogSharing::Shared;
@@ -155,6 +157,7 @@ impl<D: Backend> Outbox<D> {
                 counter.count("fenced", query(&fenced)).await?
             };
         }
+
         status.stuck = self.failing_routes(&mut counter, &waiting).await?;
         status.gave_up = counter.timed_out;
         if let Some(source_rows) = &self.source_rows {

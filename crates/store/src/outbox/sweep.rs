@@ -50,6 +50,7 @@ async fn sweep_in(
 ) -> Result<Swept, UnitError> {
     let limit = request.limit.saturating_add(u32::try_from(skipped.len()).unwrap_or(u32::MAX));
     let rows = query(&prepared.sweep_select).set("limit", limit).fetch_all(session).await?;
+
     let mut returned = Vec::new();
     let mut dead = Vec::new();
     for row in &rows {
@@ -65,9 +66,11 @@ async fn sweep_in(
         let ids = if expired.is_given_up(request) { &mut dead } else { &mut returned };
         ids.push(id);
     }
+
     // Change rows in key order to avoid deadlocks.
     returned.sort_unstable();
     dead.sort_unstable();
+
     let reason = format!("{LEASE_EXPIRED}, and attempts reached the limit of {}", request.attempts_max);
     let reset_to_new = SweepUpdate {
         prepared,
@@ -76,6 +79,7 @@ async fn sweep_in(
         error: LEASE_EXPIRED,
     };
     prepared.rejected_rows.change(&reset_to_new, session, &returned).await?;
+
     let mark_dead = SweepUpdate { prepared, text: &prepared.sweep_dead, delay: None, error: &reason };
     prepared.rejected_rows.change(&mark_dead, session, &dead).await?;
     Ok(Swept { returned: length(&returned), dead: length(&dead) })

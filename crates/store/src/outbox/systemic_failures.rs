@@ -46,6 +46,7 @@ pub(crate) fn share<'a>(
                 .read(move |session| async move { read_failures(session, &owner).await }.boxed())
                 .await;
         }
+
         let notes = notes.to_vec();
         let started = Instant::now();
         let unit = database.transact(purpose, move |session| {
@@ -57,11 +58,13 @@ pub(crate) fn share<'a>(
                     .execute(session)
                     .await
                     .map_err(with_migration_advice)?;
+
                 for note in &notes {
                     if write_note(session, &owner, note, started).await.map_err(with_migration_advice)? {
                         granted_probes.push(note.scope());
                     }
                 }
+
                 let mut known = read_failures(session, &owner).await?;
                 for failure in &mut known {
                     failure.probe = granted_probes.contains(&failure.scope.as_str());

@@ -48,6 +48,7 @@ impl<D: Backend> Outbox<D> {
         // A success may be recorded *inline*, in the event's own row, instead of in the attempt log.
         let inline =
             has_inline_columns(&prepared.shape).then(|| self.search_query(ATTEMPT_INLINE, &prepared, []));
+
         let reading = self.store().read(move |session| {
             async move {
                 let logged = read_logged_attempts(session, &id, limit).await?;
@@ -55,6 +56,7 @@ impl<D: Backend> Outbox<D> {
                 let Some(success) = read_inline_success(session, select, &prepared, &id).await? else {
                     return Ok(logged);
                 };
+
                 let mut all = logged.unwrap_or_default();
                 // The log can have newer entries: fenced settles, or attempts after a manual replay.
                 all.insert(
@@ -75,6 +77,7 @@ impl<D: Backend> Outbox<D> {
         if let Some(source_rows) = &self.source_rows {
             return source_rows.search(sought, depth, limit).await;
         }
+
         let prepared = self.prepared().await?;
         let (column, value, by_key) = match sought {
             Sought::Aggregate(id) => ("aggregate_id", id.to_owned(), false),
@@ -83,6 +86,7 @@ impl<D: Backend> Outbox<D> {
         if !prepared.shape.has(column) {
             return Ok(Searched::default());
         }
+
         let outbox = self.without_backend_type();
         let reading = self.store().read(move |session| {
             async move {
@@ -91,6 +95,7 @@ impl<D: Backend> Outbox<D> {
                 let indexes = session.indexes(mapping.table()).await?;
                 let indexed =
                     indexes.iter().any(|index| !index.partial && index.columns().first() == Some(&actual));
+
                 let mut found = Found::default();
                 // With an index, one query covers all statuses.
                 for &status in if indexed { &STATUSES[..1] } else { &STATUSES[..] } {

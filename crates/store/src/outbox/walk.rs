@@ -117,6 +117,7 @@ impl<D: Backend> Outbox<D> {
         let bytes = *digest.first_chunk().expect("a digest has 32 bytes");
         let uuid = uuid::Builder::from_custom_bytes(bytes).into_uuid();
         let id = EventId::stored(format!("{}{uuid}", self.prepared().await?.ids.prefix()));
+
         let draft = AuditDraft::new(audit, "event_append", id.as_str());
         let outbox = self.clone();
         let table = table.clone();

@@ -42,6 +42,7 @@ pub(super) async fn table_notes(
         }
         return Ok(notes);
     }
+
     let quote = session.dialect().quote;
     let alter = format!("ALTER TABLE {} ", table.quoted(quote));
     let alterations = statements.iter().filter(|sql| sql.contains(&alter));
@@ -49,6 +50,7 @@ pub(super) async fn table_notes(
     // because they are either invisible or added together with a standard column.
     let added_columns =
         || alterations.clone().flat_map(|sql| sql.split("ADD COLUMN ")).filter(|sql| sql.starts_with(quote));
+
     // A visible column breaks the application's statements that have no column list.
     if added_columns().any(|column| !server.invisible_columns || !column.contains("INVISIBLE")) {
         let insert = if server.short_inserts {

@@ -154,6 +154,7 @@ impl Script {
             let names = self.names("outbox_event", "outbox_event");
             scripts.push(render(self.dialect, sql::EXTEND_OUTBOX_EVENT, &names, &present));
         }
+
         // The two tables for HTTP calls gain a new key and a digest. One file serves both, under the result
         // table's name.
         if from == 2 {

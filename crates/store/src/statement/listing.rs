@@ -57,6 +57,7 @@ impl<D: Backend> Outbox<D> {
             .boxed()
         });
         let tables = tables.await?;
+
         let dialect = self.dialect();
         let prepared =
             if tables[OutboxMapping::TABLE].is_some() { Some(self.prepared().await?) } else { None };
@@ -68,6 +69,7 @@ impl<D: Backend> Outbox<D> {
                         || name == "order_index" && prepared.order_index.keeps_order()
                 })
         };
+
         // Renders one file. Returns `None` for DDL, and if the statement needs a table or column that is
         // missing.
         let statement = |file| {
@@ -83,6 +85,7 @@ impl<D: Backend> Outbox<D> {
             {
                 return None;
             }
+
             // Turn on the requested options, and those that follow from the columns of the statement's
             // tables.
             let mut present: BTreeSet<String> = options.iter().map(|&option| option.into()).collect();
@@ -91,6 +94,7 @@ impl<D: Backend> Outbox<D> {
             let runs_in_leader =
                 needed == Some("order_index") || [sql::LEADER_SENT, sql::LEADER_DELETE].contains(&file);
             present.extend(enabled_flags([(Flag::IN_SEQUENCE, runs_in_leader && exists("order_index"))]));
+
             let mut rendering = dialect.rendering();
             for (&table, found) in tables.iter().filter(|(table, _)| words.contains(table)) {
                 let (names, shape) = found.as_ref()?;
@@ -104,6 +108,7 @@ impl<D: Backend> Outbox<D> {
             }
             Some(Statement::new(dialect, template, &rendering.present(&present)))
         };
+
         // The statements on an application's table are only patterns, which `reconcile` completes.
         let patterns = [sql::ROW_WALK, sql::ROW_LOOKUP];
         let files =

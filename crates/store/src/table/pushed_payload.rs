@@ -26,6 +26,7 @@ pub(crate) fn encode(event: &mut NewEvent, shape: &TableShape, dialect: Dialect)
     if !matches!(column.kind, ColumnKind::Json | ColumnKind::Text) {
         return;
     }
+
     // MariaDB reports a JSON column as text with a certain collation, but accepts only JSON in it.
     let is_plain_text = column.kind == ColumnKind::Text
         && dialect.json_as_text.is_none_or(|(declared, collation)| {
@@ -35,6 +36,7 @@ pub(crate) fn encode(event: &mut NewEvent, shape: &TableShape, dialect: Dialect)
     if is_plain_text && std::str::from_utf8(&payload).is_ok_and(|text| !text.contains('\0')) {
         return;
     }
+
     // `unmarked` removes a byte-order mark, which a JSON column would reject.
     let is_json = Json::parse(&payload).is_ok() && unmarked(&payload).len() == payload.len();
     if let Some(text) = std::str::from_utf8(&payload).ok().filter(|_| is_json) {
@@ -51,6 +53,7 @@ pub(crate) fn encode(event: &mut NewEvent, shape: &TableShape, dialect: Dialect)
         }
         event.headers.pop();
     }
+
     event.payload = Some(format!("\"{}\"", STANDARD.encode(&payload)).into());
     event.headers.push((ENCODING.into(), "base64".into()));
 }

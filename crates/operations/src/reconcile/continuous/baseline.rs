@@ -50,6 +50,7 @@ async fn record(config: &Arc<Config>, store: &Store) -> anyhow::Result<()> {
     if names.is_empty() {
         return Ok(());
     }
+
     // A hash of the routes, bindings and keys. A baseline is valid only while they stay the same.
     let routing = routing_of(config);
     let mut states = Vec::new();
@@ -58,6 +59,7 @@ async fn record(config: &Arc<Config>, store: &Store) -> anyhow::Result<()> {
         stored.discard_outdated_baselines(routing, entry.now);
         states.push(stored);
     }
+
     let gaps_max = spans_per_outbox(config.outboxes.len()) / SPANS_PER_GAP;
     let search_until = Instant::now() + GAP_LISTING_TIME;
     let mut reading = Vec::new();
@@ -74,6 +76,7 @@ async fn record(config: &Arc<Config>, store: &Store) -> anyhow::Result<()> {
             reading.push(Box::pin(read(reader, gaps_max, search_until)));
         }
     }
+
     let asked = reading.len();
     let answers: Vec<_> = stream::iter(reading)
         .buffer_unordered(CONCURRENT_OUTBOXES)
@@ -81,6 +84,7 @@ async fn record(config: &Arc<Config>, store: &Store) -> anyhow::Result<()> {
         .collect()
         .await;
     let have_all_answered = answers.len() == asked;
+
     let baselines: Vec<_> = answers.into_iter().flatten().collect();
     if !baselines.is_empty() {
         for name in &names {

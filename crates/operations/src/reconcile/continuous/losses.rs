@@ -93,6 +93,7 @@ impl Reported {
         if losses.is_empty() {
             return Ok(found);
         }
+
         let records = &recipient.open().await?;
         for (outbox_index, sender) in run.senders_of(recipient) {
             let mut outbox = OutboxReader::new(sender);
@@ -100,6 +101,7 @@ impl Reported {
             if !losses.iter().any(|loss| outbox.owns(&loss.outbox)) {
                 continue;
             }
+
             let reads = &outbox.begin_round(run.options.rows_per_second).await.map_err(|it| it.why)?;
             let view = ConsumerView { reads, recipient, records, clock: self.clock, until: Instant::now() };
             for loss in losses.iter().filter(|loss| loss.outbox == reads.ledger) {

@@ -209,6 +209,7 @@ impl SentEvents for ConsumerView<'_> {
         let events: Vec<&Event> = expected.iter().flatten().map(|(event, _)| *event).collect();
         let records = Box::pin(self.records.look_up(self.reads.sender, &events)).await;
         let mut records = records.context("cannot read the consumer's records")?.into_iter();
+
         let now = self.clock.at(cached.read_at);
         // `records` has an item only for the expected events, so it advances only for those rows.
         let observations = rows.iter().zip(expected).map(|((position, row), expected)| {

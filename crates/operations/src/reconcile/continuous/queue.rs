@@ -52,11 +52,13 @@ impl QueueReader {
         let failed = |error| QueueError::Failed(queue.clone(), error);
         let missing = || QueueError::Missing(queue.clone());
         let not_reported = || QueueError::NotReported(queue.clone());
+
         let source = config.destinations.get(&consumer.source).ok_or_else(not_reported)?;
         let inspector =
             query_within(lookup::timeout(), async { source.create_inspector() }).await.map_err(failed)?;
         let inspector = inspector.ok_or_else(not_reported)?;
         let in_order = inspector.delivers_in_order();
+
         if let Some(offsets) =
             query_within(lookup::timeout(), inspector.read_offsets(queue)).await.map_err(failed)?
         {
@@ -68,6 +70,7 @@ impl QueueReader {
             };
             return Ok(Progress::Offsets { partitions: offsets.into_iter().map(entry).collect(), in_order });
         }
+
         let Some(mut counter) = self.counter.take().or_else(|| inspector.create_counter()) else {
             // The embedded queue has no counter. A search for any id, here an empty one, also counts its messages,
             // including those that consumers hold.
@@ -82,6 +85,7 @@ impl QueueReader {
                 in_order,
             });
         };
+
         let reading = async { separate_denial(counter.read_depth(queue).await) };
         let depth = query_within(lookup::timeout(), reading).await.map_err(failed)?;
         self.counter = Some(counter);

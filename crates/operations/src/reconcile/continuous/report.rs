@@ -109,6 +109,7 @@ fn blank_reports(config: &Config) -> Vec<VerificationReport> {
         reason,
         ..VerificationReport::default()
     };
+
     let neighbours = places::load_other_services(config);
     let mut services = vec![(None, config)];
     let mut all = Vec::new();
@@ -121,6 +122,7 @@ fn blank_reports(config: &Config) -> Vec<VerificationReport> {
             }),
         }
     }
+
     let no_outbox = (!services.iter().any(|(_, config)| config.publishes()))
         .then(|| "its producers are unknown: name the config of each under [database.NAME]".to_owned());
     for (neighbour, config) in services {
@@ -143,6 +145,7 @@ fn blank_reports(config: &Config) -> Vec<VerificationReport> {
             all.push(foreign(name, blank(places::name(neighbour, name), None)));
         }
     }
+
     if verification_interval(config).is_none() {
         for report in &mut all {
             report.cause = Some(Cause::TurnedOff);
@@ -277,6 +280,7 @@ impl Stored {
         let shows_progress = summary.has_matched || !self.is_foreign || summary.lost_since.is_some();
         let verified_until = summary.verified_until.filter(|_| summary.matched > 0);
         let unchecked = summary.unmatched + summary.dropped;
+
         let result = if summary.missing > 0 {
             VerificationResult::Missing
         } else if summary.overdue > 0 {
@@ -288,6 +292,7 @@ impl Stored {
         } else {
             VerificationResult::Verified
         };
+
         VerificationReport {
             consumer: consumer.to_owned(),
             result,

@@ -144,6 +144,7 @@ impl Resender<'_> {
                     is_first
                 };
                 let next: Vec<Event> = events.extract_if(.., is_next).collect();
+
                 until_sent(group.from, &predecessors).await?;
                 self.send_and_record(group, batch, next, audit).await?;
             }
@@ -206,6 +207,7 @@ impl Resender<'_> {
             .zip(found)
             .map(|(row, record)| (row.walked.event.id.clone(), (row, record)))
             .collect();
+
         let mut sendable = Vec::new();
         for (lost, id) in batch.iter().zip(ids) {
             let is_replayed = self.replayed.contains(&(group.from.name.clone(), id.clone()));
@@ -252,6 +254,7 @@ impl Resender<'_> {
                 through_outbox.push(event.id);
             }
         }
+
         let mut sent = self.replay(group, through_outbox, audit).await;
         for ((destination, queue), events) in direct {
             let results =

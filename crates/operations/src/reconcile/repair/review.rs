@@ -194,6 +194,7 @@ pub async fn review_repairs(
             reviews[index].hold = Some(Hold::Repeat);
         }
     }
+
     let changes = if groups.is_empty() || allowed.contains(&Risk::ConsumerChange) {
         ConsumerChanges::default()
     } else {
@@ -202,6 +203,7 @@ pub async fn review_repairs(
     for note in &changes.unchecked {
         tracing::warn!("{note}");
     }
+
     let mut searches = Vec::new();
     for of_recipient in groups.chunk_by(|one, other| one.to.name == other.to.name) {
         let records = of_recipient[0].to.open().await?;
@@ -215,6 +217,7 @@ pub async fn review_repairs(
             reviews[index].hold = Some(Hold::Recorded);
         }
     }
+
     if !may_reorder {
         for search in &mut searches {
             // An event that the consumer has or will get counts as a later event like any other.
@@ -227,6 +230,7 @@ pub async fn review_repairs(
             }
         }
     }
+
     share_holds(&groups, &mut reviews);
     hold_for_other_services(&groups, &mut reviews);
     for (repair, review) in plan.iter_mut().zip(reviews) {
@@ -289,6 +293,7 @@ async fn review_group<'r>(
         let events: Vec<&Event> = rows.iter().map(|row| &row.walked.event).collect();
         let found = records.look_up(from, &events).await?;
         let moves = changes.handler_moves.find(&from.config, &from.outbox.name, &outbox, &events).await?;
+
         for (row, record) in rows.iter().zip(found) {
             let event = &row.walked.event;
             let Some(lost) = batch.iter().find(|lost| lost.id == event.id.as_str()) else { continue };
@@ -296,6 +301,7 @@ async fn review_group<'r>(
             let readers = other_readers(run, from, to, event);
             review.rank = Rank::of(from, event, &sequences);
             review.has_other_readers = !readers.is_empty();
+
             // If only this consumer gets the event again, the changes of other consumers do not matter.
             let sole_reader = (!review.has_other_readers).then_some(to.name.as_str());
             if record.is_found() {
@@ -310,6 +316,7 @@ async fn review_group<'r>(
             } else if review.has_other_readers && !allowed.contains(&Risk::OtherReaders) {
                 review.hold.get_or_insert(Hold::OtherReaders { names: Vec::from_iter(readers).join(", ") });
             }
+
             message_ids.entry(to.comparable_id(&to.message_id(from, event))).or_default().push(lost.index);
             search.add_lost(lost.index, event, review.rank);
         }

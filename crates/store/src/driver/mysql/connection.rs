@@ -98,6 +98,7 @@ impl Options {
         if !["mysql://", "mariadb://"].iter().any(|scheme| self.url.starts_with(scheme)) {
             return Err(malformed());
         }
+
         // Discard sqlx's error message, which may quote parts of the URL.
         let mut options = self
             .url
@@ -109,9 +110,11 @@ impl Options {
         if let Some(password) = &self.password {
             options = options.password(&Password::new(password).current());
         }
+
         // Remove the brackets around an IPv6 address, which DNS and certificate checks do not accept.
         let host = options.get_host().trim_matches(['[', ']']).to_owned();
         options = options.host(&host);
+
         options = match self.encryption {
             Encryption::AsUrl => options,
             Encryption::Off => options.ssl_mode(MySqlSslMode::Disabled),
@@ -122,6 +125,7 @@ impl Options {
         if let Some(file) = &self.certificate_authority {
             options = options.ssl_ca(file);
         }
+
         // RDS asks for an IAM token as clear text, which only a verified server may get.
         let is_token = self.password.as_deref().is_some_and(|option| Password::new(option).is_generated());
         if is_token && matches!(options.get_ssl_mode(), MySqlSslMode::VerifyIdentity) {

@@ -120,11 +120,13 @@ pub(super) async fn execute_batch(
         open.one_by_one(statement, values, 0..values.len(), &mut rows).await?;
         return Ok(rows);
     };
+
     for MergedStatement { operations, statement: merged } in statements {
         if operations.len() == 1 {
             open.one_by_one(statement, values, operations, &mut rows).await?;
             continue;
         }
+
         match open.run(merged).await {
             // Each operation matches at most one row, so this total means exactly one each.
             Ok(total) if total == operations.len() as u64 => operations.iter().for_each(|&at| rows[at] = 1),

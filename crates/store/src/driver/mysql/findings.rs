@@ -287,12 +287,14 @@ async fn claim_plan(
     let key = cell("key")?;
     let extra = cell("Extra")?;
     let table = mapping.table().as_str();
+
     if indexed
         && access == "ALL"
         && let Some(finding) = estimated_rows(&row).and_then(|rows| small_scan_finding(mapping.table(), rows))
     {
         return Ok(finding);
     }
+
     if access == "ALL" || extra.contains("filesort") {
         return Ok(Finding::error(
             "outbox-claim-plan",
@@ -304,6 +306,7 @@ async fn claim_plan(
             format!("run `consign migrate`, then ANALYZE TABLE {}", mapping.table().quoted(DIALECT.quote)),
         ));
     }
+
     Ok(Finding::fine("outbox-claim-plan", table, format!("the claim query reads index {key} in order")))
 }
 

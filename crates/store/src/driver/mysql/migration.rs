@@ -87,6 +87,7 @@ async fn plan(session: &mut Session<'_>, server: &Row, statement: String) -> Res
     let Some((table, changes)) = parse_alter_table(&statement) else {
         return Ok(Step { statement, rebuild: None });
     };
+
     let adds_columns = changes.contains("ADD COLUMN");
     let changes_keys = changes.contains(" KEY ");
     let redefines = ["AUTO_INCREMENT", "MODIFY ", "PRIMARY KEY"].iter().any(|word| changes.contains(word));
@@ -96,6 +97,7 @@ async fn plan(session: &mut Session<'_>, server: &Row, statement: String) -> Res
     } else {
         rebuild_reason(session, server, &table, adds_columns).await?
     };
+
     Ok(match obstacle {
         None => Step {
             statement: statement.replacen(DEFAULT, if adds_columns { INSTANT } else { ONLINE }, 1),
@@ -140,6 +142,7 @@ async fn rebuild_reason(
     if !adds_columns {
         return Ok(None);
     }
+
     let indexes = session.indexes(table).await?;
     let automatic = catalog::automatic_columns(session, table).await?;
     let mut parts = indexes.iter().flat_map(|index| &index.parts);
@@ -171,8 +174,10 @@ async fn run(
     let with_default_algorithm = statement.replacen(INSTANT, DEFAULT, 1).replacen(ONLINE, DEFAULT, 1);
     let table =
         parse_alter_table(&with_default_algorithm).map(|(table, _)| table.to_string()).unwrap_or_default();
+
     // The SQL is safe: it is rendered from this crate's files with validated names.
     let mut result = session.run(statement.as_str()).await;
+
     // An ordinary account cannot detect some obstacles, such as a dropped FULLTEXT index or too many
     // instant changes. The resulting errors have several codes, but all suggest another algorithm or
     // lock.
@@ -188,10 +193,12 @@ async fn run(
         if rebuilds == Rebuilds::Refused {
             return Err(rebuild_not_allowed(&rebuild));
         }
+
         tracing::warn!("{rebuild}");
         statement = with_default_algorithm;
         result = session.run(statement.as_str()).await;
     }
+
     if error_message(&result).is_some_and(|answer| answer.starts_with("Row size too large")) {
         return Err(StoreError::Schema(format!(
                 "cannot add columns to {table}, because a row would exceed the server's size limit (error 1118). VARCHAR \
@@ -200,6 +207,7 @@ async fn run(
             ))
             .into());
     }
+
     result?;
     Ok(statement)
 }

@@ -53,6 +53,7 @@ pub(super) async fn in_one_block(
         && values.iter().all(|values| values.len() == parameter_count)
         && !sql.contains(QUOTE)
         && open.plans().known::<OneByOne>(sql).is_none();
+
     if is_suitable && let Database::Postgres(database) = open.database() {
         let pools = Arc::clone(&database.pools);
         let owned_statement = statement.clone();
@@ -68,6 +69,7 @@ pub(super) async fn in_one_block(
             }
             .boxed()
         });
+
         match step.await.map_err(|error| EachError { at: None, error: open.classify(&error) })? {
             Ok(rows) => return Ok(rows),
             Err(StoreError::Schema(reason)) => {
@@ -78,6 +80,7 @@ pub(super) async fn in_one_block(
             Err(_) => {}
         }
     }
+
     let mut rows = vec![0; values.len()];
     open.one_by_one(statement, values, 0..values.len(), &mut rows).await?;
     Ok(rows)
@@ -104,11 +107,13 @@ async fn run_block(
     {
         return Ok(Err(StoreError::Data("the values cannot be passed as text".into())));
     }
+
     let persistent = !sessions.options.pooled;
     // Without prepared statements, planning the check of the table would cost more than merging saves.
     if persistent && update::run_merged(session, plans, statement, types, &text_values).await? {
         return Ok(Ok(vec![1; text_values.len() / types.len()]));
     }
+
     let connection = session.sqlx::<PgConnection>();
     sqlx::query(PASS_VALUES).bind(text_values).persistent(persistent).execute(&mut *connection).await?;
     match raw_sql(AssertSqlSafe(script(statement, types))).fetch_one(&mut *connection).await {
@@ -139,6 +144,7 @@ fn script(statement: &Statement, types: &[String]) -> String {
     let value = |number: usize| cast(&format!("consign_values[consign_at + {number}]"), &types[number - 1]);
     let sql = replace_placeholders(statement.sql(), value);
     let parameter_count = types.len();
+
     // Concurrent batches lock their rows in key order, because the server needs a second to detect a deadlock.
     let lock = match statement.shape() {
         Some(SetShape::Update(update)) => {
@@ -152,6 +158,7 @@ fn script(statement: &Statement, types: &[String]) -> String {
         }
         Some(SetShape::Insert(_)) | None => String::new(),
     };
+
     format!(
         "SAVEPOINT consign_each;
 DO {QUOTE}

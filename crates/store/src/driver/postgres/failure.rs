@@ -20,6 +20,7 @@ pub(super) fn classify(answer: &dyn DatabaseError) -> Option<StoreError> {
     let code = server.code();
     // The error's detail is never shown, because it quotes rows.
     let text = format!("{} ({code})", redact_message(code, server.message()));
+
     Some(match (code, code.get(..2).unwrap_or_default()) {
         // A FATAL error ends the session. Only an unknown database (3D000) is a schema error instead.
         _ if server.severity() != PgSeverity::Error && code != "3D000" => StoreError::Unavailable(text),

@@ -143,6 +143,7 @@ impl Checks for Link<'_> {
                 table,
                 &shape.columns["event_id"],
             ));
+
             // A missing privilege, a wrong type or row security would distort the plan.
             if shape.is_complete() && !has_error(&findings) {
                 let code = "outbox-claim-plan";

@@ -141,6 +141,7 @@ fn column(row: &Row) -> Result<Column, UnitError> {
         "timestamp" | "timestamptz" => ColumnKind::DateTime,
         _ => ColumnKind::Other,
     };
+
     Ok(Column {
         name: row.get("name")?,
         kind,

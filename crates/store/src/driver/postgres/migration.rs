@@ -128,6 +128,7 @@ impl Link<'_> {
             .pop()
             .ok_or(sqlx::Error::RowNotFound)?;
         let has_rows: bool = storage.get("has_rows")?;
+
         // An empty table needs no concurrent build, and a partitioned table cannot have one.
         if !has_rows || storage.get("is_partitioned")? {
             let rebuild = format!(
@@ -138,6 +139,7 @@ impl Link<'_> {
                 rebuild: has_rows.then_some(rebuild),
             }]);
         }
+
         let mut steps = Vec::new();
         // Drop the invalid index that an interrupted concurrent build of the same columns left behind.
         for invalid in introspect_table(&mut self.session(), INTROSPECT_INVALID_INDEXES, &table).await? {
@@ -146,6 +148,7 @@ impl Link<'_> {
                     .push(online_step(format!("DROP INDEX CONCURRENTLY {}", invalid.get::<String>("name")?)));
             }
         }
+
         // The statement cannot run in a transaction, so the configured search_path does not apply.
         let schema = self.sessions.options.first_schema().filter(|_| table.schema().is_none());
         let schema = schema.map(|schema| quoted(schema) + ".").unwrap_or_default();

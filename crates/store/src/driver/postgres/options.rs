@@ -92,6 +92,7 @@ impl Options {
         };
         let url = Url::parse(&self.url).ok().filter(|url| matches!(url.scheme(), "postgres" | "postgresql"));
         let mut url = url.ok_or_else(malformed)?;
+
         let mut parameters: BTreeMap<String, String> = url.query_pairs().into_owned().collect();
         // Removes these synonyms from the parameters, and returns the value of the last one that is present.
         let mut take = |names: &[&str]| names.iter().filter_map(|name| parameters.remove(*name)).next_back();
@@ -108,12 +109,14 @@ impl Options {
                 seconds => resolved.connect_timeout = Duration::from_secs(seconds.into()),
             }
         }
+
         if take(&["gssencmode"]).is_some_and(|value| value == "require") {
             return Err(invalid(
                 "has gssencmode=require, which is not supported: use sslmode=verify-full instead",
             ));
         }
         resolved.wants_channel_binding = take(&["channel_binding"]).is_some_and(|value| value == "require");
+
         // Decide the TLS mode.
         let authority = take(&["sslrootcert"]);
         let mut mode =
@@ -127,11 +130,13 @@ impl Options {
         } else if resolved.wants_channel_binding || is_strict && !is_off {
             mode = Some(PgSslMode::VerifyFull);
         }
+
         // Always give sqlx a password, even an empty one. Otherwise it reads ~/.pgpass and logs its malformed
         // lines.
         let fallback = || url.password().is_none().then(|| env::var("PGPASSWORD").unwrap_or_default());
         let configured = self.password.as_deref().map(|option| Password::new(option).current());
         let password = configured.or(take(&["password"])).or_else(fallback);
+
         // sqlx logs the value of a parameter that it does not know.
         parameters.retain(|name, _| Self::PARAMETERS[..SQLX_PARAMETER_COUNT].contains(&name.as_str()));
         url.query_pairs_mut()
@@ -142,6 +147,7 @@ impl Options {
         if address.get_host().contains(',') {
             return Err(malformed());
         }
+
         // `sslrootcert=system` asks for the system's authorities, and names no file.
         let authority = authority.filter(|file| file != "system").map(PathBuf::from);
         if let Some(file) = self.certificate_authority.clone().or(authority) {
@@ -175,6 +181,7 @@ impl Options {
                 ));
             }
         };
+
         Ok(match self.encryption {
             Encryption::AsUrl => of_url,
             Encryption::Off => Some(PgSslMode::Disable),

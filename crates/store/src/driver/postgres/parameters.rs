@@ -115,6 +115,7 @@ impl Signatures {
         if let Some(known) = self.cached_signature(sql) {
             return Ok(known);
         }
+
         // The comment keeps sqlx from answering with types that it cached before an ALTER TABLE.
         let probe = format!(
             "/* {} */ {}",
@@ -125,6 +126,7 @@ impl Signatures {
         let inferred = prepared.parameters().and_then(Either::left).unwrap_or_default();
         let oids: Vec<i64> = inferred.iter().map(|info| info.oid().map_or(0, |oid| oid.0.into())).collect();
         let types = self.type_names(connection, &oids).await?;
+
         let cast = |number: usize| {
             // A `Column` argument is an array that `unnest` turns into one row per item.
             let is_column = matches!(arguments.get(number - 1), Some(Argument::Column(_)));
@@ -136,6 +138,7 @@ impl Signatures {
         };
         let text = replace_placeholders(sql, cast) + &self.suffix;
         let signature = Arc::new(Signature { sql: text.into(), types, oids });
+
         let mut known = self.known.lock().unwrap_or_else(PoisonError::into_inner);
         if known.len() >= CACHE_MAX {
             known.clear();
@@ -256,6 +259,7 @@ pub(super) fn replace_placeholders(sql: &str, placeholder: impl Fn(usize) -> Str
     let mut out = String::with_capacity(sql.len());
     let mut rest = sql;
     let mut count = 0;
+
     while let Some(next) = rest.chars().next() {
         let length_through =
             |from: usize, end: &str| rest[from..].find(end).map_or(rest.len(), |at| from + at + end.len());
@@ -293,6 +297,7 @@ pub(super) fn replace_placeholders(sql: &str, placeholder: impl Fn(usize) -> Str
             }
             _ => next.len_utf8(),
         };
+
         out.push_str(&rest[..length]);
         rest = &rest[length..];
     }

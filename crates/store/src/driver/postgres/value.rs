@@ -24,6 +24,7 @@ pub(super) fn check_value(value: &Value, column: &Column) -> Result<(), String> 
             "column {name} has length {limit}, but the value has length {length}: widen the column"
         ));
     }
+
     let is_exact = match (value, column.kind) {
         (Value::Null, _) | (_, ColumnKind::Bytes) => true,
         // char(n) does not distinguish trailing spaces from its padding.
@@ -53,6 +54,7 @@ pub(super) fn check_value(value: &Value, column: &Column) -> Result<(), String> 
         (Value::Text(_), ColumnKind::Other) => declared != "boolean",
         (_, ColumnKind::Decimal | ColumnKind::Float | ColumnKind::DateTime | ColumnKind::Other) => false,
     };
+
     if is_exact {
         return Ok(());
     }

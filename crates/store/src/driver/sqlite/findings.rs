@@ -77,12 +77,14 @@ async fn file_findings(
     let synchronous: i64 = facts.try_get("synchronous")?;
     let encoding: String = facts.try_get("encoding")?;
     let now: i64 = facts.try_get("now_micros")?;
+
     // The last version with the bug is 3.51.2 (sqlite.org/wal.html, "The WAL-Reset Bug").
     let version_note = format!(
         "SQLite {version}; check the versions of other programs that write this file: before 3.51.3 (except \
          3.50.7 and 3.44.6), two concurrent checkpoints can corrupt it"
     );
     let mut findings = vec![Finding::fine("server-version", file, version_note)];
+
     findings.push(if mode.eq_ignore_ascii_case("wal") {
         Finding::fine("sqlite-journal", file, "the journal mode is WAL")
     } else {
@@ -93,6 +95,7 @@ async fn file_findings(
             "keep the file on a local file system that supports shared memory, not on a network share",
         )
     });
+
     if synchronous < SYNCHRONOUS_FULL {
         findings.push(Finding::error(
             "sqlite-synchronous",
@@ -101,6 +104,7 @@ async fn file_findings(
             "check whether other code in this process sets PRAGMA synchronous",
         ));
     }
+
     if encoding != "UTF-8" {
         findings.push(Finding::error(
             "sqlite-encoding",
@@ -109,6 +113,7 @@ async fn file_findings(
             "move the data to a new file with PRAGMA encoding = 'UTF-8'",
         ));
     }
+
     if clock_skew(now, process_micros, started.elapsed()).saturating_abs() > SKEW_MICROS_MAX {
         findings.push(Finding::warning(
             "clock-skew",
@@ -127,12 +132,14 @@ pub(crate) async fn outbox(
 ) -> Result<Vec<Finding>, UnitError> {
     let table = mapping.table();
     let mut findings = outbox_columns(mapping, shape);
+
     let indexes = introspection::indexes(connection, table).await?;
     let id = mapping.names()["event_id"].as_str();
     // `findings/duplicate_ids.rs` reports a missing key for every dialect.
     if exact_key(&indexes, &[id]).is_some() {
         findings.push(unique_key(&indexes, table, "outbox-key", &[id]));
     }
+
     if shape.column("event_id").is_some_and(|column| column.numbered)
         && !has_autoincrement(connection, table).await?
     {
@@ -144,6 +151,7 @@ pub(crate) async fn outbox(
             recreate_table("the column is INTEGER PRIMARY KEY AUTOINCREMENT"),
         ));
     }
+
     if shape.is_complete() {
         findings.push(claim_plan(connection, mapping, shape).await?);
     }
@@ -193,6 +201,7 @@ fn outbox_columns(mapping: &OutboxMapping, shape: &TableShape) -> Vec<Finding> {
             )
         }));
     }
+
     let exact = [ColumnKind::Text, ColumnKind::Bytes];
     if let Some(column) = shape.column("payload").filter(|column| !exact.contains(&column.kind)) {
         findings.push(Finding::warning(
@@ -254,6 +263,7 @@ fn marker_columns(table: &Identifier, shape: &TableShape) -> Vec<Finding> {
             None => {}
         }
     }
+
     for column in shape.others.values().filter(|column| column.kind == ColumnKind::Float) {
         findings.push(Finding::warning(
             "marker-comparison-float",

@@ -84,6 +84,7 @@ pub(crate) async fn indexes(
         .persistent(false)
         .fetch_all(connection)
         .await?;
+
     let mut indexes: Vec<Index> = Vec::new();
     for row in &rows {
         let name: String = row.try_get(0)?;

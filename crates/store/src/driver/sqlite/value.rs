@@ -73,6 +73,7 @@ pub(crate) fn check_value(value: &Value, column: &Column) -> Result<(), String> 
         let limit = column.length.unwrap_or(length);
         format!("column {name} has length {limit}, but the value has length {length}: widen the column")
     };
+
     match value {
         Value::Text(text) | Value::Json(text) => match column.excess(text) {
             Some(length) => Err(too_long(length)),

@@ -96,6 +96,7 @@ fn check(table: &SourceTable, sampled: &Sampled) -> Found {
         .chain(&table.more_id_columns)
         .chain(table.header_columns.iter().map(|(_, name)| name))
         .chain(table.pending.iter().map(|(name, _)| name));
+
     if sampled.is_among(table.sent_time()) {
         impossible_sent_time(sampled)
     } else if sampled.is_among(table.column("payload")) {
@@ -262,10 +263,12 @@ fn unwritten_marker(sampled: &Sampled) -> Found {
     let first = sent.first()?.as_ref()?;
     let is_time = holds_times(sampled) && first.time.is_some();
     let is_expiry = is_time && sent.iter().flatten().any(|cell| is_ahead(cell, CLOCK_SKEW_SECONDS_MAX));
+
     // A poller that keeps up leaves no pending row to compare with. Then only an expiry time stands out.
     let is_set_when_sent = !which_are_set(sampled, sent).contains(&false)
         && !which_are_set(sampled, pending).contains(&true)
         && (!pending.is_empty() || is_expiry && column.nullable);
+
     // Any column may differ between two single rows. So require several rows on each side, or that the pending rows
     // have the column's default.
     let changes_when_sent = constant(pending).zip(constant(sent)).is_some_and(|(before, after)| {
@@ -275,6 +278,7 @@ fn unwritten_marker(sampled: &Sampled) -> Found {
     if !is_set_when_sent && !is_state {
         return None;
     }
+
     // Suggest the value for the config's `sent`.
     let value = if is_time {
         let unit = first.text.parse::<i64>().map(|_| {
@@ -284,6 +288,7 @@ fn unwritten_marker(sampled: &Sampled) -> Found {
     } else {
         constant(sent).filter(|value| !value.is_empty()).unwrap_or("VALUE").into()
     };
+
     let text = "all sampled sent rows have a value that no pending row has, and the relay does not write it, so a \
                 clean-up job or the old poller may take the relay's rows for unsent";
     Some((ContradictionKind::UnwrittenMarker { value }, text.into()))
@@ -366,6 +371,7 @@ fn finding(database: &Database, table: &SourceTable, found: Contradiction) -> Fi
         let is_bare = value.parse::<i64>().is_ok() || value.parse::<bool>().is_ok();
         if is_bare { value.clone() } else { format!("{value:?}") }
     };
+
     let (code, change) = match &kind {
         Kind::TimeZone if database.dialect().has_loose_types() => {
             ("outbox-time-zone", "make producers write times in UTC".into())
@@ -408,6 +414,7 @@ fn finding(database: &Database, table: &SourceTable, found: Contradiction) -> Fi
         ),
         Kind::NoDocument => ("source-payload-form", "correct columns.payload".into()),
     };
+
     let subject = format!("{}.{column}", table.table);
     let fix = format!("{change}; or, if the config is right, list {column:?} in the table's `accepted`");
     // In these two cases, events are not published.

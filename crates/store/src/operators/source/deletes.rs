@@ -124,6 +124,7 @@ impl DeleteWatch {
             self.looks = 0;
             self.baseline_max = None;
         }
+
         let server_count_minus = |own_deletes: u64| i128::from(count.deletes) - i128::from(own_deletes);
         // Assume that the server has counted all of this relay's deletes. If it has not, the result is only too
         // low.
@@ -131,12 +132,14 @@ impl DeleteWatch {
             .baseline_max
             .and_then(|max| u64::try_from(server_count_minus(own_deletes) - max).ok())
             .unwrap_or(0);
+
         self.own_deletes_by_look.push_back(own_deletes);
         let certainly_counted = if self.own_deletes_by_look.len() > COUNTED_AFTER {
             self.own_deletes_by_look.pop_front()
         } else {
             None
         };
+
         // Wait for the server's delay first, because it may still be counting the previous leader's deletes.
         if Self::EVERY * self.looks >= count.delay {
             // The rows just reported become part of the baseline. The server's count minus this relay's certainly
@@ -144,6 +147,7 @@ impl DeleteWatch {
             let raised_max = self.baseline_max.map_or(i128::MAX, |max| max + i128::from(foreign));
             self.baseline_max = Some(raised_max.min(server_count_minus(certainly_counted.unwrap_or(0))));
         }
+
         self.last_term = term;
         self.last_count = count;
         self.looks = self.looks.saturating_add(1);

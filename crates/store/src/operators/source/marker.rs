@@ -19,11 +19,13 @@ pub(super) async fn findings(
     if table.is_append_only() {
         return Ok(Vec::new());
     }
+
     let name = table.table.as_str();
     let mut findings = rejected_values(database, table).await?;
     if let Some(index) = source.missing_index(depth).await? {
         findings.push(Finding::warning("source-index-missing", name, index.reason, index.statement));
     }
+
     for (code, state, fix, found) in [
         (
             "source-rows-unknown",

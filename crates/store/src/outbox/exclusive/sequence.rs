@@ -116,10 +116,12 @@ impl Fetch {
             Plan::Wait(claimed) => return Ok(claimed),
             plan @ (Plan::FindHorizon | Plan::Read(_)) => plan,
         };
+
         let fetch = Arc::clone(&this);
         let found = store.transact(purpose, move |session| {
             async move { fetch.without_locks(session, plan).await }.boxed()
         });
+
         let fetched = match found.await? {
             Found::Nothing(claimed) => return Ok(claimed),
             Found::Rows(fetched) => fetched,
@@ -135,6 +137,7 @@ impl Fetch {
                 rejected_rows.run_without_rejected(attempt).await?
             }
         };
+
         let now = this.leadership.now();
         Ok(InSequence(&mut this.leadership.leader()).receive(now, this.leader_token, fetched))
     }
@@ -190,6 +193,7 @@ impl Fetch {
             .set("first", read.after.unwrap_or(NO_SEQUENCE))
             .set("last", read.horizon)
             .set("limit", request.limit);
+
         let began = Instant::now();
         let found = select.fetch_all(session).await?;
         let page = Page {
@@ -197,6 +201,7 @@ impl Fetch {
             has_stray_claims: found.first().map(|row| row.get("has_stray_claims")).transpose()?,
             took: began.elapsed(),
         };
+
         if page.has_stray_claims == Some(true)
             && !InSequence(&mut leadership.leader()).has_seen_stray_claims()
         {
@@ -210,6 +215,7 @@ impl Fetch {
         {
             return Ok(None);
         }
+
         let mut rows = Vec::with_capacity(found.len());
         for row in found {
             let Some(due) = Due::read(&row, prepared)? else { continue };
@@ -220,6 +226,7 @@ impl Fetch {
                 may_be_locked: row.get("may_be_locked")?,
             });
         }
+
         rows.sort_unstable_by_key(|row| row.sequence);
         let fitting = rows_that_fit(rows.iter().map(|row| &row.due), prepared, request);
         let more = page.is_full || fitting < rows.len();
@@ -273,6 +280,7 @@ impl Fetch {
         let mut current = lock_due_rows(session, &self.table, &self.leadership, &ids).await?;
         let locked_by_others: Vec<i64> =
             wanted.iter().filter(|row| !current.contains_key(&row.due.id)).map(|row| row.sequence).collect();
+
         // The page ends before the first locked row that the leader still waits for. Earlier locked rows are
         // skipped.
         let awaited =
@@ -289,6 +297,7 @@ impl Fetch {
                 "later events overtake this event, because another transaction keeps its row locked: end that transaction"
             );
         }
+
         let reread = |row: &Candidate| {
             let (due, checksum) = current.remove(&row.due.id)?;
             Some(Candidate { due, checksum, ..*row })
@@ -297,6 +306,7 @@ impl Fetch {
         let skipped = before_awaited.len() - rows.len();
         let unread = rows.iter_mut().map(|row| &mut row.due).collect();
         read_unclaimed(session, &self.table.prepared, &self.statements.large_rows, unread).await?;
+
         let fetched = self.hand_over(session, &page.read, rows, page.more || awaited.is_some()).await?;
         Ok(Fetched { last: before_awaited.last().map(|row| row.sequence), skipped, ..fetched })
     }
@@ -314,6 +324,7 @@ impl Fetch {
         if rows.is_empty() {
             return Ok(Fetched { more, ..Fetched::default() });
         }
+
         failpoint::pass("claim.after_select");
         let token = request.token().bits();
         let until = leadership.now().plus(request.length);
@@ -324,6 +335,7 @@ impl Fetch {
         };
         let held = rows.iter().map(hold).collect();
         let sequences = rows.iter().map(|row| row.sequence).collect();
+
         let claimed_ids: Vec<String> =
             rows.iter().filter(|row| is_claimed(row)).map(|row| row.due.id.clone()).collect();
         mark(session, prepared, request, &claimed_ids, Some(self.leader_token)).await?;

@@ -64,6 +64,7 @@ pub(super) async fn take<D: Backend>(
     if checks_other_relays {
         schedule.next_other_relays_check = leadership.now().plus(OTHER_RELAYS_CHECK_INTERVAL);
     }
+
     let fetch = Arc::new(Fetch {
         leadership: Arc::clone(leadership),
         table,
@@ -74,6 +75,7 @@ pub(super) async fn take<D: Backend>(
     });
     let store = outbox.store();
     let prepared = &fetch.table.prepared;
+
     // One SELECT is enough only if it returns whole rows, and if ids are unique.
     let may_skip_locks = prepared.claims_whole && prepared.repeated_ids.is_none() && !checks_other_relays;
     if may_skip_locks && leadership.now() >= schedule.locks_until {
@@ -94,6 +96,7 @@ pub(super) async fn take<D: Backend>(
         }
         schedule.locks_until = leadership.now().plus(LOCK_FOR);
     }
+
     let attempt = |skipped| {
         let fetch = Arc::clone(&fetch);
         store.transact(Purpose::Claim, move |session| {
@@ -126,9 +129,11 @@ impl Fetch {
             let ids = leader.excluded().chain(skipped.iter().map(String::as_str)).chain([NO_ROW]);
             prepared.ids.bind_all(ids).map(Bind::into_owned).collect()
         };
+
         let select =
             |text: &_| query(text).set("limit", request.limit).cases("excluded", padded(&excluded).cloned());
         let found = find(session, prepared, table.select_rows.each_ref(), &self.bookmark, select).await?;
+
         let mut due = Vec::with_capacity(found.len());
         let mut checksums = Vec::with_capacity(found.len());
         for row in found {
@@ -144,6 +149,7 @@ impl Fetch {
             due.push(candidate);
             checksums.push(row.get("checksum")?);
         }
+
         let listed = due.len();
         self.hold(session, (due, checksums), listed, FetchMode::Read).await.map(Some)
     }
@@ -182,6 +188,7 @@ impl Fetch {
         if due.is_empty() {
             return Ok((Claimed { more, deferred, ..Claimed::default() }, Vec::new()));
         }
+
         failpoint::pass("claim.after_select");
         let token = request.token().bits();
         let until = leadership.now().plus(request.length);
@@ -197,6 +204,7 @@ impl Fetch {
             )
         };
         let held: Vec<(String, Held)> = due.iter().zip(checksums).map(hold).collect();
+
         let to_claim: Vec<String> =
             held.iter().filter(|(_, held)| held.checksum.is_none()).map(|(id, _)| id.clone()).collect();
         mark(session, prepared, request, &to_claim, Some(self.leader_token)).await?;

@@ -44,6 +44,7 @@ pub(crate) fn column_types(table: &Identifier, shape: &TableShape) -> Vec<Findin
             "make it a BIGINT NOT NULL auto-increment or identity column with a unique key",
         ));
     }
+
     if let Some(column) = shape.column("aggregate_id")
         && matches!(column.kind, ColumnKind::Float | ColumnKind::Json | ColumnKind::Other)
         && column.declared != "uuid"
@@ -81,6 +82,7 @@ pub(crate) async fn missing_index(
         definition: format!("({})", quoted.join(", ")),
     };
     let statements = index.statements(session).await?;
+
     Ok(Finding::warning(
         "outbox-order-index",
         mapping.table().as_str(),

@@ -118,6 +118,7 @@ pub fn plan(page: &[Waiting], chains: &BTreeMap<String, Vec<Waiting>>, limits: L
             behind_sending.extend(group.due);
             continue;
         }
+
         let earliest: Vec<&Waiting> = if group.is_only_head() {
             group.due.clone()
         } else {
@@ -128,6 +129,7 @@ pub fn plan(page: &[Waiting], chains: &BTreeMap<String, Vec<Waiting>>, limits: L
                 .map(|earliest| earliest.iter().collect())
                 .unwrap_or_default()
         };
+
         // The chain ends at the first row that is blocked or not due. The rows behind that one must wait.
         let ready = earliest.iter().take_while(|row| row.is_ready()).count();
         if let Some(blocker) = earliest.get(ready) {
@@ -139,16 +141,19 @@ pub fn plan(page: &[Waiting], chains: &BTreeMap<String, Vec<Waiting>>, limits: L
                 postponements.push(blocker.delay(), behind);
             }
         }
+
         let chain = isolate_suspect(&earliest[..ready]);
         if !chain.is_empty() {
             claimable.push(chain.to_vec());
         }
     }
+
     // Apply the claim's limits: first the number of rows, then their total size.
     let rows = interleave(&claimable, limits.rows);
     let sizes: Vec<(u64, bool)> = rows.iter().map(|row| (row.payload_bytes, row.suspect)).collect();
     let fitting = cut(&sizes, limits.bytes);
     let is_page_full = page.len() >= limits.page;
+
     // Postpone rows behind a SENDING row only if they crowd claimable rows out of the page.
     if is_page_full && fitting <= limits.rows / 2 {
         let heads: HashSet<&str> =
@@ -158,6 +163,7 @@ pub fn plan(page: &[Waiting], chains: &BTreeMap<String, Vec<Waiting>>, limits: L
         postponements.push(BEHIND_SENDING_DELAY, head_in_page.into_iter());
         postponements.push(FAR_BEHIND_SENDING_DELAY, head_elsewhere.into_iter());
     }
+
     let total: usize = claimable.iter().map(Vec::len).sum();
     Plan {
         suspect: rows.first().is_some_and(|row| row.suspect),

@@ -83,6 +83,7 @@ impl OrderedClaim {
                 held => fence.restriction(&held),
             },
         };
+
         // Without locks, read a page of due rows and the chains of their aggregates, and choose the rows.
         let mut limits = Limits::new(request.limit, request.bytes_max);
         if self.has_large_rows {
@@ -95,6 +96,7 @@ impl OrderedClaim {
         let mut chains = self.chains(session, &chains_wanted(&page, limits)).await?;
         let mut deferred = self.postpone_duplicate_ids(session, &mut page, &mut chains).await?;
         let plan = plan(&page, &chains, limits);
+
         // Lock the chosen rows, cut each chain at its first row that is unavailable, and mark the rest
         // SENDING.
         let mut histories = HashMap::new();
@@ -104,10 +106,12 @@ impl OrderedClaim {
         let crash_point = |point| (!ids.is_empty()).then(|| failpoint::pass(point));
         crash_point("claim.after_select");
         mark(session, &self.prepared, request, &ids, self.leader_token).await?;
+
         // Postpone blocked rows, so that they do not fill the next page.
         for (delay, ids) in &plan.deferred {
             deferred += self.defer(session, *delay, ids).await?;
         }
+
         // Build the claims, in the order of the plan.
         let rows = taken.into_iter().filter_map(|planned| {
             let row = rows.remove(&planned.id)?;
@@ -193,6 +197,7 @@ impl OrderedClaim {
                 selects.push(query(text).list("heads", wanted.iter().map(head)).set("length", longest));
             }
         }
+
         let mut chains: BTreeMap<String, Vec<Waiting>> = BTreeMap::new();
         for select in selects {
             for row in select.fetch_all(session).await? {
@@ -216,6 +221,7 @@ impl OrderedClaim {
         let (oversized, readable): (Vec<_>, Vec<_>) =
             planned.iter().partition(|row| row.payload_bytes > bytes_max);
         let ids = &self.prepared.ids;
+
         // Oversized rows will become DEAD, so lock them without reading their payloads.
         let select =
             query(&self.statements.defer_lock).list("ids", oversized.iter().map(|row| ids.bind(&row.id)));
@@ -224,6 +230,7 @@ impl OrderedClaim {
             let bytes = oversized.iter().find(|row| row.id == id).map_or(0, |row| row.payload_bytes);
             rows.insert(id.clone(), StoredRow::too_long(id, bytes, bytes_max));
         }
+
         let select = query(&self.statements.lock).list("ids", readable.iter().map(|row| ids.bind(&row.id)));
         let add = &mut |row| {
             let history = History::read(&row, &self.prepared)?;

@@ -37,12 +37,14 @@ async fn findings(
     let Some(shape) = catalog::shape(session, OutboxMapping::TABLE, names).await? else {
         return Ok(Vec::new());
     };
+
     let mut findings = vec![sequence(session, table, &shape).await?];
     findings.extend(column_types(table, &shape));
     findings.extend(mutable_columns::order(session, mapping, &shape).await?);
     let target = session.alter_target(table).await?;
     let aggregate = ["aggregate_type", "aggregate_id"].into_iter().filter_map(|name| shape.column(name));
     findings.extend(aggregate.filter_map(|column| session.aggregate_column(&target, column)));
+
     // SQLite reports its auto-increment key as nullable, but never stores NULL in it.
     let declared = session.dialect().typing == Typing::Declared;
     if let Some(column) = shape.column("sequence").filter(|column| declared && column.nullable) {
@@ -53,11 +55,13 @@ async fn findings(
             "make it a BIGINT NOT NULL auto-increment or identity column with a unique key",
         ));
     }
+
     if aggregate_index(session, mapping, &shape).await?.is_some() {
         findings.push(Finding::fine("outbox-order-index", table.as_str(), "the index on aggregates exists"));
     } else {
         findings.push(missing_index(session, mapping, &shape).await?);
     }
+
     if partitions > 0 {
         for own in ["consign_partition", "consign_relay"] {
             let name = Identifier::table(own).expect("the constant is a valid table name");

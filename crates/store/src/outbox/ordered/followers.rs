@@ -71,11 +71,13 @@ impl<D: Backend> OrderedOutbox<D> {
         if matches!(scan, Scan::Ended(at) if at.elapsed() < SCAN_INTERVAL) {
             return Ok(());
         }
+
         // A failed read ends the scan too.
         *self.scan() = Scan::Ended(Instant::now());
         let prepared = self.outbox.prepared().await?;
         let statements = self.statements().await?;
         let Some(followers) = &statements.followers else { return Ok(()) };
+
         let ids = &prepared.ids;
         let select = match &scan {
             Scan::After { due_at, id } => {
@@ -89,6 +91,7 @@ impl<D: Backend> OrderedOutbox<D> {
         let store = self.outbox.store();
         let rows =
             store.transact(purpose, |session| async { Ok(select.fetch_all(session).await?) }.boxed()).await?;
+
         let read =
             |row: &Row| Ok((ids.find(row, "event_id")?, row.get("due_at")?, ids.find(row, "free_head")?));
         let mut to_wake = BTreeSet::new();
@@ -107,6 +110,7 @@ impl<D: Backend> OrderedOutbox<D> {
         if to_wake.is_empty() {
             return Ok(());
         }
+
         // This skips the rows that another transaction has locked, so it cannot deadlock with a claim.
         let lock = query(&statements.defer_lock).list("ids", to_wake.iter().map(|id| ids.bind(id)));
         let wake = query(&followers.wake);

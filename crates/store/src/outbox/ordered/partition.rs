@@ -146,6 +146,7 @@ impl OutboxKey {
             self.query(session, file).set("relay", &relay).set("lease", micros(lease))
         };
         lease_query(session, RELAY_SEEN).execute(session).await?;
+
         let mut slots = self.lock(session, &held).await?;
         if slots.len() < usize::from(self.partitions) {
             let present: BTreeSet<u16> = slots.iter().map(|slot| slot.number).collect();
@@ -154,12 +155,14 @@ impl OutboxKey {
             insert.once().execute(session).await?;
             slots = self.lock(session, &held).await?;
         }
+
         // Read the relays after taking the lock, so that each relay sees all that rebalanced before it.
         let rows = self.query(session, RELAY_LIVE).fetch_all(session).await?;
         let relays = rows.iter().map(|row| row.get(0)).collect::<Result<BTreeSet<String>, _>>()?;
         let Rebalance { keep, take, give } = rebalance(&slots, &relays, &held.relay);
         let taken = u16::try_from(take.len()).unwrap_or(u16::MAX);
         held.tokens.retain(|number, _| keep.contains(number));
+
         // Renew only after a third of the lease, so that an idle relay does not write every second.
         let now = Instant::now();
         if held.renewed.is_none_or(|renewed| now.duration_since(renewed) >= lease / 3) {
@@ -167,6 +170,7 @@ impl OutboxKey {
             held.renewed = Some(now);
         }
         lease_query(session, PARTITION_GIVE).list("numbers", &give).execute(session).await?;
+
         // Newly acquired partitions get a new token. The others keep theirs.
         let token = Uuid::new_v4().simple().to_string();
         lease_query(session, PARTITION_TAKE)

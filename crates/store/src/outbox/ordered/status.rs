@@ -26,6 +26,7 @@ impl<D: Backend> OrderedOutbox<D> {
         let partitions = self.settings().partitions;
         let table = self.outbox.mapping().table().as_str().to_owned();
         let has_aggregate_type = shape.has("aggregate_type");
+
         // If a source table keeps its rows, the dead letters are in this table, but the events behind them may be
         // in the source table. So list all aggregates with a dead letter, add their source rows, and only then
         // apply the limit.
@@ -39,6 +40,7 @@ impl<D: Backend> OrderedOutbox<D> {
             flags,
         );
         let limit = if source_rows.is_some() { DEAD_AGGREGATES_MAX } else { BLOCKED_MAX };
+
         let reading = self.outbox.store().read(move |session| {
             async move {
                 let mut status = OrderStatus::default();
@@ -58,6 +60,7 @@ impl<D: Backend> OrderedOutbox<D> {
             .boxed()
         });
         let mut status = self.outbox.reset_if_stale(reading.await)?;
+
         if let Some(source_rows) = source_rows {
             source_rows.add_waiting_rows(&mut status.blocked).await?;
             status.blocked.retain(|aggregate| aggregate.waiting > 0);

@@ -106,6 +106,7 @@ impl Intake {
         if aggregates.is_empty() {
             return Ok(HashMap::new());
         }
+
         let select = layout.bind_aggregates(layout.list_query(sql::SOURCE_BLOCKERS, rows, &[]), &aggregates);
         let wanted: HashSet<Arc<str>> = rows.iter().map(|row| Arc::clone(&row.id)).collect();
         let layout = Arc::clone(layout);

@@ -46,6 +46,7 @@ impl Columns {
             .chain(table.header_columns.iter().map(|(_, column)| column))
             .chain(table.pending.iter().chain(&table.ignored).map(|(column, _)| column))
             .chain(written.clone().map(|(column, _)| column));
+
         let mut columns = Self(BTreeMap::new());
         for name in named {
             if RESERVED.contains(&name.as_str()) {
@@ -62,6 +63,7 @@ impl Columns {
                 || unfit(table, format!("has no column {name}: name the right column in the config"));
             columns.0.insert(name.clone(), found.ok_or_else(missing)?.clone());
         }
+
         // A column with a standard meaning, such as the payload, must have a suitable type.
         for standard in SourceTable::COLUMNS {
             let Some(name) = table.column(standard) else { continue };
@@ -74,6 +76,7 @@ impl Columns {
                 ));
             }
         }
+
         // Each value that the relay looks for or writes must fit its column.
         let sought = table.pending.iter().chain(&table.ignored);
         let sought = sought.flat_map(|(name, values)| values.iter().map(move |value| (name, value)));

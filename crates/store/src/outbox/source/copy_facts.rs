@@ -80,6 +80,7 @@ impl Intake {
         if entries.is_empty() {
             return Ok(Vec::new());
         }
+
         // Compare the checksums, and read only the edited rows in full.
         let mut rows = self.read_checksums(layout, entries.clone(), &[]).await?;
         let shared_ids = remove_shared_ids(&mut rows);
@@ -91,11 +92,13 @@ impl Intake {
             let rows = self.read_rows(layout, edited).await?.into_iter();
             edits.extend(rows.map(|row| (row.key.id, (row.key.checksum, row.event))));
         }
+
         // The states come last, so that a row which is deleted meanwhile counts as gone.
         let select = layout.list_query(sql::SOURCE_ROW_STATES, &entries, &[]);
         let decode = |row: &Row| Ok((layout.key.read_id(row)?, decode_state(row)?));
         let states: HashMap<String, RowState> = self.list(select, decode).await?.into_iter().collect();
         let state = |entry: &RowKey| states.get(&*entry.id).copied().unwrap_or(RowState::Gone);
+
         // An in-doubt HTTP call matters only if its copy might be changed, delayed or dropped.
         let is_publishable_as_copied = |entry: &&RowKey| {
             state(entry) == RowState::Due
@@ -104,6 +107,7 @@ impl Intake {
         };
         let needs_decision = entries.iter().filter(|entry| !is_publishable_as_copied(entry));
         let in_doubt = self.in_doubt(needs_decision.map(|entry| &*entry.id).collect()).await?;
+
         let known = entries.iter().zip(origins).filter(|(entry, _)| !shared_ids.contains(&entry.id));
         let facts = known.map(|(entry, origin)| {
             let row = state(entry);
@@ -153,6 +157,7 @@ impl Intake {
                 "events are not retried, because their rows are no longer pending or have to wait for earlier rows"
             );
         }
+
         if let Some(event_id) = detached.first() {
             let layout = self.layout().await?;
             let keys: Vec<RowKey> = detached.iter().map(|id| RowKey::of(id.as_str())).collect();

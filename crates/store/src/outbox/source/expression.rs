@@ -127,6 +127,7 @@ pub(super) async fn prepare(
         names.insert("source_table_alias", Identifier::joined(None, table.table.local()));
         names.define("source", "\"source_table_alias\"".into());
     }
+
     let mut payload_needs_cast = false;
     for (number, (setting, expression)) in table.all_expressions().enumerate() {
         // The line break ends a trailing comment.
@@ -178,6 +179,7 @@ impl Layout {
                 }
                 Err(error) => error,
             };
+
             match failure_of_expression(&error.meaning()).filter(|_| self.table.has_expressions()) {
                 None => return Err(error),
                 Some(_) if group.len() > 1 => bisect(group, &mut groups),

@@ -35,6 +35,7 @@ pub(super) fn table_flags(
     let may_have_copies = table.keeps_rows() && options.is_migrated;
     // Only a read of all rows by a single id column can count on the order of the table's key.
     let may_need_sort = sorts_by_sequence || key.is_composite() || !table.is_append_only();
+
     let flags = [
         // The payload is a column with a JSON type.
         (Flag::JSON, table.column("payload").is_some_and(|name| columns[name].kind == ColumnKind::Json)),
@@ -72,6 +73,7 @@ pub(super) fn table_flags(
         (Flag::KEY_INDEX, names.get("key_index").is_some()),
         (Flag::PENDING_INDEX, names.get("pending_index").is_some()),
     ];
+
     let enabled = flags.into_iter().filter_map(|(flag, is_set)| is_set.then_some(flag));
     // The type of the id column may add a flag, such as `Flag::ID_UUID`.
     enabled.chain(key.ids.kind().flag()).collect()

@@ -64,6 +64,7 @@ impl Leased {
         let changed = self.source.list(select, |row| self.decode_change(&retries, row)).await?;
         let is_done = changed.len() < limit;
         let updates = self.shared.leader().follow_copies(changed);
+
         // Write each group in one transaction. If the database rejects a group, halve it until the row at
         // fault is alone. Rows that are rejected or locked are skipped: recorded, and tried again later.
         let mut groups: VecDeque<_> = updates.chunks(ROWS_MAX).map(<[_]>::to_vec).collect();
@@ -90,6 +91,7 @@ impl Leased {
                 format!("the row cannot be given the state of its copy in the retry table: {reason}");
             skipped.extend(keys.into_iter().map(|key| (key, reason.clone())));
         }
+
         self.skip(&skipped).await?;
         Ok(is_done)
     }
@@ -162,6 +164,7 @@ impl Leased {
         if !layout.has_assignments(assignments) {
             return Ok(());
         }
+
         let rows = layout.unchanged(session, rows).await?;
         if rows.is_empty() {
             return Ok(());
@@ -169,6 +172,7 @@ impl Leased {
         let update =
             layout.list_query(sql::SOURCE_MARK, &rows, &[(mark, true)]).set("attempts", change.new_attempts);
         let updated = update.set("error", Bind::lossy(&change.error)).execute(session).await?;
+
         // A trigger may have changed a column that an expression reads, such as `updated_at`, and that is no edit. If the
         // UPDATE has matched every row, it has locked them all, so nothing else can have changed them.
         let holds_all_rows = layout.has_unique_id && updated == rows.len() as u64;
@@ -197,11 +201,13 @@ impl Leased {
             EntryUpdate::DeleteWithCopy | EntryUpdate::Delete => layout.query(sql::COPY_DELETE, &[]),
         };
         statement.list("row_keys", row_keys(layout, rows)).execute(session).await?;
+
         if change.entry == EntryUpdate::DeleteWithCopy {
             let delete = on_retry_table(layout, retries, sql::COPY_REMOVE, &[(Flag::SENT, true)]);
             let deleted = delete.list("ids", ids(retries, rows)).execute(session).await?;
             check_count("deleting the sent copies", deleted, rows.len())?;
         }
+
         if change.must_end_pending(layout.has_failed_marker()) {
             let without_payloads = [(Flag::SIZE_ONLY, true), UNEVALUATED];
             let still_pending = layout.fetch_with_flags(session, rows, &without_payloads).await?;

@@ -90,6 +90,7 @@ impl Fragments<'_> {
             .map(|standard| format!("@left(@text({}), 255) AS {standard}", column(standard)));
         let by_age = table.created_at.iter().filter(|_| table.sequence.is_none()).chain(sort_columns(table));
         let sequence = table.sequence.as_ref().map_or("NULL".into(), |name| self.reversible_text(name));
+
         let mut fragments = vec![
             ("id_value", self.id_value()),
             ("is_listed", self.is_listed()),
@@ -444,6 +445,7 @@ impl Fragments<'_> {
         let number = |standard| format!("@integer({})", self.shown_to_operators(standard));
         let is_computed = table.expression("payload").is_some();
         let payload = if is_computed { "@unless_skipped(@payload)" } else { "@payload" };
+
         let event_type = match &table.type_source {
             TypeSource::Column => text("event_type"),
             TypeSource::Constant(name) => format!("@text('{name}')"),
@@ -454,6 +456,7 @@ impl Fragments<'_> {
                 format!("@json_field(@{convert}({payload}), '{path}')")
             }
         };
+
         let stored = table.header_columns.iter().map(|(header, name)| self.json_entry(header, name));
         let computed = (table.header_expressions.iter())
             .map(|(header, sql)| format!("'{header}', @unless_skipped({})", self.computed(sql)));
@@ -463,9 +466,11 @@ impl Fragments<'_> {
         } else {
             text("headers")
         };
+
         let sent_at = table.sent_values().iter().find(|(_, value)| value.is_now());
         // The time of sending is the best estimate of a missing creation time.
         let created_at = table.created_at.as_ref().or(sent_at.map(|(name, _)| name));
+
         let columns = [
             ("payload", payload.into()),
             // The column itself, so that a search can use its index.

@@ -117,6 +117,7 @@ impl Intake {
             let rows = self.read_rows(&layout, keys.clone()).await?;
             keys.retain(|key| rows.iter().any(|row| row.key.id == key.id && row.event.is_ok()));
         }
+
         let this = self.clone();
         let audit = audit.clone();
         let replaying = self.outbox.store().transact(Purpose::General, move |session| {
@@ -129,6 +130,7 @@ impl Intake {
                 for row in &mut found {
                     row.overdue_micros = 0;
                 }
+
                 let ids: Vec<EventId> = found.iter().map(|row| EventId::stored(&*row.key.id)).collect();
                 if !ids.is_empty() {
                     copies::insert(session, &this, &layout, &retries, found, Arrival::Replayed).await?;
@@ -299,6 +301,7 @@ impl KeptRows {
                 let due_at = after.due_at.strip_prefix(IN_VIEW)?.into();
                 Some(criteria::Position { due_at, event_id: after.event_id.clone() })
             });
+
             let mut items = Vec::new();
             if in_view.is_none() {
                 let page = self.retries().find(criteria, newest_first, after, limit).await?;
@@ -307,6 +310,7 @@ impl KeptRows {
                 }
                 items = page.items;
             }
+
             let room = limit.saturating_sub(u32::try_from(items.len()).unwrap_or(limit)).max(1);
             let mut page = self.view.find(criteria, newest_first, in_view.as_ref(), room).await?;
             page.items.splice(..0, items);
@@ -436,6 +440,7 @@ impl KeptRows {
                 }
                 chosen = page.chosen;
             }
+
             // Without timestamps, a start time cannot be applied, the end time is ignored, and every event is
             // reported with the greatest possible age.
             let table = &self.source.table;
@@ -447,6 +452,7 @@ impl KeptRows {
                     "{table} has no timestamps: select its events by id or type"
                 )));
             }
+
             let filter = ReplayFilter { until: filter.until.clone().filter(|_| is_dated), ..filter.clone() };
             let mut page = self.view.replay_page(&filter, in_view, rows).await?;
             for event in &mut page.chosen {

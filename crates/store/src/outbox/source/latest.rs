@@ -126,6 +126,7 @@ impl Reader {
             Err(StoreError::Contended(_)) => self.list(ListOrder::Unsorted).await?,
             listed => listed?,
         };
+
         let mut rows = Vec::new();
         // The types and the route keys so far, as in `Listed::kinds`.
         let mut seen = [HashSet::new(), HashSet::new()];
@@ -140,10 +141,12 @@ impl Reader {
                 }
                 ids.extend((is_recent || is_new_kind).then_some(row.id.as_str()));
             }
+
             let read = self.read(&ids).await?;
             bytes += read.iter().flat_map(|row| &row.event).map(Event::weight).sum::<usize>();
             rows.extend(read);
         }
+
         // A type that is not stored in a column is known only for the rows that were read.
         let searched_only = if self.computes_types() || seen[0].len() == KINDS_MAX {
             (rows.len() < listed.len()).then_some(rows.len())

@@ -51,6 +51,7 @@ pub async fn source_statements<D: Backend>(
     if !exists {
         return Ok(BTreeMap::new());
     }
+
     let source = Intake { is_ordered: order != Order::Competing, ..outbox.intake(table.clone()) };
     let layout = source.layout().await?;
     let statements = sql::ALL.iter().filter_map(|&file| Some((file.0, statement(&layout, file, options)?)));

@@ -162,11 +162,13 @@ fn query(layout: &Layout, read: &Read, truncate_at: Option<usize>, more_flags: &
         (Flag::SKIPPING, read.has_skipped_rows),
         (Flag::UNMEASURED, truncate_at.is_some()),
     ];
+
     let select = layout.query(sql::SOURCE_READ, &[&flags, more_flags].concat()).set("limit", read.limit);
     let select =
         layout.bind_aggregates(layout.bind_excluded(select, &read.excluded_ids), &read.excluded_aggregates);
     let mut select =
         select.cases("types", layout.pad_list(&read.excluded_types).map(|it| it.clone().into_bytes()));
+
     if let Some(sequence) = &table.sequence {
         select = select.set("horizon", bind_text(read.horizon.clone(), layout.columns[sequence].kind));
     }

@@ -33,6 +33,7 @@ impl Leased {
         {
             return Ok(empty);
         }
+
         let store = self.source.outbox.store();
         let purpose = self.read_purpose(read.excluded_ids.len().max(read.excluded_aggregates.len()));
         let layout = Arc::clone(&self.layout);
@@ -40,6 +41,7 @@ impl Leased {
         let reading = store.transact(purpose, move |session| {
             async move { page::read(session, &layout, &first_try).await }.boxed()
         });
+
         let page = match reading.await {
             // A configured SQL expression that fails on one row fails the whole query, so find that row.
             Err(error) if self.layout.table.has_expressions() && failure_of_expression(&error).is_some() => {
@@ -52,6 +54,7 @@ impl Leased {
             }
             page => page,
         };
+
         // A statement timeout counts as contention.
         if matches!(page, Err(StoreError::Contended(_))) {
             self.shared.leader().read_timed_out();

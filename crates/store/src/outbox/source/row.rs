@@ -124,11 +124,13 @@ impl Layout {
         let bytes_max = self.options.payload_bytes_max;
         let event_id = self.key.read_id(row)?;
         let id = event_id.as_str().into();
+
         let payload = row.get::<Option<Vec<u8>>>("payload")?;
         // Set only if the query has returned the size in place of the payload.
         let measured_bytes = row.get::<Option<i64>>("payload_bytes")?.map(count);
         let read_bytes = payload.as_ref().map_or(0, Vec::len);
         let size = measured_bytes.unwrap_or(read_bytes as u64);
+
         let texts: Vec<Option<Vec<u8>>> =
             (0..self.text_fields.len()).map(|place| row.get(place)).collect::<Result<_, _>>()?;
         // A server computes the checksum in the query. SQLite has no hash function, and returns NULL.
@@ -136,6 +138,7 @@ impl Layout {
             Some(checksum) => checksum,
             None => self.checksum_of(row, &texts, payload.as_deref(), size)?,
         };
+
         let aggregate = if self.options.is_ordered { row.get::<Option<Vec<u8>>>("order_key")? } else { None };
         let has_created_at = self.table.created_at.is_some();
         let stored = if size > bytes_max {
@@ -147,12 +150,14 @@ impl Layout {
         };
         let mut event = self.event(stored, texts, measured_bytes.is_some());
         let unread_bytes = measured_bytes.map_or(0, |bytes| usize::try_from(bytes).unwrap_or(usize::MAX / 2));
+
         let age_micros = optional("age_micros", has_created_at)?.unwrap_or(0).max(0);
         let overdue_micros = optional("overdue_micros", self.table.has_due_times())?;
         // As a header, the due time also reaches the row's copies in the retry table.
         if let (Ok(event), Some(overdue @ 0..)) = (&mut event, overdue_micros) {
             set_due_time(event, Duration::from_micros(count(age_micros - overdue)));
         }
+
         let key = RowKey {
             id,
             checksum,
@@ -211,6 +216,7 @@ impl Layout {
         if self.key.ids.key(&stored.event_id).is_none() {
             return Err(format!("the id is not {}: correct it", self.key.ids.kind().describe_type()));
         }
+
         let mut headers = Vec::new();
         for ((field, column), text) in self.text_fields.iter().zip(texts) {
             let Some(text) = text else { continue };
@@ -236,6 +242,7 @@ impl Layout {
                 }
             }
         }
+
         // MySQL and SQLite give NULL for many errors, and so does a subquery that finds nothing.
         for (standard, is_null) in
             [("payload", stored.payload.is_none()), ("event_type", stored.event_type.is_none())]
@@ -246,6 +253,7 @@ impl Layout {
                 ));
             }
         }
+
         match &self.table.type_source {
             TypeSource::Constant(name) => stored.event_type = Some(name.clone().into()),
             TypeSource::PayloadField(path) if !is_partial => {
@@ -254,6 +262,7 @@ impl Layout {
             }
             TypeSource::Column | TypeSource::PayloadField(_) => {}
         }
+
         let mut event = stored.event()?;
         // A header with its own column or expression overrides the same name in the column `headers`.
         event.headers.retain(|(name, _)| headers.iter().all(|(own, _)| own != name));

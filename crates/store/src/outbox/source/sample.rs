@@ -153,12 +153,14 @@ fn fragments(layout: &Layout, columns: &[Sampled]) -> Names {
             if may_be_time { format!("@micros_between(@now, @stored_time({value}))") } else { "NULL".into() };
         let _ = writeln!(list, "{text} AS text{place}, @integer({ahead}) AS ahead{place},");
     }
+
     let impossible = table.sent_time().map(|name| match layout.columns[name].kind {
         ColumnKind::Integer => format!("@source.\"{name}\" <= 0"),
         _ => {
             format!("@stored_time(@source.\"{name}\") NOT BETWEEN '{FIRST_REAL_YEAR}-01-01' AND '2999-01-01'")
         }
     });
+
     let mut names = layout.names.clone();
     names.define("sampled_columns", list);
     names.define("has_impossible_time", impossible.unwrap_or_default());

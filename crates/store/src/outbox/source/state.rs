@@ -364,6 +364,7 @@ impl Intake {
             .boxed()
         });
         let rows = listing.await?;
+
         let mut deleted = 0;
         if rows.len() > EXISTING_ROWS_MAX as usize {
             return Err(StoreError::Data(format!(
@@ -372,6 +373,7 @@ impl Intake {
                 layout.name
             )));
         }
+
         // An operator has no leader lease, so the DELETE must not require one.
         let fenced = false;
         for rows in rows.chunks(ROWS_MAX) {

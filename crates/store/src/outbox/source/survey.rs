@@ -81,10 +81,12 @@ impl Database {
         // read.
         let source = Outbox::new(self.clone(), OutboxMapping::default(), "").intake(table.clone());
         let layout = source.read_unmigrated_layout().await?;
+
         let no_limit = i64::MAX.unsigned_abs();
         let first = layout.query(sql::SOURCE_READ, &[]).set("limit", 1);
         let first = none_on_timeout(source.list(first, |row| layout.decode_row(row)).await)?
             .and_then(|mut rows| rows.pop());
+
         let mut survey = SourceSurvey {
             sent: none_on_timeout(source.count(&layout, &[(Flag::SENT, true)], no_limit).await)?,
             pending: none_on_timeout(source.count(&layout, &[], no_limit).await)?,
@@ -96,6 +98,7 @@ impl Database {
                 .map(|index| index.statement),
             ..SourceSurvey::default()
         };
+
         let reading = self.read(move |session| {
             async move {
                 // A large payload is not read with its row, so fetch it now.
@@ -141,6 +144,7 @@ impl Database {
         let name = |column: &Column| {
             Identifier::column(&column.name).map_err(|it| StoreError::Schema(it.to_string()))
         };
+
         let mut values = Vec::new();
         for column in columns {
             let name = name(column)?;
@@ -152,6 +156,7 @@ impl Database {
         for column in presence {
             values.push(format!("CASE WHEN @source.\"{}\" IS NOT NULL THEN 'set' END", name(column)?));
         }
+
         let aliases: Vec<String> = (0..values.len()).map(|place| format!("value{place}")).collect();
         let aliased: Vec<String> =
             values.iter().zip(&aliases).map(|(value, alias)| format!("{value} AS {alias}")).collect();
@@ -159,6 +164,7 @@ impl Database {
         names.define("passes_filters", condition.to_owned());
         names.define("value_aliases", aliases.join(", "));
         names.define("value_columns", aliased.join(", "));
+
         let text = Sql::new(self.dialect(), sql::SOURCE_VALUES, &names, &TableShape::default());
         let select = query(&text).set("depth", depth).set("limit", COMBINATIONS_MAX).once();
         self.list(select, |row| {

@@ -253,6 +253,7 @@ impl SourceTable {
             "last_error" => self.last_error = Some(column),
             _ => return false,
         }
+
         self.expressions.remove(standard);
         true
     }
@@ -394,6 +395,7 @@ impl SourceTable {
         require(self.min_age.is_zero() || self.created_at.is_some(), "min_age_seconds", || {
             "needs the time at which a row was created: set columns.created_at".into()
         })?;
+
         match &self.type_source {
             TypeSource::Column => {}
             TypeSource::Constant(name) => check_text("event_type", name)?,
@@ -404,6 +406,7 @@ impl SourceTable {
                 })?;
             }
         }
+
         for (key, conditions) in [("pending", &self.pending), ("ignored", &self.ignored)] {
             for (column, values) in conditions {
                 let is_valid =
@@ -416,6 +419,7 @@ impl SourceTable {
                 values.iter().try_for_each(|value| check_value(key, value))?;
             }
         }
+
         if self.keeps_rows() {
             self.check_marker("sent", self.sent_values())?;
             if !self.failed.is_empty() {
@@ -423,6 +427,7 @@ impl SourceTable {
             }
             return Ok(());
         }
+
         let updates = [
             ("failed", !self.failed.is_empty()),
             ("columns.attempts", self.attempts.is_some()),
@@ -449,6 +454,7 @@ impl SourceTable {
             "would leave a row pending, so it would be published again: give a column of `pending` another value"
                 .into()
         })?;
+
         let is_like_sent = |(column, value): &(Identifier, ColumnValue)| {
             self.pending_values(column).is_none()
                 || self.sent_values().iter().any(|sent| sent.0 == *column && sent.1.is_same(value))
@@ -456,6 +462,7 @@ impl SourceTable {
         require(key == "sent" || !values.iter().all(is_like_sent), key, || {
             "would make a failed row look sent: give it other values than `sent`".into()
         })?;
+
         for (column, value) in values {
             check_value(key, value)?;
             let mut content = Self::COLUMNS.into_iter().filter_map(|standard| self.column(standard));

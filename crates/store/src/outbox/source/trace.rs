@@ -34,10 +34,12 @@ impl Intake {
         if !may_be_unreadable {
             return in_view;
         }
+
         let Some(event @ Err(_)) = self.read_event(id).await? else { return in_view };
         if let Ok(Some(traced)) = in_view {
             return Ok(Some(TracedEvent { event, ..traced }));
         }
+
         Ok(Some(TracedEvent {
             event_id: id.into(),
             event,

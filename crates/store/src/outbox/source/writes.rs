@@ -178,6 +178,7 @@ impl Leased {
         // In ordered mode: the aggregates with a row that was not transferred. Their later rows must not overtake
         // it.
         let mut blocked_aggregates = HashSet::new();
+
         while let Some(mut group) = groups.pop_front() {
             blocked_aggregates
                 .extend(skipped.iter().filter(|_| keeps_order).filter_map(|(row, _)| row.aggregate.clone()));
@@ -187,6 +188,7 @@ impl Leased {
             if group.is_empty() {
                 continue;
             }
+
             let result = writer.write(|leased| leased.write_group(group.clone(), how)).await;
             // After an error or an incomplete write, check for causes outside the rows: a changed table, a lost
             // lease, or another program that publishes the same table.
@@ -201,6 +203,7 @@ impl Leased {
                         as u64;
                 }
             }
+
             // `Ok(true)` means that every row of the group was written.
             match result.map(|written| written == group.len()) {
                 // Find the sent rows that are still pending. Even a complete write is checked now and then, because
@@ -248,6 +251,7 @@ impl Leased {
                 Err(error) => return Err(error),
             }
         }
+
         if !skipped.is_empty() {
             // The operator may widen a column of the retry table before the next try.
             self.source.outbox.look_again();
@@ -257,6 +261,7 @@ impl Leased {
             let first = skipped.first().filter(|_| skipped.len() == rows.len());
             *self.shared.marking_failure() = first.map(|(row, reason)| format!("event {}: {reason}", row.id));
         }
+
         self.skip(&skipped).await?;
         Ok(Written::Except(skipped.into_iter().map(|(row, _)| row.id).chain(still_pending).collect()))
     }

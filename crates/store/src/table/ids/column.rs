@@ -94,6 +94,7 @@ impl Ids {
                 (0..=u64::MAX.ilog10()).map_while(|more_digits| range(10_i128.pow(more_digits))).collect()
             }
         };
+
         let prefixed = ranges
             .into_iter()
             .map(|(first, last)| (self.with_prefix(first), last.map(|last| self.with_prefix(last))));
@@ -184,6 +185,7 @@ impl Ids {
                 return Err(unfit(text));
             }
         };
+
         let Some(key) = self.key(id.as_str()) else {
             let before = if self.prefix.is_empty() {
                 String::new()
@@ -197,6 +199,7 @@ impl Ids {
                 self.kind.describe_type()
             )));
         };
+
         if let Key::Text(text) = key
             && let Some(length) = column.excess(text)
         {

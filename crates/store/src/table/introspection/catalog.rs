@@ -103,6 +103,7 @@ pub(crate) fn shape<'a>(
         if columns.is_empty() {
             return Ok(None);
         }
+
         let mut shape = TableShape::default();
         for column in columns {
             let standard = wanted().find(|(_, actual)| {

@@ -67,6 +67,7 @@ impl Statuses {
                 }
             }
         }
+
         // Look for equal words only now, so that two statuses can swap their names.
         for (known, status) in accepted {
             let word = statuses.word(known);

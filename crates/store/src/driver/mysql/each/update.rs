@@ -94,6 +94,7 @@ impl UpdatePlan {
                     .then_some(first)
             })
             .collect::<Option<_>>()?;
+
         let text = Sql::written(DIALECT, self.sql(&encodings));
         let statements = self.group_into_waves(values)?.into_iter().flat_map(|wave| {
             let rows: Vec<(usize, String)> =
@@ -146,6 +147,7 @@ impl UpdatePlan {
                 "{comma}consign_p{index} {kind} PATH '$[{index}]' ERROR ON EMPTY ERROR ON ERROR"
             );
         }
+
         let mut sql = format!(
             "UPDATE JSON_TABLE(?, '$[*]' COLUMNS ({columns})) AS consign_each STRAIGHT_JOIN {} ",
             self.shape.quoted_table

@@ -28,6 +28,7 @@ pub(super) fn missing_status_finding(
     if lacking.is_empty() {
         return None;
     }
+
     let list = lacking.join(", ");
     let alter = |to: &str| modify_type(table, column, to);
     let longest = mapping.statuses().longest();

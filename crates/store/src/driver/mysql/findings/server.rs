@@ -29,6 +29,7 @@ pub(super) fn findings(
         clock(cell(facts, "now_micros")?.parse().unwrap_or(i64::MAX), process_micros, elapsed),
     ];
     findings.extend(daylight_saving(&cell(facts, "summer_minutes")?));
+
     let mode = cell(facts, "global_sql_mode")?;
     if !mode.contains("STRICT_TRANS_TABLES") && !mode.contains("STRICT_ALL_TABLES") {
         findings.push(Finding::warning(
@@ -39,6 +40,7 @@ pub(super) fn findings(
             "add STRICT_TRANS_TABLES to the global sql_mode; consign already sets it for its own sessions",
         ));
     }
+
     if matches!(cell(facts, "read_only")?.as_str(), "1" | "ON") {
         findings.push(Finding::error(
             "server-read-only",
@@ -47,6 +49,7 @@ pub(super) fn findings(
             "connect to the primary",
         ));
     }
+
     if cell(facts, "log_bin")? == "1" && cell(facts, "binlog_format")? == "STATEMENT" {
         findings.push(Finding::error(
             "server-binlog-format",
@@ -55,6 +58,7 @@ pub(super) fn findings(
             "set binlog_format to ROW or MIXED",
         ));
     }
+
     let packet = number("max_allowed_packet")?;
     if packet < PACKET_BYTES_MIN {
         findings.push(Finding::warning(
@@ -64,6 +68,7 @@ pub(super) fn findings(
             "raise max_allowed_packet to at least 16 MiB",
         ));
     }
+
     let wait = number("wait_timeout")?;
     if wait < WAIT_SECONDS_MIN {
         findings.push(Finding::warning(

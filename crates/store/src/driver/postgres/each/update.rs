@@ -75,6 +75,7 @@ pub(super) async fn run_merged(
     {
         return Ok(false);
     }
+
     match run_waves(session, update, types, &waves).await {
         Ok(Merge::Applied) => return Ok(true),
         Ok(failure @ (Merge::WrongRowCount | Merge::UnsafeTable)) => {
@@ -89,6 +90,7 @@ pub(super) async fn run_merged(
             }
         }
     }
+
     // The cause is the table or the statement, not this batch's values, so later batches need not try.
     plans.keep(statement.sql(), NotMergeable);
     Ok(false)
@@ -136,6 +138,7 @@ async fn run_waves(
     // Take the UPDATE's table lock early, so that no trigger or constraint can be added after the check.
     let lock = format!("SAVEPOINT consign_each; LOCK ONLY {} IN ROW EXCLUSIVE MODE", update.quoted_table);
     raw_sql(AssertSqlSafe(lock)).execute(session.sqlx::<PgConnection>()).await?;
+
     let assigned: Vec<String> = update.assigned.iter().map(|name| name.to_ascii_lowercase()).collect();
     let check = query(&session.own(CHECK_MERGEABLE))
         .set("table", &update.quoted_table)
@@ -143,6 +146,7 @@ async fn run_waves(
     if check.list("assigned", &assigned).fetch_optional(session).await?.is_none() {
         return Ok(Merge::UnsafeTable);
     }
+
     let connection = session.sqlx::<PgConnection>();
     let sql = merged_sql(update, types);
     for wave in waves {
@@ -156,6 +160,7 @@ async fn run_waves(
             return Ok(Merge::WrongRowCount);
         }
     }
+
     raw_sql("RELEASE SAVEPOINT consign_each").execute(connection).await?;
     Ok(Merge::Applied)
 }

@@ -28,6 +28,7 @@ pub(super) async fn check(
     let CheckedStatement { subject, sql, parameters, .. } = statement;
     let signature = link.sessions.signatures.of(link.connection, sql, &[]).await?;
     let types = &signature.types;
+
     let mut findings = Vec::new();
     let mut parses_dates = false;
     for (index, ((name, binding), expected)) in parameters.iter().zip(types).enumerate() {
@@ -38,6 +39,7 @@ pub(super) async fn check(
             findings.push(wrong_type(subject, name, *binding, expected));
         }
     }
+
     if !can_prepare(sql) {
         return Ok(findings);
     }
@@ -58,6 +60,7 @@ pub(super) async fn check(
         }
         return Ok(findings);
     }
+
     let checks = query(&Sql::own(DIALECT, CHECK_STATEMENT))
         .set("subject", subject)
         .set("sql", sql)
