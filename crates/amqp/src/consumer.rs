@@ -71,6 +71,7 @@ impl Consumer {
         qos.put_u8(0);
         let qos = fixed_method(channel, method::BASIC_QOS, &qos);
         lease.call(qos, &[method::BASIC_QOS_OK], None).await?;
+
         let consume = Declaration {
             channel,
             id: method::BASIC_CONSUME,
@@ -87,6 +88,7 @@ impl Consumer {
             bytes_max: options.bytes_max,
             end: Arc::clone(&end),
         };
+
         let reply = lease.call(consume.encode()?, &[method::BASIC_CONSUME_OK], Some(sink)).await?;
         let tag = match reply.method {
             Incoming::ConsumeOk { consumer_tag } => consumer_tag,

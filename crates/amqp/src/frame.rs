@@ -56,6 +56,7 @@ pub(crate) fn decode(buffer: &mut BytesMut, frame_max: usize) -> Result<Option<F
         FRAME_HEARTBEAT => FrameKind::Heartbeat,
         other => return Err(Fatal::frame(format!("frame type {other} is unknown"))),
     };
+
     let channel = u16::from_be_bytes([header[1], header[2]]);
     let length = u32::from_be_bytes([header[3], header[4], header[5], header[6]]) as usize;
     let total = length.saturating_add(FRAME_OVERHEAD);
@@ -68,6 +69,7 @@ pub(crate) fn decode(buffer: &mut BytesMut, frame_max: usize) -> Result<Option<F
         buffer.reserve(total - buffer.len());
         return Ok(None);
     }
+
     let mut frame = buffer.split_to(total);
     if frame[total - 1] != FRAME_END {
         return Err(Fatal::frame("a frame lacks its end byte"));

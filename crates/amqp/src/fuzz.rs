@@ -82,6 +82,7 @@ fn method_decoding() {
         (60, 120),
         (85, 11),
     ];
+
     run("method_decoding", |source| {
         let (class, method) = *source.pick(&METHODS);
         let mut payload = [class.to_be_bytes(), method.to_be_bytes()].concat();
@@ -181,6 +182,7 @@ fn confirms_and_returns() {
             Late,
             Done,
         }
+
         let mut confirms = Confirms::new();
         let mut book: Vec<(String, State)> = Vec::new();
         for _ in 0..source.below(60) {
@@ -224,6 +226,7 @@ fn confirms_and_returns() {
                     } else {
                         confirms.on_nack(tag, multiple, settle)
                     };
+
                     let outstanding =
                         |at: usize| book.get(at).is_some_and(|(_, state)| *state != State::Done);
                     let meant: Vec<usize> = match usize::try_from(tag).expect("a small tag") {
@@ -234,6 +237,7 @@ fn confirms_and_returns() {
                         tag => vec![tag - 1],
                     };
                     assert_eq!(result.is_err(), meant.is_empty() && !(tag == 0 && multiple));
+
                     let mut wanted = Vec::new();
                     for at in meant {
                         if let State::Waiting { returned } = book[at].1 {
@@ -241,6 +245,7 @@ fn confirms_and_returns() {
                         }
                         book[at].1 = State::Done;
                     }
+
                     let got: Vec<_> = settled
                         .iter()
                         .map(|(at, verdict)| match verdict {
@@ -257,6 +262,7 @@ fn confirms_and_returns() {
                 }
             }
         }
+
         let waiting = book.iter().filter(|(_, state)| matches!(state, State::Waiting { .. })).count();
         assert_eq!(confirms.on_close().count(), waiting);
     });
@@ -287,6 +293,7 @@ fn broker_addresses() {
         } else {
             format!("{text}:{SECRET}@{}", source.text(4, &words))
         };
+
         let shown = match uri.parse::<ConnectOptions>() {
             Ok(options) => {
                 let password_elsewhere = options.user.contains(SECRET)

@@ -178,11 +178,13 @@ impl FromStr for ConnectOptions {
             Malformed::Encoding("path") => UriError::Encoding("virtual host"),
             Malformed::Encoding(part) => UriError::Encoding(part),
         })?;
+
         let mut options = match parts.scheme.as_str() {
             "amqp" => Self::default(),
             "amqps" => Self { tls: Some(TlsOptions::default()), port: 5671, ..Self::default() },
             _ => return Err(UriError::Scheme),
         };
+
         let [(host, port)] = parts.addresses.try_into().map_err(|_| UriError::Host)?;
         options.host = host;
         options.port = port.unwrap_or(options.port);
@@ -195,6 +197,7 @@ impl FromStr for ConnectOptions {
         for (key, value) in parts.query {
             options.set(&key, value)?;
         }
+
         // A TLS key on amqp:// must fail, so that the connection is never silently unencrypted.
         if options.tls.is_some() && parts.scheme == "amqp" { Err(UriError::Scheme) } else { Ok(options) }
     }

@@ -74,6 +74,7 @@ impl Properties {
             flags |= flag;
             put_short(buffer, field, value)
         };
+
         text(buffer, CONTENT_TYPE, "content_type", &self.content_type)?;
         text(buffer, CONTENT_ENCODING, "content_encoding", &self.content_encoding)?;
         if !self.headers.is_empty() {
@@ -95,6 +96,7 @@ impl Properties {
         text(buffer, KIND, "type", &self.kind)?;
         text(buffer, USER_ID, "user_id", &self.user_id)?;
         text(buffer, APP_ID, "app_id", &self.app_id)?;
+
         for (present, flag) in [
             (!self.headers.is_empty(), HEADERS),
             (self.delivery_mode.is_some(), DELIVERY_MODE),
@@ -119,6 +121,7 @@ impl Properties {
         let flags = read_flags(&mut reader)?;
         let has = |flag: u16| flags & flag != 0;
         let text = |reader: &mut Reader<'_>, flag| has(flag).then(|| reader.short()).transpose();
+
         let mut properties = Self {
             content_type: text(&mut reader, CONTENT_TYPE)?,
             content_encoding: text(&mut reader, CONTENT_ENCODING)?,
@@ -137,6 +140,7 @@ impl Properties {
         properties.kind = text(&mut reader, KIND)?;
         properties.user_id = text(&mut reader, USER_ID)?;
         properties.app_id = text(&mut reader, APP_ID)?;
+
         // The reserved field (formerly the cluster id) is read only so that trailing bytes can be detected.
         text(&mut reader, CLUSTER_ID)?;
         if !reader.is_empty() {

@@ -202,6 +202,7 @@ pub(crate) fn publish(
     let payload_max = frame_max - FRAME_OVERHEAD;
     let inline = body.len() <= COPY_LIMIT.min(payload_max);
     let mut head = BytesMut::with_capacity(256 + if inline { body.len() } else { 0 });
+
     put_frame(&mut head, FRAME_METHOD, channel, |buffer| {
         buffer.put_u16(method::BASIC_PUBLISH.class);
         buffer.put_u16(method::BASIC_PUBLISH.method);
@@ -213,6 +214,7 @@ pub(crate) fn publish(
         buffer.put_u8(1);
         Ok(())
     })?;
+
     let header_at = head.len();
     put_frame(&mut head, FRAME_HEADER, channel, |buffer| {
         buffer.put_u16(method::BASIC_PUBLISH.class);
@@ -225,6 +227,7 @@ pub(crate) fn publish(
     if header > payload_max {
         return Err(Unframeable::Header { length: header, limit: payload_max });
     }
+
     if inline {
         if !body.is_empty() {
             put_frame(&mut head, FRAME_BODY, channel, |buffer| {

@@ -196,6 +196,7 @@ impl Session {
                 unwritten.insert(serial);
                 continue;
             };
+
             let Some(channel) = self.channels.get_mut(&due.channel) else { continue };
             let blocked = blocked || !channel.flowing;
             let Some(confirms) = &mut channel.confirms else { continue };
@@ -207,6 +208,7 @@ impl Session {
                 stuck_channel = Some((due.channel, violation));
             }
         }
+
         if let Some(first) = unwritten.first() {
             let reason = "the deadline passed before the message could be written";
             self.refuse_queued(reason, |queued| unwritten.contains(&queued.serial()));
@@ -266,6 +268,7 @@ impl Session {
             self.refuse_command(command);
             return;
         }
+
         match command {
             Command::OpenChannel { reply } => self.open_channel(reply),
             Command::Call(call) => {

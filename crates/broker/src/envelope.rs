@@ -79,10 +79,12 @@ pub(crate) fn borrowed_headers<'e>(event: &'e Event, source: &'e str) -> Vec<(&'
         (AGGREGATE_VERSION, aggregate.version.map(|version| version.to_string().into())),
         (NULL_PAYLOAD, event.payload.is_none().then_some("1".into())),
     ];
+
     let attribute_count = if event.event_type.is_empty() { 0 } else { attributes.len() };
     let mut headers = Vec::with_capacity(event.headers.len() + described.len() + attribute_count);
     let computed = described.into_iter().chain(attributes.into_iter().take(attribute_count));
     headers.extend(computed.filter_map(|(name, value)| Some((name, value?))));
+
     let computed_count = headers.len();
     for (name, value) in &event.headers {
         if headers[..computed_count].iter().all(|(taken, _)| taken != name) {

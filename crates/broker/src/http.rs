@@ -251,6 +251,7 @@ impl Conversation for HttpConversation<'_> {
             Ok(request) => request,
             Err(reason) => return Reply::Undone(Outcome::Rejected { reason }),
         };
+
         let exchanging = async {
             if !connection.is_open().await {
                 connection = host.connect(self.setup_deadline()).await?;
@@ -270,11 +271,13 @@ impl Conversation for HttpConversation<'_> {
                 return Reply::Undone(unsent(failure));
             }
         };
+
         // Reuse is unsafe if duplicates are harmful: the provider may close the idle connection just as a
         // request is sent, which would leave the outcome unknown.
         if response.complete && options.second_copy != SecondCopy::Harmful {
             host.keep(connection);
         }
+
         let _span = tracing::warn_span!("answer", destination = %name, event_id = %self.event.id).entered();
         let receiver = Receiver::of(self.event, &credentials);
         rules::interpret(options, &credentials, receiver, &response, self.is_retry)

@@ -104,6 +104,7 @@ impl FilterOptions {
         if self.deadline.is_zero() {
             return Err(FilterError::Deadline);
         }
+
         // Discard the redis crate's error, because it may quote the password in the URL.
         let server = self.url.as_str().into_connection_info().map_err(|_| FilterError::Url)?;
         // Sending the library's name and version would cost one more round trip per connection.
@@ -112,6 +113,7 @@ impl FilterOptions {
             settings = settings.set_password(password.current());
         }
         let server = server.set_redis_settings(settings);
+
         match server.addr() {
             ConnectionAddr::TcpTls { insecure: true, .. } => Err(FilterError::Insecure),
             ConnectionAddr::TcpTls { .. } => {

@@ -333,6 +333,7 @@ impl Admin {
     ) -> Result<(&'a str, Command), AdminError> {
         let request = self.sign(request.clone());
         let is_repeatable = self.makes_lookups && !request::UNREPEATABLE.contains(&request.code);
+
         let mut tries = Tries::start();
         loop {
             let mut failure = None;
@@ -349,6 +350,7 @@ impl Admin {
                     answer => return Ok((server.address(), answer?)),
                 }
             }
+
             if !is_repeatable || !tries.retry().await {
                 return Err(match failure.expect("there is at least one server") {
                     AdminError::TimedOut { address, call, .. } if self.makes_lookups => {

@@ -111,6 +111,7 @@ impl Consumer {
         if topics.len() != subscriptions.len() {
             return Err(StartError::Invalid(format!("group {group} subscribes to the same topic twice")));
         }
+
         let identity = Arc::new(Identity::new(options)?);
         let group = resource(group);
         let entries = subscriptions.iter().map(|subscription| SubscriptionEntry {
@@ -129,6 +130,7 @@ impl Consumer {
             topics: topics.into_iter().map(str::to_owned).collect(),
             orphans: None,
         };
+
         let session = Session::start(options, identity, role).await?;
         let turn = AtomicUsize::new(0);
         let lost_attempts = Mutex::default();
@@ -224,6 +226,7 @@ impl Consumer {
                 (subscription.clone(), broker.ok_or_else(text)?)
             }
         };
+
         let attempt = Attempt::begin(&self.inner, &subscription.topic, &broker.name)?;
         let request = ReceiveMessageRequest {
             group: Some(self.inner.group.clone()),
@@ -241,6 +244,7 @@ impl Consumer {
             long_polling_timeout: Some(duration(wait)),
             attempt_id: Some(attempt.id.clone()),
         };
+
         let mut failure = CallError::not_sent("no proxy has accepted this client's settings");
         for address in shared.proxies.wait_for_registered(&broker.addresses, deadline).await? {
             let link = shared.link(&address);
@@ -306,6 +310,7 @@ async fn read_messages(
             Err(error) => break Err(error),
         }
     };
+
     if !received.is_empty() {
         return Ok(received);
     }

@@ -71,6 +71,7 @@ impl Message {
             (Stage::Whole, Kind::Fifo { group }) => (MessageType::Fifo, Some(group), None),
             (Stage::Whole, Kind::Delay { deliver_at }) => (MessageType::Delay, None, Some(deliver_at)),
         };
+
         let born = self.born_at.map_or_else(since_1970, since_epoch);
         let system = SystemProperties {
             tag: self.tag,
@@ -89,6 +90,7 @@ impl Message {
                 .map(duration),
             ..SystemProperties::default()
         };
+
         messages::Message {
             topic: Some(resource(&self.topic)),
             user_properties: self.properties,

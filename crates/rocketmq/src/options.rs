@@ -169,6 +169,7 @@ impl FromStr for Options {
             Malformed::Encoding("password") => UrlError::Encoding("secret key"),
             Malformed::Encoding(part) => UrlError::Encoding(part),
         })?;
+
         let tls = match parts.scheme.as_str() {
             "rocketmq" => None,
             "rocketmqs" => Some(TlsOptions::default()),
@@ -177,6 +178,7 @@ impl FromStr for Options {
         if parts.path.is_some() {
             return Err(UrlError::Path);
         }
+
         let credentials = match (parts.user, parts.password) {
             (None, _) => None,
             (Some(access_key), Some(secret_key)) if !access_key.is_empty() && !secret_key.is_empty() => {
@@ -189,6 +191,7 @@ impl FromStr for Options {
             is_name.then(|| Address::new(host, port.unwrap_or(PORT))).ok_or(UrlError::Host)
         });
         let addresses = addresses.collect::<Result<_, _>>()?;
+
         let mut options = Self { addresses, credentials, tls, ..Self::default() };
         for (key, value) in parts.query {
             options.set(&key, value)?;

@@ -130,6 +130,7 @@ impl Producer {
             let text = "all messages in a batch must have the same topic, no message group and no delay";
             return vec![Err(CallError::not_sent(text)); count];
         }
+
         let identity = &self.session.shared().identity;
         let ids: Vec<String> = messages.iter().map(|message| message.message_id.clone()).collect();
         let messages =
@@ -139,6 +140,7 @@ impl Producer {
                 Ok(answer) => answer,
                 Err(error) => return vec![Err(error); count],
             };
+
         let result = |entry: &SendResultEntry, id, position| {
             check(entry.status.as_ref())?;
             let offset = entry.offset.saturating_add(position);
@@ -197,6 +199,7 @@ impl Producer {
             let message = format!("topic {topic} has no writable queue");
             return Err(CallError::Answered { code: Code::FORBIDDEN, message });
         }
+
         let mut failure = CallError::not_sent(format!("topic {topic} has no proxy"));
         for link in addresses.iter().map(|address| shared.link(address)) {
             match link.call(request.clone(), deadline).await {
@@ -212,6 +215,7 @@ impl Producer {
                 Err(error) => return Err(error),
             }
         }
+
         shared.evict_route(topic);
         Err(failure)
     }

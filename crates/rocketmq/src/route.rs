@@ -52,6 +52,7 @@ impl Route {
                     accepts.push(kind);
                 }
             }
+
             let permission = Permission::try_from(queue.permission).unwrap_or(Permission::Unspecified);
             // Skip replicas (any id but 0): a message received from a replica cannot be acknowledged there.
             let Some(broker) = queue.broker.filter(|broker| broker.id == 0).and_then(broker) else {
@@ -69,6 +70,7 @@ impl Route {
                 }
             }
         }
+
         // Message groups map to brokers by index, so the order must not depend on the response.
         writable.sort_by(|one, other| one.name.cmp(&other.name));
         readable.sort_by(|one, other| one.name.cmp(&other.name));

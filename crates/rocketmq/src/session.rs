@@ -243,6 +243,7 @@ async fn keep_routes(shared: Arc<Shared>) {
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     // When each topic's route was last looked up successfully.
     let mut refreshed_at: BTreeMap<String, Instant> = BTreeMap::new();
+
     loop {
         ticks.tick().await;
         for topic in &shared.role.topics {
@@ -255,6 +256,7 @@ async fn keep_routes(shared: Arc<Shared>) {
                 Err(error) => shared.proxies.record_route_failure(topic, &error),
             }
         }
+
         // Keep one registration task for each proxy that a route names, and stop the others.
         let mut wanted: BTreeSet<Address> =
             lock(&shared.routes).values().flat_map(|route| route.addresses()).collect();
@@ -263,6 +265,7 @@ async fn keep_routes(shared: Arc<Shared>) {
         if shared.role.topics.is_empty() {
             wanted.extend(shared.options.addresses.iter().cloned());
         }
+
         registrations.retain(|address, task| {
             let keep = wanted.contains(address);
             if !keep {
@@ -276,6 +279,7 @@ async fn keep_routes(shared: Arc<Shared>) {
                 tasks.spawn(telemetry::keep_registered(shared.clone(), shared.link(address)))
             });
         }
+
         // Free the results of the stopped tasks.
         while tasks.try_join_next().is_some() {}
     }

@@ -55,6 +55,7 @@ pub fn parse(text: &str) -> Result<Parts, Malformed> {
     if path.contains(['/', '@']) {
         return Err(Malformed::Path);
     }
+
     let (credentials, hosts) = authority.split_at(authority.rfind('@').map_or(0, |at| at + 1));
     let urls =
         hosts.split(',').map(|host| parse_authority(credentials, host)).collect::<Result<Vec<_>, _>>()?;
@@ -64,6 +65,7 @@ pub fn parse(text: &str) -> Result<Parts, Malformed> {
         let (key, value) = pair.split_once('=').unwrap_or((pair, ""));
         Ok((decode(key, "query")?, decode(value, "query")?))
     });
+
     Ok(Parts {
         scheme: scheme.to_ascii_lowercase(),
         user: user.transpose()?,

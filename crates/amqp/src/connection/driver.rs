@@ -137,6 +137,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Driver<S> {
         if !self.write_blocked || self.session.output().is_empty() {
             self.session.flush_acks();
         }
+
         let mut stream = Pin::new(&mut self.stream);
         let result = if self.session.output().is_empty() {
             if !self.unflushed {
@@ -153,6 +154,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Driver<S> {
                 other => other,
             }
         };
+
         let now = Instant::now();
         match result {
             Ok(written) => {

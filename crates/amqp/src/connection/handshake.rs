@@ -77,11 +77,13 @@ where
     let buffer = BytesMut::with_capacity(8192);
     let stage = Stage::Greeting;
     let mut handshake = Handshake { stream, options, buffer, frame_max: INITIAL_FRAME_MAX, stage };
+
     handshake.write(PROTOCOL_HEADER).await?;
     let (server, mechanisms) = match handshake.read().await? {
         Incoming::Start { server, mechanisms } => (server, mechanisms),
         other => return Err(unexpected_method(&other)),
     };
+
     let start_ok = handshake.start_ok(&mechanisms)?;
     handshake.stage = Stage::Authenticating;
     handshake.write(&start_ok).await?;
@@ -91,6 +93,7 @@ where
         }
         other => return Err(unexpected_method(&other)),
     };
+
     handshake.stage = Stage::OpeningVirtualHost;
     let mut tune_ok = BytesMut::with_capacity(8);
     tune_ok.put_u16(channel_max);
@@ -101,6 +104,7 @@ where
     tune_ok_and_open.extend_from_slice(&open(&options.virtual_host).map_err(|error| too_long(&error))?);
     handshake.frame_max = frame_max as usize;
     handshake.write(&tune_ok_and_open).await?;
+
     match handshake.read().await? {
         Incoming::Done(method::CONNECTION_OPEN_OK) => Ok(Agreed {
             server: server_info(&server),

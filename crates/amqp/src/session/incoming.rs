@@ -57,6 +57,7 @@ impl Session {
             let text = format!("method {} in the middle of a message", method.id());
             return Err(Fatal::unexpected(text));
         }
+
         match method {
             Incoming::Ack { tag, multiple } => {
                 let result = channel.on_confirm(tag, multiple, true, &mut self.deadlines);
@@ -105,6 +106,7 @@ impl Session {
         let Some(assembly) = channel.content.take() else {
             return Err(Fatal::unexpected("a content frame without a preceding method"));
         };
+
         let progress = match frame.kind {
             FrameKind::Header => assembly.on_header(&frame.payload)?,
             _ => assembly.on_body(&frame.payload)?,

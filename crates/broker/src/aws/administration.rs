@@ -171,6 +171,7 @@ impl Administration {
         let Some(state) = if_exists(self.read_queue(&queue.name).await)? else {
             return Ok(vec![Finding::error("queue-missing", subject, "the queue does not exist", APPLY)]);
         };
+
         let retention =
             state.attributes.get(&Attribute::MessageRetentionPeriod).and_then(|it| it.parse::<u64>().ok());
         let text = retention.map_or_else(
@@ -178,6 +179,7 @@ impl Administration {
             |seconds| format!("exists, and keeps unread messages for {}", counted(seconds / 3600, "hour")),
         );
         let mut findings = vec![Finding::fine("queue-as-configured", subject, text)];
+
         for topic in self.topics_without_access(queue, &state) {
             findings.push(Finding::warning(
                 "queue-policy-missing",
@@ -188,6 +190,7 @@ impl Administration {
                 APPLY,
             ));
         }
+
         if let Some(Redrive { receives_max, target }) = state.redrive()
             && receives_max < RECEIVES_ADVISED_MIN
         {
@@ -202,6 +205,7 @@ impl Administration {
                 "raise maxReceiveCount to 100, or remove the redrive policy: consign keeps its own dead letters",
             ));
         }
+
         if !queue.topics.is_empty() && state.has_aws_managed_key() {
             // Only a warning, because aws/aws-cdk#26719 reports such a setup that works.
             findings.push(Finding::warning(
@@ -220,6 +224,7 @@ impl Administration {
         let Some(subscriptions) = if_exists(client.subscriptions(topic, |_| false).await)? else {
             return Ok(vec![Finding::error("topic-missing", subject, "the topic does not exist", APPLY)]);
         };
+
         let unsubscribed = self.broker.unsubscribed_queues(topic, &subscriptions);
         let missing = |text: String, fix: &str| Finding::error("subscription-missing", subject, text, fix);
         let mut findings: Vec<_> = unsubscribed
@@ -233,6 +238,7 @@ impl Administration {
             let text = "the topic has no confirmed subscription, so the relay holds back its events".into();
             return Ok(vec![missing(text, &format!("add a queue with topics = [{topic:?}], and {APPLY}"))]);
         }
+
         findings.push(Finding::fine(
             "topic-subscribed",
             subject,
@@ -242,6 +248,7 @@ impl Administration {
                 counted(subscriptions.len(), "subscription")
             ),
         ));
+
         // One subscription without a filter receives every event, so warn only if there is none.
         for arn in subscriptions.iter().filter_map(Subscription::subscription_arn) {
             let read = client.sns.get_subscription_attributes().subscription_arn(arn);
@@ -437,6 +444,7 @@ impl Inspector for Administration {
                     Some(failure) => Err(failure.clone()),
                     None => self.read_queue(&queue).await,
                 };
+
                 let mut row = json!({
                     "destination": name.as_str(), "queue": queue, "ready": null, "delayed": null, "leased": null,
                 });
@@ -446,6 +454,7 @@ impl Inspector for Administration {
                         queues.push(target);
                     }
                 }
+
                 match state.and_then(|state| state.counts()) {
                     Ok(Counts { ready, delayed, hidden }) => {
                         row["ready"] = ready.into();

@@ -165,6 +165,7 @@ impl Destination for AwsDestination {
             Ok(message) => message,
             Err(reason) => return Outcome::Rejected { reason },
         };
+
         let address = match timeout_at(deadline, self.find_address(&route.key)).await {
             Ok(Ok(address)) if Instant::now() < deadline => address,
             Ok(Err(outcome)) => return outcome,
@@ -176,6 +177,7 @@ impl Destination for AwsDestination {
                 Err(error) => return refused(format!("cannot generate a deduplication id: {error}")),
             }
         }
+
         match timeout_at(deadline, self.batches.add(&address, message, deadline)).await {
             Ok(Ok(Ok(()))) => {
                 self.health.has_confirmed.store(true, Ordering::Relaxed);

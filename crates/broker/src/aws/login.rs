@@ -134,6 +134,7 @@ async fn reload_forever(region: String, latest: Arc<Latest>) {
         let loaded = loaded.map_err(|why| {
             format!("no AWS credentials for the IAM login; check the role of this process and its AWS_* variables: {why}")
         });
+
         let remaining = match &loaded {
             Ok(credentials) => {
                 credentials.expiry().map_or(Duration::MAX, |at| at.duration_since(now()).unwrap_or_default())
@@ -146,6 +147,7 @@ async fn reload_forever(region: String, latest: Arc<Latest>) {
             }
         };
         was_failing = loaded.is_err();
+
         {
             let mut credentials = latest.credentials.lock().unwrap_or_else(PoisonError::into_inner);
             // The previous credentials may still be valid, and only the server can tell.
@@ -154,6 +156,7 @@ async fn reload_forever(region: String, latest: Arc<Latest>) {
             }
         }
         latest.loaded.notify_all();
+
         tokio::time::sleep((remaining / 2).clamp(RELOAD_AFTER_MIN, RELOAD_AFTER_MAX)).await;
     }
 }

@@ -57,6 +57,7 @@ impl Outgoing {
             Ok(text) if is_text(text) => (text.to_owned(), None),
             _ => (BASE64_STANDARD.encode(payload), Some("base64")),
         };
+
         let mut own_attribute_count = 0;
         let mut headers = envelope::headers(event, sender);
         // Move a header such as `Content-Type` to the end. It repeats `content-type`, so it should become an
@@ -70,6 +71,7 @@ impl Outgoing {
             {
                 continue;
             }
+
             let is_from_event = !name.starts_with("ce_") && !name.starts_with("consign-");
             let is_new = attributes.iter().all(|(taken, _)| *taken != name);
             if is_from_event
@@ -84,6 +86,7 @@ impl Outgoing {
                 others.insert(name, Value::from(value));
             }
         }
+
         let fixed = [
             (ID, Some(event.id.as_str())),
             (TYPE, Some(event.event_type.as_str()).filter(|name| !name.is_empty())),
@@ -97,6 +100,7 @@ impl Outgoing {
                 others.insert(name, value.into());
             }
         }
+
         if !others.is_empty() {
             // JSON escapes every forbidden character except these two.
             let json = Value::from_iter(others).to_string();
@@ -171,6 +175,7 @@ pub(super) fn decode(queue: &str, received: aws_sdk_sqs::types::Message) -> Mess
     // On a standard queue, a group names a tenant of a fair queue, and implies no order.
     let group = received.attributes().and_then(|all| all.get(&MessageSystemAttributeName::MessageGroupId));
     let group = group.filter(|_| is_fifo(queue)).cloned();
+
     let attributes = received.message_attributes.into_iter().flatten().filter_map(|(name, value)| {
         Some((
             name,
@@ -187,6 +192,7 @@ pub(super) fn decode(queue: &str, received: aws_sdk_sqs::types::Message) -> Mess
     if ![ID, OTHER_HEADERS].iter().any(|name| raw.headers.contains_key(*name)) {
         raw.unwrap_notification();
     }
+
     let (body, body_error) = raw.take_body();
     let (headers, headers_error) = raw.take_headers();
     let mut message = Message {
@@ -199,11 +205,13 @@ pub(super) fn decode(queue: &str, received: aws_sdk_sqs::types::Message) -> Mess
         source: queue.to_owned(),
         undecodable: body_error.or(headers_error),
     };
+
     let find = |message: &Message, names: &[&str]| {
         names.iter().find_map(|name| message.last_header(name)).map(Into::into)
     };
     message.id = find(&message, ID_HEADERS).or(raw.id);
     message.message_type = find(&message, TYPE_HEADERS);
+
     // The group plays the part of a Kafka record's key. consign's own groups only repeat the aggregate or the id.
     if let Some(group) = group
         && message.last_header(AGGREGATE_ID).is_none()

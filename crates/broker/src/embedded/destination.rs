@@ -37,6 +37,7 @@ impl Destination for EmbeddedDestination {
         if deadline <= Instant::now() {
             return refused("the publish deadline has already passed");
         }
+
         // The writer sets this flag before it inserts the message, and this call sets it at the deadline. If
         // the call is first, the writer skips the message, so the publish certainly had no effect.
         let decided = Arc::new(AtomicBool::new(false));
@@ -48,6 +49,7 @@ impl Destination for EmbeddedDestination {
             decided: Arc::clone(&decided),
             answer,
         });
+
         let exchange = async {
             if self.shared.commands.send(command).await.is_err() {
                 return refused("the embedded queue is closed");

@@ -127,12 +127,14 @@ impl EmbeddedSource {
             self.arrivals.mark_unchanged();
             self.claim = self.start_claim().await;
         }
+
         let Some(claim) = &mut self.claim else { return self.wait().await };
         let answer = (&mut claim.answer).await;
         let Some(claim) = self.claim.take() else { return };
         if let Ok(claimed) = &answer {
             self.failure.set(claimed.as_ref().err().map(ToString::to_string));
         }
+
         let found = match answer {
             Ok(Ok(leased)) => self.accept(claim, leased),
             Ok(Err(error)) => {
@@ -145,6 +147,7 @@ impl EmbeddedSource {
             // The writer task stops only when the runtime shuts down.
             Err(_) => std::future::pending().await,
         };
+
         if found {
             self.poll_interval = POLL_INTERVAL_MIN;
         } else {

@@ -149,11 +149,13 @@ impl Writer {
             if received == 0 {
                 break;
             }
+
             let writes = self.serve_reads(std::mem::take(&mut batch)).await;
             if !writes.is_empty() {
                 self.serve(writes).await;
             }
         }
+
         if let Some(connection) = self.connection.take() {
             // Closing runs a checkpoint. If that fails, the next process recovers the write-ahead log.
             let _ = connection.close().await;
@@ -215,6 +217,7 @@ impl Writer {
                 self.readiness.send_replace(Readiness::Unavailable(reason.clone()));
                 // Closing the connection rolls back any open transaction. The next command reconnects.
                 self.connection = None;
+
                 for answer in answers {
                     answer.failed(&self.path, &failure);
                 }
@@ -273,6 +276,7 @@ async fn run(
             if publish.decided.swap(true, Ordering::AcqRel) {
                 return Ok(false);
             }
+
             let (outcome, failure) = match append(connection, &publish).await {
                 Ok(outcome) => (outcome, None),
                 Err(error) if message_at_fault(&error) => (
@@ -281,6 +285,7 @@ async fn run(
                 ),
                 Err(error) => (refused(&error.to_string()), Some(error)),
             };
+
             let arrived = matches!(outcome, Outcome::Confirmed(_));
             answers.push(Answer::Publish(publish.answer, outcome));
             failure.map_or(Ok(arrived), Err)

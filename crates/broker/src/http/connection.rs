@@ -314,6 +314,7 @@ impl Connection {
                 .headers_mut()
                 .extend(proxy.authorization.clone().map(|value| (PROXY_AUTHORIZATION, value)));
         }
+
         {
             let mut gate = lock(&self.gate);
             gate.open_until = Some(deadline);
@@ -326,6 +327,7 @@ impl Connection {
                 Err(_) => return Err(self.close_gate(Failure::TimedOut)),
             };
         failpoint::pass("effect.after_head");
+
         let mut response =
             Response { status: head.status.as_u16(), headers: head.headers, ..Response::default() };
         let reading = async {
@@ -344,6 +346,7 @@ impl Connection {
         let until = if Instant::now() < deadline { deadline } else { deadline + grace };
         response.complete = timeout_at(until, reading).await.unwrap_or(false);
         response.decompress();
+
         match &self.forward {
             // The proxy rejected its credentials, so it did not forward the request.
             Some((proxy, _)) if response.status == 407 => Err(unsent_failure(proxy.refusal(407))),

@@ -65,10 +65,12 @@ pub(super) fn post(options: &Options, name: &DestinationName, event: &Event) -> 
              elsewhere and send a reference"
         ));
     }
+
     let mut request = Request::new(body);
     *request.method_mut() = Method::POST;
     media.map_or(Ok(()), |media| set(&mut request, CONTENT_TYPE.as_str(), media))?;
     request.headers_mut().insert(CONTENT_LENGTH, bytes.into());
+
     // `authorize_and_sign` replaces this header if the destination configures one of the same name.
     let event_type = utf8_percent_encode(&event.event_type, TYPE_ESCAPES).to_string();
     if event_type.len() <= TYPE_BYTES_MAX {
@@ -82,6 +84,7 @@ pub(super) fn post(options: &Options, name: &DestinationName, event: &Event) -> 
     if let Some((name, outbox)) = event.headers.iter().rfind(is_outbox) {
         set(&mut request, name, outbox)?;
     }
+
     for (name, value) in event.trace_context() {
         set(&mut request, name, value.trim())?;
     }
@@ -89,6 +92,7 @@ pub(super) fn post(options: &Options, name: &DestinationName, event: &Event) -> 
     if let Some(headers) = event.pushed_by().and_then(|_| forwarded_json(&event.headers)) {
         set(&mut request, "consign-headers", &headers)?;
     }
+
     if options.encoding == Encoding::CloudEvents {
         for (name, value) in envelope::headers(event, &format!("consign/{name}")) {
             if let Some(attribute) = name.strip_prefix(envelope::CLOUD_EVENTS_PREFIX) {

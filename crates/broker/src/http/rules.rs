@@ -231,6 +231,7 @@ fn find_matching_rule<'o>(
             (Some(false), _) | (None, Some(_)) => {}
         }
     }
+
     // If a rule sets a condition for success, the default must not confirm responses that fail the condition.
     let has_success_condition = |rule: &AnswerRule| {
         let covers = |statuses: &RangeInclusive<u16>| {
@@ -240,6 +241,7 @@ fn find_matching_rule<'o>(
             && !rule.condition.values.is_empty()
             && rule.condition.statuses.iter().any(covers)
     };
+
     if has_unevaluated_rule {
         Err(", and an `answer` rule needs a complete JSON body")
     } else if receiver.is_success(status) && options.answers.iter().any(has_success_condition) {
@@ -265,6 +267,7 @@ pub(super) fn interpret(
     let retry_after = response
         .retry_after()
         .map(|asked| if is_push && status != 500 { asked.min(PUSH_PAUSE_MAX) } else { asked });
+
     let answer = |verdict| {
         // A declined event's reason quotes the recorded body, which must not contain a credential.
         let bytes_max = match verdict {
@@ -274,10 +277,12 @@ pub(super) fn interpret(
         response.answer(verdict, LearntBy::Answer, bytes_max)
     };
     let reason = |remark| answer_reason(status, remark, response.shown_body(options, sent));
+
     let rule = match find_matching_rule(options, receiver, response, body.as_ref()) {
         Ok(rule) => rule,
         Err(remark) => return Reply::Open(Outcome::Unknown(UnknownReason::Inconclusive(reason(remark)))),
     };
+
     let meaning = match (rule, status) {
         // The config turns a push's `success_status` into such a rule for the other 2xx codes.
         (Some(AnswerRule { meaning: Meaning::Unknown, .. }), 200..=299)
@@ -337,6 +342,7 @@ pub(super) fn interpret(
         // server failed after it had done the work.
         (None, _) => Meaning::Unknown,
     };
+
     match meaning {
         Meaning::Decided(verdict) => Reply::Decided(Answer {
             reference: rule.and_then(|rule| response.expected_reference(rule.reference.as_deref()?)),
@@ -362,6 +368,7 @@ impl Lookup {
         let body = response.json();
         let holds = |condition: &Condition| condition.holds(response.status, body.as_ref());
         let reference = self.reference.as_deref().and_then(|pointer| response.reference(pointer).ok());
+
         // Whether the response has the provider's id, if one is required. As with `holds`, `None` means that
         // the body cannot be read.
         let has_required_id = if self.reference.is_none() || reference.is_some() {
@@ -370,6 +377,7 @@ impl Lookup {
             body.as_ref().map(|_| false)
         };
         let found = holds(&self.found).and_then(|holds| if holds { has_required_id } else { Some(false) });
+
         match (found, holds(&self.absent)) {
             // If `absent` may match too, only the provider's id proves that the call was executed.
             (Some(true), absent) if absent == Some(false) || reference.is_some() => Ok(Some(Answer {

@@ -33,6 +33,7 @@ impl FromStr for Url {
             Some(("http", rest)) => (false, rest),
             _ => return Err("must start with https:// or http://".into()),
         };
+
         let (authority, target) = rest.split_at(rest.find(['/', '?']).unwrap_or(rest.len()));
         if authority.contains('@') {
             return Err("contains a user name: put credentials into auth or auth_file".into());
@@ -44,6 +45,7 @@ impl FromStr for Url {
             .ok()
             .filter(is_whole)
             .ok_or("has an invalid host or port: write them out, without placeholders")?;
+
         let target = if target.starts_with('/') { target.to_owned() } else { format!("/{target}") };
         let mut pieces = target.split('{');
         let mut parts = vec![pieces.next().unwrap_or_default().to_owned()];
@@ -54,6 +56,7 @@ impl FromStr for Url {
             })?;
             parts.extend([name.to_owned(), text.to_owned()]);
         }
+
         let plain = parts.concat();
         if plain.contains(['#', '}']) || !plain.is_ascii() || plain.parse::<Uri>().is_err() {
             return Err("contains a character that is not allowed in a URL: percent-encode it as %XX".into());

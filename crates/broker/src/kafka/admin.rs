@@ -249,10 +249,12 @@ impl Session {
                 Ok(answer) => return Ok(answer),
                 Err(error) => error,
             };
+
             // Polling runs the callback that collects the connection errors.
             while self.consumer.poll(PAUSE).is_some() && !self.remaining().is_zero() {}
             let failures = lock(&self.consumer.context().errors);
             let find = |wanted: &dyn Fn(Code) -> bool| failures.iter().rfind(|(code, _)| wanted(*code));
+
             // Give up at once on errors that a retry cannot fix: permissions, certificates and the login.
             let mut codes = failures.iter().map(|(code, _)| *code).chain(error.rdkafka_error_code());
             if let Some(code) = codes.find(|code| is_denial(*code)) {
@@ -274,6 +276,7 @@ impl Session {
                     ..unreachable_finding(&self.connect, reason.clone())
                 });
             }
+
             // Otherwise retry with a longer timeout, unless the cluster is down or the time is up.
             let down_reports = failures.iter().filter(|(code, _)| *code == Code::AllBrokersDown).count();
             if down_reports >= DOWN_REPORTS_MAX || self.remaining().is_zero() {

@@ -46,6 +46,7 @@ impl Administration {
                 return vec![Finding { text, ..failure }];
             }
         };
+
         let is_used = |topic: &&String| {
             self.topology.topics.iter().any(|declared| declared.name == **topic)
                 || prefixes.iter().any(|prefix| topic.starts_with(prefix))

@@ -246,6 +246,7 @@ impl Session {
         if ids.is_empty() {
             return Ok(Vec::new());
         }
+
         // The first, committed and end offsets only grow. Reading them in this order means that a running
         // group never appears to be outside the partition.
         let first = self.offsets(topic, &ids, Offset::Beginning)?;
@@ -259,6 +260,7 @@ impl Session {
             reason = "records are dated by wall clocks, and this only informs"
         )]
         let recent = self.offsets(topic, &ids, offset_at_time(SystemTime::now().checked_sub(late)))?;
+
         let lags = ids.into_iter().map(|partition| {
             let [first, end] = [&first, &end].map(|offsets| offsets.get(&partition).copied().unwrap_or(0));
             let lag = PartitionLag {
@@ -339,6 +341,7 @@ impl Session {
             ranges.iter().map(|(partition, range)| (*partition, Offset::Offset(range.start))),
         );
         self.request(|_| self.consumer.assign(&starts))?;
+
         let mut flow = ControlFlow::Continue(());
         while !ranges.is_empty() && flow.is_continue() {
             match self.consumer.poll(self.remaining()) {
@@ -362,6 +365,7 @@ impl Session {
                 Some(Err(_)) | None => {}
             }
         }
+
         let _ = self.consumer.unassign();
         Ok(flow)
     }

@@ -181,6 +181,7 @@ impl Topology {
         for broker in brokers.brokers() {
             check_address(broker.host(), u16::try_from(broker.port()).unwrap_or(0), session.remaining())?;
         }
+
         let mut findings = Vec::new();
         let mut topics = BTreeMap::new();
         for name in names {
@@ -193,6 +194,7 @@ impl Topology {
                 Err(denied) => findings.push(denied),
             }
         }
+
         // Read the settings of all existing topics and of one broker in a single request.
         let broker = brokers.brokers().first().map(|broker| ResourceSpecifier::Broker(broker.id()));
         let wanted: Vec<_> = topics.keys().map(|name| ResourceSpecifier::Topic(name)).chain(broker).collect();
@@ -205,6 +207,7 @@ impl Topology {
             }
             described => described?,
         };
+
         // The answers are in the order of the request. A resource that the user may not describe has no entries.
         let mut settings = described.into_iter().map(|resource| {
             let entries = resource.into_iter().flat_map(|resource| resource.entries);

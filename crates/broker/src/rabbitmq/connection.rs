@@ -161,6 +161,7 @@ impl Reconnector {
             "connected"
         );
         self.last_logged.clear();
+
         let opened_at = Instant::now();
         let mut blocked = connection.blocked();
         self.connections.send_replace(Some(connection.clone()));
@@ -175,6 +176,7 @@ impl Reconnector {
                 Ok(()) = blocked.changed() => {}
             }
         };
+
         tracing::warn!(
             broker = %self.options, incarnation = connection.incarnation(), %reason,
             "connection ended"

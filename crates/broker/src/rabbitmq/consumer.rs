@@ -277,6 +277,7 @@ impl Source for RabbitMqSource {
                         self.record_recovery();
                         continue;
                     };
+
                     match next {
                         Some(held) if !self.is_known_non_stream && looks_like_a_stream(&held) => {
                             self.start_probing(held)

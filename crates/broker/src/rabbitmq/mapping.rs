@@ -34,6 +34,7 @@ impl Mapping {
         let mut headers =
             if self.is_lean { envelope::lean_headers(event) } else { envelope::headers(event, &self.source) };
         headers.iter().try_for_each(|(name, _)| check_header(name))?;
+
         let seconds = event.created_at_micros.and_then(|micros| u64::try_from(micros / 1_000_000).ok());
         // A header with this prefix sets an AMQP property, such as `priority`, and is not sent as a header.
         let property_overrides: Headers =
@@ -51,6 +52,7 @@ impl Mapping {
         for (header, value) in property_overrides {
             properties::set(&mut properties, &header[AMQP_PROPERTY_PREFIX.len()..], value)?;
         }
+
         Ok(Publication {
             exchange: self.exchange.clone(),
             routing_key,
@@ -99,6 +101,7 @@ pub(super) fn message(
         Ok(properties) => (properties, None),
         Err(error) => (Properties::default(), Some(error.to_string())),
     };
+
     let mut headers = text_headers(&properties.headers);
     // JSON is recognized without a header; see `envelope::content_type`.
     if let Some(content_type) =
@@ -107,6 +110,7 @@ pub(super) fn message(
     {
         headers.push(("content-type".to_owned(), content_type));
     }
+
     Message {
         id: properties.message_id.filter(|id| !id.is_empty()),
         message_type: properties.kind.filter(|kind| !kind.is_empty()),

@@ -29,6 +29,7 @@ pub(super) fn outcome(
     let on_connection = |in_flight| {
         if other_channels == InFlight::Alone { on_channel(in_flight) } else { InFlight::WithOthers }
     };
+
     match verdict {
         Verdict::Acked { tag } => Outcome::Confirmed(Proof::PublisherConfirm {
             channel: CoreChannelId { incarnation: channel.incarnation, number: channel.number },

@@ -348,11 +348,13 @@ async fn keep_channel(
     const HEALTHY_AFTER: Duration = Duration::from_secs(1);
     /// Maximum delay before reopening. It can be short because poison messages move to quarantine.
     const PAUSE_MAX: Duration = Duration::from_millis(500);
+
     let mut backoff = Backoff::new();
     while let Some(connection) = connections.next().await {
         if let Some(limit) = &limit {
             limit.store(Server::new(connection.server()).message_bytes_max(), Ordering::Relaxed);
         }
+
         let opened_at = Instant::now();
         let why = match connection.open_publisher().await {
             Ok(publisher) => {
@@ -362,6 +364,7 @@ async fn keep_channel(
             Err(error) => error,
         };
         slot.send_replace(None);
+
         if !connection.is_open() {
             backoff.reset();
             continue;
@@ -405,9 +408,11 @@ impl Quarantine {
                 return refused("the quarantine channel was not free before the publish deadline".to_owned());
             }
         };
+
         let verdict = publisher.publish(publication, deadline).await;
         let ended = publisher.ended();
         let id = publisher.id();
+
         // Do not reuse a channel with an outstanding confirm: the next message must be alone on it.
         let has_no_pending_confirm = matches!(
             verdict,

@@ -112,6 +112,7 @@ impl OwnBindings {
                 failure = failure.or(error.map(|error| format!("queue {queue:?}: {error}")));
                 continue;
             }
+
             match timeout(CALL_TIMEOUT, self.bind(binding, connection, &mut channel)).await {
                 Ok(Ok(())) => {}
                 Ok(Err(ChannelError::ConnectionLost(end))) if caused_by_request(&end) => {
@@ -129,6 +130,7 @@ impl OwnBindings {
                 }
             }
         }
+
         // An account that may only publish is a valid setup, so this is no failure.
         if let Some(reason) = denial {
             tracing::warn!(
@@ -137,6 +139,7 @@ impl OwnBindings {
                  grant it write on the queues and read on the exchange, or set declared_elsewhere on the queues"
             );
         }
+
         let previous = self.failure.send_replace(failure.clone());
         match failure {
             _ if failure == previous => {}

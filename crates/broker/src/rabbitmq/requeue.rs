@@ -26,9 +26,11 @@ pub(super) async fn move_messages(
     const SILENT: &str = "RabbitMQ did not answer in time: try again";
     let channel = timeout(TIMEOUT, connection.open_channel()).await.context(SILENT)??;
     let publisher = timeout(TIMEOUT, connection.open_publisher()).await.context(SILENT)??;
+
     for _ in 0..limit {
         let Some(delivery) = timeout(TIMEOUT, channel.get(dead_queue)).await.context(SILENT)?? else { break };
         let properties = delivery.properties?;
+
         // The consumer of `queue` might acknowledge and ignore a message that was meant for another one.
         let Some(other) = origin(&properties) else {
             bail!(
@@ -42,6 +44,7 @@ pub(super) async fn move_messages(
                  queue's consumer first, and give each queue its own dead-letter queue"
             );
         }
+
         // The default exchange reaches only this queue, so that other consumers get no duplicate.
         let publication = Publication {
             exchange: String::new(),

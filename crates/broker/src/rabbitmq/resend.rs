@@ -57,6 +57,7 @@ async fn publish_all(
             routing_keys.insert(key, if is_free { key.as_str() } else { queue });
         }
     }
+
     let publisher = timeout(TIMEOUT, connection.open_publisher()).await.context(SILENT)??;
     let deadline = Instant::now() + TIMEOUT;
     let mut confirms = Vec::new();
@@ -67,6 +68,7 @@ async fn publish_all(
         });
         confirms.push(publishing);
     }
+
     let mut results = Vec::new();
     for confirm in confirms {
         results.push(match confirm {

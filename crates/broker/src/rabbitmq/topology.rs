@@ -208,6 +208,7 @@ impl Topology {
                 None => compared_finding("exchange", &exchange.name, exchange.external, compared),
             });
         }
+
         for queue in &self.queues {
             let compared = broker.compare_queue(queue, server).await?;
             let version_mismatch = match &compared {
@@ -221,6 +222,7 @@ impl Topology {
                     .unwrap_or_else(|| compared_finding("queue", &queue.name, queue.external, compared)),
             );
         }
+
         findings.extend(self.check_unlisted_exchanges(broker, &[]).await?);
         if self.queues.iter().any(|queue| queue.bound_exchanges().next().is_some()) {
             findings.push(Finding::fine(
@@ -363,6 +365,7 @@ fn compared_finding(object_type: &str, name: &str, external: bool, compared: Com
         "queue" => ("queue-missing", "queue-differs", "queue-as-configured"),
         _ => ("exchange-missing", "exchange-differs", "exchange-as-configured"),
     };
+
     match compared {
         Compared::Same if external => {
             Finding::fine(same, subject, "exists; it is declared elsewhere, so its settings are not checked")

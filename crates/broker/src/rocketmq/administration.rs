@@ -150,6 +150,7 @@ impl Inspector for Administration {
                 if is_broadcasting(admin, master, group).await? {
                     return Ok(None);
                 }
+
                 for queue in 0..queues.read_queues {
                     let committed = admin.group_offset(master, group, topic, queue).await?;
                     // RocketMQ 4 can answer 0 for a group that does not exist.
@@ -163,6 +164,7 @@ impl Inspector for Administration {
                         is_committed: committed.is_some(),
                     });
                 }
+
                 // Read the list of groups only if no offset has proved the group, because the list can be long. The
                 // account may lack the right to read it, so an error does not mean that the group is missing.
                 group_may_exist = group_may_exist || !matches!(admin.group(master, group).await, Ok(None));
@@ -178,12 +180,14 @@ impl Inspector for Administration {
                     "the cluster cannot be queried, because the config has no name_servers",
                 ));
             };
+
             for broker in admin.masters().await? {
                 if is_broadcasting(admin, &broker.address, group).await? {
                     return Ok(Lookup::Unknown(
                         "the group is in broadcasting mode, so the broker does not know its offsets",
                     ));
                 }
+
                 // The message id is the event id or is derived from it, as the sender's `message_ids` says. Try
                 // both, because that setting may be in another config, or may have changed since.
                 let mut copies = admin.copies(&broker.address, topic, event_id).await?;
@@ -198,6 +202,7 @@ impl Inspector for Administration {
                     return Ok(Lookup::Stored { unit: "queue", queue, offset, is_passed });
                 }
             }
+
             Ok(Lookup::Unknown(
                 "the cluster finds no message with this id: the message was deleted, or ids are not indexed",
             ))

@@ -238,6 +238,7 @@ impl Topology {
             Ok(masters) => masters,
             Err(error) => return vec![unreachable(&admin.options().name_servers.join(";"), &error)],
         };
+
         let mut existing = BTreeSet::new();
         for broker in &masters {
             match self.check_broker(admin, broker, external_groups, &mut findings).await {
@@ -245,6 +246,7 @@ impl Topology {
                 Err(error) => findings.push(unreachable(&broker.name, &error)),
             }
         }
+
         for group in self.groups.iter().filter(|group| existing.contains(&group.name)) {
             match groups::check_members(group, admin, &masters).await {
                 Ok(found) => findings.extend(found),
@@ -254,6 +256,7 @@ impl Topology {
         if let Err(error) = topics::check_routes(self, admin, &mut findings).await {
             findings.push(unreachable(&admin.options().name_servers.join(";"), &error));
         }
+
         findings.sort_by_key(|finding| std::cmp::Reverse(finding.severity));
         findings
     }

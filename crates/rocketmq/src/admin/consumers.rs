@@ -103,6 +103,7 @@ impl Admin {
     pub async fn groups(&self, address: &str) -> Result<BTreeMap<String, GroupConfig>, AdminError> {
         const CALL: &str = "for the consumer groups";
         const RESTARTS_MAX: usize = 5;
+
         let mut restarts = 0;
         let mut groups = BTreeMap::new();
         let mut version = None;
@@ -124,6 +125,7 @@ impl Admin {
                 }
                 answer => answer?,
             };
+
             let page: GroupTable = parse_body(address, CALL, &answer)?;
             let count_before = groups.len();
             groups.extend(page.subscription_group_table);

@@ -16,6 +16,7 @@ fn quote_keys(text: &str) -> String {
     // The opening brackets of the enclosing objects and arrays.
     let mut nested: Vec<char> = Vec::new();
     let mut rest = text;
+
     while let Some(next) = rest.chars().next() {
         // Consume a whole string, a whole unquoted key, or else one character.
         let taken = match next {
@@ -25,6 +26,7 @@ fn quote_keys(text: &str) -> String {
         };
         let (piece, after) = rest.split_at(taken);
         let bare_name = name_follows && next != '"' && (next.is_ascii_digit() || next == '-');
+
         match next {
             '{' | '[' => nested.push(next),
             '}' | ']' => drop(nested.pop()),
@@ -35,6 +37,7 @@ fn quote_keys(text: &str) -> String {
             ',' => nested.last() == Some(&'{'),
             _ => name_follows && next.is_whitespace(),
         };
+
         if bare_name {
             out.push('"');
             out.push_str(piece);

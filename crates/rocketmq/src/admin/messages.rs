@@ -35,6 +35,7 @@ impl Admin {
         const CALL: &str = "for messages";
         /// Marks a request that includes its subscription.
         const WITH_SUBSCRIPTION: u32 = 4;
+
         let request = Command::request(request::PULL_MESSAGE)
             .with("consumerGroup", group)
             .with("topic", topic)
@@ -48,6 +49,7 @@ impl Admin {
             .with("subVersion", "0")
             .with("expressionType", "TAG");
         let answer = self.send(address, CALL, &request).await?;
+
         let (messages, more) = match answer.code {
             response::SUCCESS => (decode_messages(address, CALL, &answer)?, true),
             response::PULL_RETRY_IMMEDIATELY | response::PULL_OFFSET_MOVED => (Vec::new(), true),

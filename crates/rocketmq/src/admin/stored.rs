@@ -218,6 +218,7 @@ fn read(bytes: &mut Bytes) -> Result<StoredMessage, Malformed> {
     if magic != MAGIC && magic != MAGIC_LONG_TOPIC {
         return Err(Malformed::Value(format!("unknown magic number {magic:#x}")));
     }
+
     let _body_checksum = bytes.try_get_u32()?;
     let queue_id = bytes.try_get_u32()?;
     let _user_flag = bytes.try_get_u32()?;
@@ -230,6 +231,7 @@ fn read(bytes: &mut Bytes) -> Result<StoredMessage, Malformed> {
     let store_host = take_host(bytes, flags & STORE_HOST_V6 != 0)?;
     let _consumed_again = bytes.try_get_u32()?;
     let _half_offset = bytes.try_get_u64()?;
+
     let body_length = bytes.try_get_u32()?;
     let body = take_bytes(bytes, body_length)?;
     let topic_length =
@@ -237,6 +239,7 @@ fn read(bytes: &mut Bytes) -> Result<StoredMessage, Malformed> {
     let topic = to_text(take_bytes(bytes, topic_length)?, "topic")?;
     let properties_length = u32::from(bytes.try_get_u16()?);
     let properties = to_text(take_bytes(bytes, properties_length)?, "properties")?;
+
     Ok(StoredMessage {
         topic,
         queue_id,

@@ -58,6 +58,7 @@ impl EncodedMessage {
             .into_iter()
             .chain(of_kind.iter().map(|(name, value)| (*name, value.as_str())))
             .chain(message.properties.iter().map(|(name, value)| (name.as_str(), value.as_str())));
+
         let mut properties = String::with_capacity(512);
         for (name, value) in all.filter(|(_, value)| !value.is_empty()) {
             for (text, end) in [(name, NAME_END), (value, VALUE_END)] {
@@ -68,6 +69,7 @@ impl EncodedMessage {
                 properties.push(end);
             }
         }
+
         if properties.len() > PROPERTIES_BYTES_MAX {
             return Err(format!("the properties exceed {PROPERTIES_BYTES_MAX} bytes: shorten the headers"));
         }
@@ -108,6 +110,7 @@ pub(super) fn request(queue: &Queue, messages: &[&EncodedMessage]) -> Command {
         // `WAIT` asks the broker to respond only after it has stored the batch as durably as it is configured to.
         (format!("WAIT{NAME_END}true{VALUE_END}"), batch.freeze())
     };
+
     Command::request(SEND_MESSAGE_V2)
         .with("a", PRODUCER_GROUP)
         .with("b", queue.topic.as_str())

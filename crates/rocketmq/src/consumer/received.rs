@@ -91,6 +91,7 @@ impl Received {
         let topic = topic.unwrap_or_default();
         let system = system_properties.unwrap_or_default();
         let (body, undecodable) = body::decode(body, &system);
+
         let others = broker.addresses.iter().filter(|address| *address != link.address());
         let addresses = std::iter::once(link.address()).chain(others).cloned().collect();
         let handle = Handle {
@@ -99,6 +100,7 @@ impl Received {
             receipt: system.receipt_handle.unwrap_or_default(),
             received_at: Instant::now(),
         };
+
         Self {
             topic: topic.name,
             message_id: system.message_id,

@@ -82,6 +82,7 @@ impl Consumer {
             topic: Some(first.origin.topic.clone()),
             entries: entries.collect(),
         };
+
         let response = match self.call(&first.origin.addresses, request, deadline).await {
             Ok(response) => response,
             Err(error) => return vec![Err(error); handles.len()],
@@ -92,6 +93,7 @@ impl Consumer {
             let error = error.unwrap_or_else(|| CallError::unknown("the response has no entries"));
             return vec![Err(error); handles.len()];
         }
+
         let entries: BTreeMap<&str, &AckMessageResultEntry> =
             response.entries.iter().map(|entry| (entry.receipt_handle.as_str(), entry)).collect();
         let results = handles.iter().map(|handle| match entries.get(handle.receipt.as_str()) {

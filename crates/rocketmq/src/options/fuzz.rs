@@ -31,6 +31,7 @@ fn proxy_addresses() {
         } else {
             format!("{text}:{SECRET}@{}", source.text(4, &words))
         };
+
         let shown = match url.parse::<Options>() {
             Ok(options) => {
                 let elsewhere = options.addresses.iter().any(|address| address.host.contains(SECRET))

@@ -76,6 +76,7 @@ async fn run_stream(shared: &Shared, link: &Arc<Link>, registered: &Notify) -> R
     let first = commands.try_send(settings_command(shared));
     first.map_err(|_| CallError::not_sent("cannot queue the client's settings"))?;
     let mut incoming = link.telemetry(ReceiverStream::new(outgoing), deadline).await?;
+
     let answer = timeout_at(deadline, next(&mut incoming)).await;
     let answer = answer.unwrap_or_else(|_| {
         Err(CallError::unknown("timed out waiting for the proxy to accept the client's settings"))
@@ -84,6 +85,7 @@ async fn run_stream(shared: &Shared, link: &Arc<Link>, registered: &Notify) -> R
     handle_command(shared, link, answer)?;
     shared.proxies.mark_registered(link.address());
     registered.notify_one();
+
     let mut repeat = interval(SETTINGS_EVERY);
     repeat.set_missed_tick_behavior(MissedTickBehavior::Delay);
     repeat.reset();

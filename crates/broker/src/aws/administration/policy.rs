@@ -61,12 +61,14 @@ impl Delivery<'_> {
                         continue;
                     }
                 };
+
                 if !is_met {
                     return false;
                 }
                 names_topic |= actual == Some(self.topic_arn);
             }
         }
+
         names_topic || !has_unknown
     }
 }

@@ -210,6 +210,7 @@ impl Driver {
             self.extend_visibility(now);
             self.send_updates(Action::Delete, now);
             self.send_updates(Action::Hide, now);
+
             if !is_stopped {
                 self.start_receives(now);
             } else if self.held.is_empty()
@@ -222,6 +223,7 @@ impl Driver {
                 // Only long polls remain. After the grace period, drop the sender, which lets `close` return.
                 self.closing.take_if(|(_, grace_end)| *grace_end <= now);
             }
+
             let wake = self.next_wake(now);
             tokio::select! {
                 _ = commands.recv_many(&mut arrived, COMMANDS_PER_WAKE_MAX) => {
@@ -381,12 +383,14 @@ impl Driver {
             self.retries.push((Instant::now() + delay, ticket));
             return;
         }
+
         let Some(Held { handle, bytes, hidden_until, fifo_copy, .. }) = self.held.remove(&ticket) else {
             return;
         };
         self.held_bytes -= bytes;
         let is_ordered = fifo_copy.is_some();
         let ends_group = fifo_copy.is_some_and(|(group, _)| self.advance_group(&group));
+
         let update = |hide_for| Update { handle, hide_for, extends: None, useful_until: hidden_until };
         match settlement {
             // The source has stopped. A delay would block the whole group for the next consumer.
@@ -482,6 +486,7 @@ impl Driver {
             Action::Hide => "change the visibility of messages",
         };
         let name = &self.client.queue.name;
+
         // Report only a missing permission, which may affect updates alone. An outage also fails the receives, and
         // those continue, so they notice when it ends.
         let denial = result.as_ref().err().filter(|failure| failure.kind == Kind::Denied);
@@ -490,6 +495,7 @@ impl Driver {
         update_queue.requests -= 1;
         update_queue.paused_until = result.is_err().then(|| now + RETRY_DELAY);
         update_queue.error = error;
+
         for (index, update) in updates.into_iter().enumerate() {
             let failure = match result {
                 Ok(failures) => {
@@ -497,6 +503,7 @@ impl Driver {
                 }
                 Err(failure) => Some(failure),
             };
+
             // A failed extension is not queued again here, because `extend_visibility` repeats it.
             if let Some(ticket) = update.extends {
                 if let Some(held) = self.held.get_mut(&ticket) {

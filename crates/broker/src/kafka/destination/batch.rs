@@ -131,6 +131,7 @@ impl<'a, 'r> Batch<'a, 'r> {
                 return;
             }
             self.hold_topics();
+
             let retry = if is_queue_full { Instant::now() + QUEUE_WAIT } else { self.deadline };
             let wake = self.deadline.min(leader_check).min(retry);
             tokio::select! {
@@ -160,6 +161,7 @@ impl<'a, 'r> Batch<'a, 'r> {
         if self.unsent.is_empty() {
             return false;
         }
+
         let unavailable = match &*self.readiness.borrow_and_update() {
             Readiness::Unavailable(reason) => Some(reason.clone()),
             Readiness::Accepting => None,
@@ -167,6 +169,7 @@ impl<'a, 'r> Batch<'a, 'r> {
         let is_past_deadline = self.deadline <= Instant::now();
         let mut is_queue_full = false;
         let mut held_topics = self.place.held_by_earlier();
+
         self.unsent.sort_unstable();
         for index in std::mem::take(&mut self.unsent) {
             let attempt = if is_queue_full {
@@ -177,6 +180,7 @@ impl<'a, 'r> Batch<'a, 'r> {
             } else {
                 self.send(index, unavailable.as_deref(), is_past_deadline)
             };
+
             match attempt {
                 // The failpoint simulates a crash between sending and the broker's response.
                 Attempt::Sent => failpoint::pass("publish.before_confirm"),
@@ -224,6 +228,7 @@ impl<'a, 'r> Batch<'a, 'r> {
         if let Some(outcome) = self.place.failure_ahead(&unfinished.publish) {
             return Attempt::Finished(outcome);
         }
+
         // There is no access to the producers while the supervisor expires their records and replaces them.
         let Some(intake) = shared.intake() else {
             return if is_past_deadline { Attempt::Finished(refused(TOO_LATE)) } else { Attempt::AwaitsRoom };
@@ -240,6 +245,7 @@ impl<'a, 'r> Batch<'a, 'r> {
             Some(Ok(admitted)) => admitted,
         };
         record.partition = partition;
+
         let headers = unfinished.headers.take().unwrap_or_else(|| record.headers(&shared.options));
         let ticket = DeliveryTicket { index, batch: self.sender.clone(), probe };
         match intake.enqueue(unfinished.mode, &record, headers, ticket) {

@@ -169,6 +169,7 @@ impl Intake<'_> {
         } else {
             (&producers.batching, Some(producers.unconfirmed.stamp()))
         };
+
         let record = BaseRecord {
             topic: record.topic,
             partition: record.partition,
@@ -283,6 +284,7 @@ impl Shared {
             if let Err(error) = self.expire_records(&mut successors) {
                 return error.to_string();
             }
+
             let producers = self.installed();
             let producers = producers.as_ref().expect("the supervisor has installed them");
             let client = producers.batching.client();
@@ -292,6 +294,7 @@ impl Shared {
             if self.needs_new_credentials(producers) {
                 return "a connection to Kafka failed, and the producer is being replaced to use new credentials".into();
             }
+
             // librdkafka also reports this state between two addresses of one host, so verify it.
             let is_reported_down = self.all_brokers_down.load(Ordering::Relaxed);
             let wanted = self.topics.next_wanted();
@@ -299,6 +302,7 @@ impl Shared {
                 thread::park_timeout(TICK);
                 continue;
             }
+
             let topic = wanted.or_else(|| self.topics.any_known());
             let started = Instant::now();
             // The request blocks this thread, so it must end when the oldest record is due to expire.
@@ -317,6 +321,7 @@ impl Shared {
                 thread::sleep(REQUEST_RETRY_DELAY);
                 continue;
             };
+
             silent_since = None;
             failed_reconnects = 0;
             self.all_brokers_down.store(false, Ordering::Relaxed);

@@ -108,6 +108,7 @@ pub(super) fn cloud_event_headers(event: &Event, options: &DestinationOptions) -
         // Such an event is no CloudEvent, but a record has no other place for its id.
         headers.push(("ce_id", event.id.as_str().into()));
     }
+
     let mut record = OwnedHeaders::new_with_capacity(headers.len() + 1);
     let mut renamed = String::with_capacity("ce_specversion".len());
     for (index, (name, value)) in headers.iter().enumerate() {
@@ -124,6 +125,7 @@ pub(super) fn cloud_event_headers(event: &Event, options: &DestinationOptions) -
         {
             continue;
         }
+
         record = match name.strip_prefix(CLOUD_EVENTS_PREFIX) {
             Some(attribute) => {
                 renamed.clear();
@@ -133,6 +135,7 @@ pub(super) fn cloud_event_headers(event: &Event, options: &DestinationOptions) -
             None => add(record, name, value),
         };
     }
+
     match envelope::content_type(event, &options.content_type) {
         Some(value) => add(record, "content-type", value),
         None => record,

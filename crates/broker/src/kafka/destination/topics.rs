@@ -80,6 +80,7 @@ impl Topics {
         let name = record.topic;
         let explicit_partition = record.partition;
         let mut state = self.lock();
+
         // `None` is less than any count, so a record without an explicit partition needs only the topic. A topic or
         // partition counts as missing only after a lookup that is no older than the publish.
         let has_partition =
@@ -90,6 +91,7 @@ impl Topics {
             state.request_metadata(name);
             return None;
         };
+
         if let (Some(partition), Ok(count)) = (explicit_partition, topic.partitions)
             && partition >= count
         {
@@ -100,6 +102,7 @@ impl Topics {
         if topic.partitions.is_ok() && topic.leaderless.is_empty() && topic.failing.is_empty() {
             return Some(Ok(Admitted { partition: explicit_partition, probe: None }));
         }
+
         let admission = topic.partitions.and_then(|count| {
             if let Some(partition) = explicit_partition {
                 return topic.admit_to_partition(partition);
@@ -115,6 +118,7 @@ impl Topics {
             let healthy = (first + 1..count).chain(0..first).find(|next| topic.is_healthy(*next));
             topic.admit_to_partition(first).or_else(|code| topic.admit_to_partition(healthy.ok_or(code)?))
         });
+
         if topic.lookup_started.elapsed() >= PROBE_INTERVAL {
             state.request_metadata(name);
         }

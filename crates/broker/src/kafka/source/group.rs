@@ -118,6 +118,7 @@ impl Group {
             .iter()
             .try_for_each(rdkafka::topic_partition_list::TopicPartitionListElem::error)?;
         self.session().paused = None;
+
         let mut uncommitted = TopicPartitionList::new();
         for mut entry in starts.elements() {
             // Ignore an offset that was committed for another topic id: the topic was created again, or the offsets
@@ -128,12 +129,14 @@ impl Group {
                 Offset::Offset(offset) if !of_other_topic => Some(offset),
                 _ => None,
             };
+
             if start.is_none() {
                 entry.set_offset(Offset::Beginning)?;
                 uncommitted.add_partition_offset(entry.topic(), entry.partition(), Offset::Beginning)?;
             }
             self.shared.state().offsets.assign(entry.partition(), start);
         }
+
         // Make the oldest offsets part of the next commit. Without a committed offset, the consumer could not
         // notice that retention has deleted unread records.
         for first in first_offsets(client, uncommitted) {
@@ -360,6 +363,7 @@ impl ConsumerContext for Group {
                 if assigned { "assigned" } else { "revoked" }
             );
         }
+
         if assigned {
             self.session().joined_at.get_or_insert_with(Instant::now);
         }
@@ -375,6 +379,7 @@ impl ConsumerContext for Group {
             // librdkafka needs an answer even after a failure.
             self.assign(client, list).inspect_err(|_| drop(client.incremental_assign(list)))
         };
+
         if let Err(error) = result {
             self.fail(&format!("cannot complete a rebalance: {error}"));
         }

@@ -51,6 +51,7 @@ impl Member {
         // milliseconds).
         let statistics_interval = if shared.state().fetch_size.adapts() { "500" } else { "2000" };
         let millis = |span: Duration| span.as_millis().to_string();
+
         let client = connect
             .client_config("consign-consumer")
             .set("group.id", group)
@@ -94,6 +95,7 @@ impl Member {
         let mut topic_id = None;
         let mut next = Ok(self);
         let mut delay = REJOIN_DELAY;
+
         loop {
             let fetch_bytes = shared.state().fetch_size.bytes();
             let result = next.and_then(|member| {
@@ -104,6 +106,7 @@ impl Member {
                 topic_id = member.leave();
                 result
             });
+
             let is_resized = result.is_ok() && shared.state().fetch_size.bytes() != fetch_bytes;
             if let Err(error) = result {
                 tracing::error!(group = shared.options.group, %error, "the consumer joins its group again");
@@ -114,6 +117,7 @@ impl Member {
                 shared.wait_while(delay, |state| state.stage != Stage::Closed);
                 delay = REJOIN_DELAY_MAX.min(2 * delay);
             }
+
             if shared.state().stage == Stage::Closed {
                 return;
             }
@@ -146,6 +150,7 @@ impl Member {
                 self.set_paused(intake == Intake::Pause)?;
                 received = self.poll(if in_burst { Duration::ZERO } else { POLL_WAIT })?;
             }
+
             if in_burst && !received {
                 self.shared.arrived.notify_one();
             }
@@ -154,6 +159,7 @@ impl Member {
                 self.shared
                     .wait_while(POLL_WAIT, |state| state.stage == Stage::Open && state.offsets.is_full());
             }
+
             if committed_at.elapsed() >= COMMIT_INTERVAL {
                 self.shared.arrived.notify_one();
                 self.commit()?;
@@ -269,6 +275,7 @@ impl Member {
         ) {
             return Ok(());
         }
+
         // Compare each partition's position with the first and the end offset of its log.
         let positions = self.shared.state().offsets.positions();
         let mut all_checked = true;
@@ -281,6 +288,7 @@ impl Member {
                 all_checked = false;
                 continue;
             };
+
             let cause = match position {
                 _ if position < first => {
                     format!("offsets {position} to {} were deleted before they were read", first - 1)
@@ -299,6 +307,7 @@ impl Member {
             };
             tracing::error!(topic, group, partition, "records are lost: {cause}; {action}");
             self.shared.lost_ranges.fetch_add(1, Ordering::Relaxed);
+
             let mut list = TopicPartitionList::new();
             list.add_partition(topic, partition);
             self.client.pause(&list)?;
@@ -306,6 +315,7 @@ impl Member {
             session.lost.insert(partition, first);
             session.unexplained_errors -= 1;
         }
+
         let mut session = self.group().session();
         // If a partition could not be checked, the next call tries again.
         session.out_of_range = !all_checked;

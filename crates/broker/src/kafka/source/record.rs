@@ -25,11 +25,13 @@ pub(in crate::kafka) fn message(record: &BorrowedMessage<'_>) -> Message {
         let named = (0..raw.count()).filter_map(read);
         headers.extend(named.filter_map(|header| Some((header.key.to_owned(), text(header.value?)))));
     }
+
     // As in Kafka's own clients, the last header of a name counts.
     let find = |names: &[&str]| {
         let last = |wanted: &&str| headers.iter().rfind(|(name, value)| name == wanted && !value.is_empty());
         names.iter().find_map(last).map(|(_, value)| value.clone())
     };
+
     let topic = record.topic();
     let partition = record.partition();
     let offset = record.offset();
@@ -42,6 +44,7 @@ pub(in crate::kafka) fn message(record: &BorrowedMessage<'_>) -> Message {
     if record.payload().is_none() && find(&[NULL_PAYLOAD]).is_none() {
         headers.push((NULL_PAYLOAD.to_owned(), "1".to_owned()));
     }
+
     let mut message = Message {
         id: Some(id),
         message_type,

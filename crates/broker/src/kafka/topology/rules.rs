@@ -101,12 +101,14 @@ pub(super) fn topic(name: &str, declared: Option<&Topic>, found: &Found) -> Vec<
     let subject = format!("topic {name:?}");
     let error = |code, text: &str, fix: &str| Finding::error(code, &subject, text, fix);
     let warning = |code, text: &str, fix: &str| Finding::warning(code, &subject, text, fix);
+
     let replicas = found.partitions.iter().map(|partition| partition.replicas).min().unwrap_or(0);
     // Kafka demands no more replicas than a partition has.
     let in_sync_min =
         found.number("min.insync.replicas").map(|set| usize::try_from(set).unwrap_or(replicas).min(replicas));
     let is_compacted = found.has("cleanup.policy", "compact");
     let restart = "start the brokers that hold the replicas; `kafka-topics.sh --describe` names them";
+
     let findings = [
         declared.and_then(|topic| partition_count(topic, found.partitions.len())),
         found.list(|partition| !partition.has_leader).map(|list| {
@@ -152,6 +154,7 @@ pub(super) fn topic(name: &str, declared: Option<&Topic>, found: &Found) -> Vec<
             warning("broker-rights", text, "with kafka-acls.sh, allow this user DescribeConfigs on the topic")
         }),
     ];
+
     let mut findings: Vec<Finding> = findings.into_iter().flatten().collect();
     if findings.is_empty() {
         findings.push(Finding::fine("topic", subject, "the topic is as configured"));
@@ -179,6 +182,7 @@ pub(super) fn broker(subject: &str, brokers: usize, settings: &Settings) -> Vec<
 pub(super) fn group(group: &Group, found: &Found, topics: &BTreeMap<String, Found>) -> Vec<Finding> {
     let subject = format!("group {:?}", group.name);
     let topic = &group.topic;
+
     // A record that outlives its marker would be processed twice if the group read it again.
     let outlived = |kept: &Duration| {
         !found.settings.is_empty() && found.retention().is_none_or(|records| records > *kept)
@@ -197,6 +201,7 @@ pub(super) fn group(group: &Group, found: &Found, topics: &BTreeMap<String, Foun
         let fix = fix + &alter_command(topic, &format!("cleanup.policy=delete,retention.ms={}", kept.as_millis()));
         Finding::error("markers-expire-first", &subject, text, fix)
     });
+
     let smaller = group.dead_letter_topics.iter().filter_map(|dead| {
         let needed = found.number("max.message.bytes")?;
         let limit = topics.get(dead)?.number("max.message.bytes")?;
@@ -207,6 +212,7 @@ pub(super) fn group(group: &Group, found: &Found, topics: &BTreeMap<String, Foun
         let fix = alter_command(dead, &format!("max.message.bytes={needed}"));
         (limit < needed).then(|| Finding::warning("dead-letter-topic-small", &subject, text, fix))
     });
+
     markers.into_iter().chain(smaller).collect()
 }
 
@@ -221,6 +227,7 @@ pub(super) fn offsets(group: &Group, lags: &[PartitionLag]) -> Vec<Finding> {
         );
         Some(Finding::error("group-records-lost", &subject, lag.loss()?, fix))
     });
+
     let near = list(lags.iter().filter(|lag| lag.is_late).map(|lag| lag.partition)).map(|list| {
         let text = format!(
             "{list}: unread records have used up three quarters of the retention of topic {:?}",
@@ -233,6 +240,7 @@ pub(super) fn offsets(group: &Group, lags: &[PartitionLag]) -> Vec<Finding> {
             "start or add consumers, or raise the topic's retention.ms",
         )
     });
+
     let mut findings: Vec<Finding> = lost.chain(near).collect();
     if findings.is_empty() {
         let lag: u64 = lags.iter().map(PartitionLag::lag).sum();

@@ -129,6 +129,7 @@ impl Queue {
             self.arguments.insert(name, value);
             return Ok(());
         };
+
         if !argument.fits(&value) {
             let example = match argument.value_type {
                 ValueType::Number => "a whole number without quotes",
@@ -137,6 +138,7 @@ impl Queue {
             };
             return Err(format!("{name} has the wrong type: use {example}"));
         }
+
         match (name, &value) {
             ("x-queue-type", _) => {
                 return Err(format!("{name} cannot be set as an argument: set the queue's type instead"));

@@ -13,6 +13,7 @@ pub(super) fn judge(queue: &Queue, topology: &Topology, findings: &mut Vec<Findi
                 "exchange {exchange:?} ignores routing keys: the queue gets every message, not only {key:?}"
             )
         };
+
         findings.extend(match declared.map(|exchange| &exchange.kind) {
             Some(ExchangeKind::Headers) if !is_catch_all(key) => Some(Finding::error(
                 "binding-key-ignored",

@@ -28,6 +28,7 @@ pub(super) fn version_mismatch(
     if argument != DELIVERY_LIMIT {
         return None;
     }
+
     if found.starts_with('-') && !server.is_at_least(4, 0) {
         return Some(Finding::error(
             "delivery-limit-drops",
@@ -41,6 +42,7 @@ pub(super) fn version_mismatch(
              and run `consign topology apply`",
         ));
     }
+
     if found == "none" && queue.delivery_limit.is_some_and(|limit| limit < 0) {
         return Some(Finding::error(
             "delivery-limit-by-default",
@@ -80,6 +82,7 @@ pub(super) fn judge(queue: &Queue, topology: &Topology, server: &Server, finding
         ));
         return;
     };
+
     let over_limit = over_limit(queue, topology, server);
     let returned = format!("a message requeued more than {limit} times ({})", describe_limit_origin(queue));
     let counted = describe_what_counts(server);
@@ -102,6 +105,7 @@ pub(super) fn judge(queue: &Queue, topology: &Topology, server: &Server, finding
             fix.as_str(),
         ),
     });
+
     if let Some(attempts_max) = queue.attempts_max {
         findings.push(judge_attempts(queue, attempts_max, limit, server));
     }
@@ -116,6 +120,7 @@ fn judge_attempts(queue: &Queue, attempts_max: u32, limit: i64, server: &Server)
              count toward the limit since 4.3";
         return Finding::fine(FINE, queue.subject(), text);
     }
+
     if i64::from(attempts_max) < limit {
         let text = format!(
             "consign decides when to dead-letter a message: attempts_max = {attempts_max} is below the \
@@ -123,6 +128,7 @@ fn judge_attempts(queue: &Queue, attempts_max: u32, limit: i64, server: &Server)
         );
         return Finding::fine(FINE, queue.subject(), text);
     }
+
     let fix = if limit > 1 {
         format!("set attempts_max below {limit}")
     } else {
@@ -190,6 +196,7 @@ fn over_limit(queue: &Queue, topology: &Topology, server: &Server) -> OverLimit 
             ),
         };
     };
+
     // The default exchange routes to the queue whose name is the routing key.
     if exchange.is_empty() {
         let Some(key) = &queue.dead_letter_key else {
@@ -199,6 +206,7 @@ fn over_limit(queue: &Queue, topology: &Topology, server: &Server) -> OverLimit 
         let place = format!("queue {key:?}");
         return if known { OverLimit::Routed(place) } else { OverLimit::Unknown(place) };
     }
+
     let listed = topology.exchanges.iter().any(|known| known.name == *exchange && !known.external);
     // The broker drops a message that is dead-lettered back to its own queue, to break the cycle.
     let others = topology.queues_bound_to(exchange).filter(|other| other.name != queue.name);

@@ -88,6 +88,7 @@ fn judge_exchange(exchange: &Exchange, topology: &Topology, findings: &mut Vec<F
         ));
         return;
     }
+
     if !exchange.durable {
         findings.push(Finding::error(
             "exchange-not-durable",
@@ -97,6 +98,7 @@ fn judge_exchange(exchange: &Exchange, topology: &Topology, findings: &mut Vec<F
              recreates it and binds the topology's queues",
         ));
     }
+
     // An exchange without queues is valid: the service publishes to queues that other services declare.
     let mut bound = topology.queues_bound_to(&exchange.name).peekable();
     if bound.peek().is_some() && !bound.any(|queue| queue.durable) {
@@ -179,6 +181,7 @@ fn judge_dead_letters(queue: &Queue, topology: &Topology, findings: &mut Vec<Fin
              does that",
         ));
     }
+
     if queue.dead_letter_strategy == Some(DeadLetterStrategy::AtLeastOnce)
         && queue.kind == QueueKind::Quorum
         && queue.overflow != Some(Overflow::RejectPublish)
@@ -192,6 +195,7 @@ fn judge_dead_letters(queue: &Queue, topology: &Topology, findings: &mut Vec<Fin
         ));
         return;
     }
+
     let (text, fix) = match (queue.kind, queue.dead_letter_strategy) {
         (QueueKind::Stream, _) | (QueueKind::Quorum, Some(DeadLetterStrategy::AtLeastOnce)) => return,
         (QueueKind::Quorum, Some(DeadLetterStrategy::AtMostOnce) | None) => (
@@ -248,6 +252,7 @@ fn judge_arguments(queue: &Queue, server: &Server, findings: &mut Vec<Finding>) 
             ));
         }
     }
+
     if queue.arguments.get("x-queue-master-locator").is_some() && server.is_at_least(4, 3) {
         findings.push(Finding::error(
             "queue-argument-unsupported",
@@ -256,6 +261,7 @@ fn judge_arguments(queue: &Queue, server: &Server, findings: &mut Vec<Finding>) 
             with_redeclare("write \"x-queue-leader-locator\" = \"balanced\" or \"client-local\""),
         ));
     }
+
     match queue.classic_version {
         Some(1) if queue.kind == QueueKind::Classic && server.is_at_least(4, 3) => {
             findings.push(Finding::error(

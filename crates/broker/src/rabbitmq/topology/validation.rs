@@ -24,6 +24,7 @@ impl Queue {
         let mut add = |code, key, text: &str, fix: &str| {
             mistakes.push(Mistake { code, key, text: text.to_owned(), fix: fix.to_owned() });
         };
+
         let kind = self.kind.as_str();
         for (name, _) in self.declared_arguments(self.delivery_limit).iter() {
             let Some(argument) = argument::known(name).filter(|argument| !argument.is_for(self.kind)) else {
@@ -38,6 +39,7 @@ impl Queue {
             let text = format!("a {kind} queue is always durable");
             add("queue-argument-unsupported", "durable", &text, "remove durable = false");
         }
+
         if self.dead_letter_exchange.is_none() {
             let dependent = [
                 ("dead_letter_key", self.dead_letter_key.is_some()),
@@ -47,6 +49,7 @@ impl Queue {
                 add("dead-letter-without-exchange", key, "also requires dead_letter_exchange", "add it");
             }
         }
+
         // The broker removes a message whose requeues exceed the limit (`return_one` in `rabbit_fifo.erl`).
         if self.kind == QueueKind::Quorum
             && self.delivery_limit == Some(0)
@@ -59,6 +62,7 @@ impl Queue {
                 "write -1 for no limit, or add dead_letter_exchange",
             );
         }
+
         // With a dead-letter exchange, overflowing messages are moved instead of dropped.
         if self.is_limited() && self.kind != QueueKind::Stream && self.dead_letter_exchange.is_none() {
             let limit = if self.max_length.is_some() { "max_length" } else { "arguments" };

@@ -201,12 +201,14 @@ impl Driver {
                 _ = closing.wait_for(|is_closing| *is_closing) => {}
             }
         }
+
         loop {
             self.start_due_work();
             self.report_failure();
             if self.is_finished() {
                 break;
             }
+
             let wake_at = self.wake_at();
             tokio::select! {
                 Some(received) = self.receiving.join_next() => self.handle_received(received),
@@ -219,6 +221,7 @@ impl Driver {
             // A retry may have become due, or a message may have arrived.
             shared.arrived.notify_one();
         }
+
         self.consumer.close().await;
     }
 
@@ -338,6 +341,7 @@ impl Driver {
             }
         };
         self.log_failure(obstacle);
+
         // The proxy does not announce new or changed groups, so poll for the settings.
         let now = Instant::now();
         if self.next_settings_query_at.is_none_or(|at| at <= now) {

@@ -59,6 +59,7 @@ impl Wire {
             trace_context,
             delivery_attempt,
         } = self;
+
         // consign's producer uses these properties for what RocketMQ's own fields cannot express: an empty
         // body, and an id or type that is not usable as the message id or tag.
         if properties.remove(EMPTY).is_some() {
@@ -69,6 +70,7 @@ impl Wire {
         if let Some(context) = trace_context {
             properties.entry(TRACE_PARENT.to_owned()).or_insert(context);
         }
+
         Message {
             id: Some(id).filter(|id| !id.is_empty()),
             message_type: message_type.filter(|message_type| !message_type.is_empty()),

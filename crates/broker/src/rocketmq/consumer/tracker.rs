@@ -274,6 +274,7 @@ impl<H> Tracker<H> {
             }
             return Err(Expired);
         }
+
         match settlement {
             // A stopped consumer returns unprocessed messages without a delay. Failed messages have a delay.
             Settlement::Return(Duration::ZERO) if self.stopped => {
@@ -385,11 +386,13 @@ impl<H> Tracker<H> {
             Answer::Retry(handle) => handle,
         };
         entry.handle = Some(handle);
+
         let pause = RETRY_DELAY_MIN.saturating_mul(1 << (*tries).min(5)).min(RETRY_DELAY_MAX);
         *tries += 1;
         *not_before = now.plus(pause);
         let due = *not_before;
         let tries = *tries;
+
         let exhausted = requested.redelivers() && tries >= RETURN_TRIES;
         if exhausted || entry.visibility.certainly_expired(due) {
             return self.remove(ticket);

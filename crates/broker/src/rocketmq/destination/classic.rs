@@ -161,11 +161,13 @@ impl Destination for ClassicDestination {
             }
         }
         drop(sender);
+
         // The relay gives all publishes of a batch the same deadline.
         let Some(deadline) = valid.first().map(|queued| queued.deadline) else { return };
         // Nothing was awaited so far, so the dispatcher gets the events in the order of the calls.
         let _ = self.arrivals.send(valid);
         failpoint::pass("publish.before_confirm");
+
         let collect = async {
             while let Some((index, outcome)) = outcomes.recv().await {
                 is_waiting[index] = false;

@@ -84,6 +84,7 @@ impl Mapping {
         }
         check_characters("event_id", id)?;
         check_characters("event_type", &event.event_type)?;
+
         let (body, empty) = self.body(event)?;
         let (tag, type_in_property) = match read_override(event, "tag")? {
             Some(chosen) => {
@@ -91,6 +92,7 @@ impl Mapping {
             }
             None => tag(&event.event_type),
         };
+
         let mut properties = self.properties(event)?;
         if type_in_property {
             properties.insert(property::EVENT_TYPE.to_owned(), event.event_type.clone());
@@ -105,11 +107,13 @@ impl Mapping {
                 derive_message_id(id)
             }
         };
+
         let keys = match read_override(event, "keys")? {
             Some(chosen) => chosen.split_whitespace().map(str::to_owned).collect(),
             None => keys(event),
         };
         check_size(&properties, tag.as_deref(), &keys)?;
+
         Ok(Message {
             topic,
             message_id,

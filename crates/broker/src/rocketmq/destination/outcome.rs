@@ -28,6 +28,7 @@ fn outcome_of_code(code: Code, message: &str, accepted: &[StoredStatus]) -> Outc
             Outcome::Unknown(UnknownReason::Inconclusive(text))
         };
     }
+
     match code {
         // A wrong topic type or an excessive delay affects every message, so it must not dead-letter the
         // backlog. Both can also be temporary: the proxy reports a wrong type while it cannot read the
@@ -112,6 +113,7 @@ impl Cause {
         ];
         /// Exceptions which mean that the request never reached the broker.
         const NOT_REACHED: [&str; 2] = ["RemotingConnectException", "RemotingTooMuchRequestException"];
+
         let mentions = |words: &[&str]| words.iter().any(|words| message.contains(words));
         let no_topic = message.contains("topic[") && message.contains("not exist");
         // "timer message illegal" is the broker's own delay limit; like `ILLEGAL_DELIVERY_TIME`, it is temporary.

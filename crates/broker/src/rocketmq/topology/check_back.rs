@@ -99,6 +99,7 @@ fn judge_duration(subject: &str, schedule: &CheckSchedule, longest: Duration) ->
         "set transactionCheckMax={} at the broker, or lower longest_local_seconds",
         schedule.checks_until(longest.saturating_add(OUTAGE_MIN))
     );
+
     match last.checked_sub(longest) {
         None | Some(Duration::ZERO) => Finding::error(
             "check-back-too-short",
@@ -188,6 +189,7 @@ fn judge_index(subject: &str, settings: &BrokerSettings, send_again: Duration) -
             ));
         }
     };
+
     (retention.duration() <= send_again).then(|| {
         let found = retention.duration().as_secs() / 3600;
         Finding::error(

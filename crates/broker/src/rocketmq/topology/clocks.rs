@@ -34,6 +34,7 @@ pub(super) async fn check(
     else {
         return Ok(Vec::new());
     };
+
     let end = admin.end_offset(&broker.address, HALF_TOPIC, 0).await?;
     let from = end.saturating_sub(SAMPLE_SIZE.into());
     let pulled = admin.pull(&broker.address, READER, HALF_TOPIC, 0, from, SAMPLE_SIZE).await?;
@@ -41,6 +42,7 @@ pub(super) async fn check(
         let topics = topology.topics.iter().filter(|topic| topic.kind == TopicKind::Transaction);
         topics.into_iter().any(|topic| message.real_topic() == Some(&topic.name))
     };
+
     // For each producer's host, how old its newest message appeared when the broker stored it.
     let mut behind = BTreeMap::new();
     for message in pulled.messages.iter().filter(ours).filter(|message| is_first_copy(message)) {
@@ -49,6 +51,7 @@ pub(super) async fn check(
         // A fast clock only delays the first check and causes no rejections.
         behind.insert(producer, message.stored_at.duration_since(message.born_at).unwrap_or_default());
     }
+
     let late =
         behind.into_iter().filter(|(_, behind)| *behind > TRANSIT_MAX && *behind + longest > first_check);
     Ok(late.map(|(producer, behind)| finding(&broker.name, producer, behind, first_check)).collect())

@@ -21,6 +21,7 @@ pub(super) fn judge(broker: &str, settings: &BrokerSettings, runtime: BrokerRunt
     let mut findings =
         vec![release(&subject, runtime.version), durability(&subject, settings, runtime.version)];
     findings.extend(runtime.disk_used.and_then(|used| disk(&subject, settings, used)));
+
     let is_on = |name| settings.flag(name) == Some(true);
     // Brokers that track deliveries in RocksDB are not affected (`PopConsumerService` in apache/rocketmq).
     if !is_on("enablePopBufferMerge") && !is_on("popConsumerKVServiceEnable") {
@@ -33,6 +34,7 @@ pub(super) fn judge(broker: &str, settings: &BrokerSettings, runtime: BrokerRunt
             "set enablePopBufferMerge=true at the broker",
         ));
     }
+
     findings.extend(torn_record(&subject, settings));
     if settings.flag("autoCreateSubscriptionGroup") != Some(false) {
         findings.push(Finding::warning(
@@ -153,6 +155,7 @@ fn durability(subject: &str, settings: &BrokerSettings, version: Option<ServerVe
     if settings.flag("enableDLegerCommitLog") == Some(true) {
         return replicated_log(subject);
     }
+
     let on_disk = settings.text("flushDiskType") == Some("SYNC_FLUSH");
     let role = settings.text("brokerRole").unwrap_or("ASYNC_MASTER");
     let replicas = replicas_waited_for(role, settings, version);
@@ -166,6 +169,7 @@ fn durability(subject: &str, settings: &BrokerSettings, version: Option<ServerVe
     } else {
         ""
     };
+
     match (on_disk, replicas) {
         (true, true) => Finding::fine(
             "broker-durable",

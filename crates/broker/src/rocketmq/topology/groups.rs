@@ -34,6 +34,7 @@ pub(super) fn compare(
         let fix = if is_external { MISSING_EXTERNAL_FIX } else { "run `consign topology apply`" };
         return vec![Finding::error("group-missing", subject, text, fix)];
     };
+
     let mut findings = Vec::new();
     let update = update(group, broker);
     if !found.enabled {
@@ -44,6 +45,7 @@ pub(super) fn compare(
             format!("run {update}"),
         ));
     }
+
     if group.ordered && !found.ordered {
         findings.push(Finding::error(
             "group-not-ordered",
@@ -62,6 +64,7 @@ pub(super) fn compare(
             format!("run {update}"),
         ));
     }
+
     if found.retries != group.retries {
         findings.push(Finding::warning(
             "group-retries-differ",
@@ -74,6 +77,7 @@ pub(super) fn compare(
             format!("write retries = {} in the topology, or run {update}", found.retries),
         ));
     }
+
     if findings.is_empty() {
         findings.push(Finding::fine("group-as-configured", subject, "exists as configured"));
     }
@@ -131,6 +135,7 @@ pub(super) async fn check_members(
             findings.extend(subscription_mismatch(group, &format!("on broker {:?}", broker.name), &members));
         }
     }
+
     let proxies = &admin.options().proxies;
     for proxy in proxies {
         match admin.consumers(proxy, &group.name).await {
@@ -142,6 +147,7 @@ pub(super) async fn check_members(
             Err(error) => findings.push(members_unknown(group, &error.to_string())),
         }
     }
+
     if !brokers_show_members && proxies.is_empty() {
         findings.push(members_unknown(
             group,
@@ -178,6 +184,7 @@ pub(super) fn subscription_mismatch(group: &Group, place: &str, members: &Consum
     if others.is_empty() {
         return None;
     }
+
     Some(Finding::error(
         "group-subscription-differs",
         format!("group {:?} {place}", group.name),

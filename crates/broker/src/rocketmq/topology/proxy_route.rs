@@ -21,6 +21,7 @@ pub(in crate::rocketmq) async fn check(
         let subject = options.addresses.iter().map(ToString::to_string).collect::<Vec<_>>().join(",");
         Some(Finding::error("broker-unreachable", subject, text, fix))
     };
+
     // Ask for a configured topic only if it is known to exist. A proxy remembers that a topic is missing, which
     // would delay the first publish after `topology apply`.
     let topic = match (topics.first(), admin) {
@@ -29,6 +30,7 @@ pub(in crate::rocketmq) async fn check(
         }
         _ => PROBE_TOPIC,
     };
+
     // A slow proxy must not be reported as a missing one.
     let lookup_options = Options {
         connection_timeout: options.connection_timeout.max(lookup::timeout()),
@@ -41,6 +43,7 @@ pub(in crate::rocketmq) async fn check(
         Ok(producer) => producer,
         Err(invalid) => return error(invalid.to_string(), "correct url and the TLS files"),
     };
+
     // Allow one request timeout for each proxy address.
     let deadline =
         options.addresses.iter().fold(Instant::now(), |end, _| end + lookup_options.request_timeout);

@@ -67,6 +67,7 @@ pub(super) async fn record(
                 recorded += 1;
             }
         }
+
         if !is_new
             && let Some(Finding { subject, text, fix, .. }) = undecided(group, topic, admin, broker, &queues)
         {
@@ -143,6 +144,7 @@ fn undecided(
 ) -> Option<Finding> {
     let undecided_queues = queues.iter().filter(|queue| queue.start_of_existing().is_none());
     let ids: Vec<String> = undecided_queues.map(|it| it.queue.to_string()).collect();
+
     // Without -b and -q, the command would also move the offsets that the group has.
     (!ids.is_empty()).then(|| {
         Finding::warning(

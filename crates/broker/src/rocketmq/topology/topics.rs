@@ -18,6 +18,7 @@ pub(super) fn compare(topic: &Topic, broker: &Broker, found: Option<&TopicConfig
             "run `consign topology apply`",
         )];
     };
+
     let mut findings = Vec::new();
     if found.kind() == TopicKind::Mixed && topic.kind == TopicKind::Transaction {
         findings.push(Finding::error(
@@ -27,6 +28,7 @@ pub(super) fn compare(topic: &Topic, broker: &Broker, found: Option<&TopicConfig
             "send transaction messages to another topic, of type transaction",
         ));
     }
+
     for difference in topic.differences(found) {
         findings.push(Finding::error(
             "topic-differs",
@@ -41,6 +43,7 @@ pub(super) fn compare(topic: &Topic, broker: &Broker, found: Option<&TopicConfig
             ),
         ));
     }
+
     if !(found.readable() && found.writable()) {
         findings.push(Finding::error(
             "topic-closed",
@@ -53,6 +56,7 @@ pub(super) fn compare(topic: &Topic, broker: &Broker, found: Option<&TopicConfig
             format!("run {}", update(topic, broker, found)),
         ));
     }
+
     if findings.is_empty() {
         findings.push(Finding::fine("topic-as-configured", subject, "exists as configured"));
     }

@@ -26,11 +26,13 @@ pub(super) fn message(half: &HalfMessage, check_after: Option<Duration>) -> Resu
     let TransactionMessage { topic, event_id, event_type, business_key, headers, payload } = &half.message;
     half.message.check().map_err(|invalid| invalid.to_string())?;
     check_characters("event_type", event_type)?;
+
     let mut properties = BTreeMap::new();
     for (name, value) in headers.iter().filter(|(_, value)| !value.is_empty()) {
         check_property(name, value)?;
         properties.insert(name.clone(), value.clone());
     }
+
     let mut keys = vec![key(half.key.as_str())];
     let (tag, type_in_property) = tag(event_type);
     let mut put = |name: &str, value: String| properties.insert(name.to_owned(), value);
@@ -47,6 +49,7 @@ pub(super) fn message(half: &HalfMessage, check_after: Option<Duration>) -> Resu
         keys.push(key(business_key));
         put(BUSINESS_KEY, business_key.clone());
     }
+
     let body = if payload.is_empty() {
         put(EMPTY, "1".to_owned());
         Bytes::from_static(PLACEHOLDER)
@@ -56,6 +59,7 @@ pub(super) fn message(half: &HalfMessage, check_after: Option<Duration>) -> Resu
     put(STORE_HEADER, half.store.as_str().to_owned());
     put(BEGUN_HEADER, half.begun_at_micros.to_string());
     check_size(&properties, tag.as_deref(), &keys)?;
+
     Ok(Message {
         topic: topic.clone(),
         message_id: half.key.as_str().to_owned(),

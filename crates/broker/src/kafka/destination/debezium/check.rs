@@ -59,6 +59,7 @@ impl DebeziumFormat {
             route_key: None,
             created_at_micros: None,
         };
+
         let sample = actual.sample().to_owned();
         match part {
             Part::Key => {
@@ -75,6 +76,7 @@ impl DebeziumFormat {
                 event.headers.push((name.to_owned(), sample));
             }
         }
+
         self.convert(&event) != corrected.convert(&event)
     }
 

@@ -187,11 +187,13 @@ impl Expansion {
         if depth > DEPTH_MAX || kinds.any(|other| Some(other) != kind) {
             return None;
         }
+
         let scalars = |name: &str, write: &dyn Fn(&str) -> Option<String>| {
             let schema = self.schema(|| format!(r#""type":"{name}","optional":true"#));
             Some(WrittenGroup { values: write_each(values, |_, value| write(value))?, schema })
         };
         let integer = |value: &str| Some(value.parse::<i64>().ok()?.to_string());
+
         match kind {
             // All values are null, so the closure is never called.
             None if self.keeps_nulls => scalars("bytes", &|_| None),

@@ -98,6 +98,7 @@ pub(super) fn outcome(
         Err(LinkError::Lost(reason)) => return in_doubt(&format!("broker {broker}: {reason}")),
         Err(LinkError::TimedOut) => return timed_out(),
     };
+
     let text = || format!("broker {broker} answered code {}: {}", response.code, response.remark);
     let inconclusive = |text| Outcome::Unknown(UnknownReason::Inconclusive(text));
     match meaning(response) {

@@ -131,6 +131,7 @@ impl Request {
                 sendable.push(event);
             }
         }
+
         let result = self.exchange(&sendable).await;
         if sendable.len() > 1 && result.as_ref().is_ok_and(may_concern_one_message) {
             done.extend(self.send_each(sendable, &self.outcome(&result, 0)).await);
@@ -142,6 +143,7 @@ impl Request {
                     .map(|(event, position)| (event, self.outcome(&result, position))),
             );
         }
+
         Finished { health: self.health(&result), queue: self.queue, outcomes: done }
     }
 
