@@ -357,6 +357,7 @@ impl<'a> Checker<'a> {
         if writes_password(text) {
             self.note_inline_secret(key);
         }
+
         let (password_key, file) = password;
         if let Some(secret) = file.and_then(|file| self.secret(password_key, &file)) {
             if url.password.is_some() {

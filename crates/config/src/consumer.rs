@@ -157,6 +157,7 @@ fn consumer(
     let events = std::mem::take(&mut raw.events);
     let source = source::source(checker, key, &mut raw, context);
     let dead_letter = raw.dead_letter.take().and_then(|raw| dead_letter(checker, key, raw, context));
+
     let prefetch = checker.within(&format!("{key}.prefetch"), raw.prefetch, 1..=u16::MAX);
     let held_bytes = checker.within(&format!("{key}.held_bytes"), raw.held_bytes, 1..=HELD_BYTES_MAX);
     let message_bytes_max = raw
@@ -176,6 +177,7 @@ fn consumer(
         raw.batch_linger_milliseconds,
         0..=1000,
     );
+
     let policies = [
         ("record_and_ack", OnConflict::RecordAndAck),
         ("dead_letter", OnConflict::DeadLetter),
@@ -187,6 +189,7 @@ fn consumer(
     checker.within(&format!("{key}.parked_max"), raw.parked_max, 1..=1_000_000_u32);
     let retry_delay =
         checker.seconds(&format!("{key}.retry_delay_seconds"), raw.retry_delay_seconds, 0..=3600);
+
     let schema = schema(checker, &format!("{key}.schema"), raw.schema.take());
     let has_version_conflicts = raw.guard.as_ref().is_some_and(|guard| guard.on_reused_version == "conflict");
     let guard = raw.guard.take().and_then(|raw| guard::guard(checker, &format!("{key}.guard"), raw));
@@ -197,6 +200,7 @@ fn consumer(
     let declared =
         if compares_content { declared.map(DeclaredConsumer::comparing_content) } else { declared };
     let declared = declared.map(|consumer| consumer.with_version_conflicts(has_version_conflicts));
+
     let (source, queue) = source?;
     let reader = Reader {
         queue: &queue,
@@ -215,6 +219,7 @@ fn consumer(
     {
         destination.check_dead_letter(checker, key, letter, (letter.destination == source).then_some(&queue));
     }
+
     Some(ConsumerConfig {
         consumer: Arc::new(declared?.with_handling(handling).with_ordered_pushes(is_ordered)),
         schema,

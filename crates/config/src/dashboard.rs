@@ -85,6 +85,7 @@ pub fn read_dashboard(checker: &mut Checker<'_>, raw: Option<RawDashboard>) -> O
     let tokens =
         token.into_iter().enumerate().filter_map(|(index, raw)| self::read_token(checker, index, raw));
     let tokens = tokens.collect();
+
     let invalid =
         "invalid URL: write a scheme, a host and a plain path, such as https://ops.example.com/consign/";
     let url = url.and_then(|url| checker.valid("dashboard.url", public_url(&url).ok_or(invalid)));
@@ -93,6 +94,7 @@ pub fn read_dashboard(checker: &mut Checker<'_>, raw: Option<RawDashboard>) -> O
         [("viewers", Some(Permission::Viewer)), ("operators", Some(Permission::Operator)), ("nobody", None)];
     let payloads = checker.choice("dashboard.payloads", &payloads, &readers).flatten();
     let redact = redact.iter().map(|name| name.to_lowercase()).collect();
+
     let Ok(address) = listen.parse::<SocketAddr>() else {
         let text = format!(
             "{listen:?} is not a valid address: write an IP address and a port, such as 127.0.0.1:9185"
@@ -140,6 +142,7 @@ fn read_proxy(
             format!("{text:?} is not a valid network, or matches every address: {FIX}"),
         );
     }
+
     for (key, header) in [("dashboard.proxy.user", &user), ("dashboard.proxy.groups", &groups)] {
         if !is_made_of(header, "-_") {
             checker.reject(
@@ -148,6 +151,7 @@ fn read_proxy(
             );
         }
     }
+
     ProxyConfig {
         from: from.iter().filter_map(|text| parse_network(text)).collect(),
         user,

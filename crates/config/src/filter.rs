@@ -36,6 +36,7 @@ pub fn read_filter(
     if let Some(kind) = checker.required("filter.type", raw.kind, "type = \"redis\"") {
         checker.choice("filter.type", &kind, &[("redis", ())]);
     }
+
     let printable = raw.prefix.bytes().all(|byte| byte.is_ascii_graphic());
     if !printable || !(1..=64).contains(&raw.prefix.len()) {
         let text = format!(
@@ -44,6 +45,7 @@ pub fn read_filter(
         );
         checker.reject("filter.prefix", text);
     }
+
     let ttl = match raw.ttl_seconds {
         Some(seconds) => checker.seconds("filter.ttl_seconds", seconds, 1..=TTL_SECONDS_MAX),
         None => horizon.total(),
@@ -53,6 +55,7 @@ pub fn read_filter(
     }
     let timeout = checker.milliseconds("filter.timeout_milliseconds", raw.timeout_milliseconds, 1..=10_000);
     let tls_ca_file = checker.file("filter.tls_ca_file", raw.tls_ca_file, crate::text::Limit::PEM);
+
     let url = checker.required("filter.url", raw.url, "url = \"redis://user@host:6379/0\"")?;
     let password = ("filter.password_file", raw.password_file);
     let url = checker.url("filter.url", &url, &["redis", "rediss"], password)?;
@@ -60,6 +63,7 @@ pub fn read_filter(
     if tls_ca_file.is_some() && url.scheme != "rediss" {
         checker.reject("filter.url", "tls_ca_file is set, but the URL does not use TLS: write rediss://");
     }
+
     Some(FilterConfig { url, tls_ca_file, prefix: raw.prefix, ttl, timeout })
 }
 

@@ -107,6 +107,7 @@ fn config(source: &mut Source) -> String {
         "name_servers = [\"\"]",
         "send_again_hours = 0.5",
     ];
+
     let mut lines: Vec<&str> = WHOLE.lines().collect();
     for _ in 0..source.below(6) {
         let at = source.index(lines.len());
@@ -120,6 +121,7 @@ fn config(source: &mut Source) -> String {
             }
         }
     }
+
     let text = lines.join("\n");
     if source.one_in(2) {
         text

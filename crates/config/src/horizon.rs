@@ -54,6 +54,7 @@ impl Horizon {
             others.into_iter().map(publishing).fold(publishing(&relay.retry), Duration::max);
         let longest_publishing =
             transaction.map(TransactionConfig::publishing).unwrap_or_default().max(longest_publishing);
+
         let consuming = consumers.iter().map(|consumer| {
             let pause = consumer.retry_delay.max(CONSUMER_PAUSE_MAX);
             let tries = pause.saturating_mul(consumer.attempts_max);
@@ -62,6 +63,7 @@ impl Horizon {
             let unhandled = if consumer.events.is_empty() { Duration::ZERO } else { inbox.stray_patience };
             tries.saturating_add(consumer.gap_wait.unwrap_or_default()).saturating_add(unhandled)
         });
+
         Self {
             publishing: longest_publishing,
             consuming: consuming.max().unwrap_or_default(),

@@ -26,6 +26,7 @@ pub fn log_in_to_rds(
         let text = "an IAM login needs a database account: write user@ before the host";
         checker.reject(&format!("{section}.url"), text);
     }
+
     #[cfg(feature = "aws")]
     {
         let login = consign_broker::aws::login::Login::Rds {

@@ -74,6 +74,7 @@ pub fn read_other_services(
                 text,
             );
         }
+
         let database = url.and_then(|url| {
             if let Some(path) = checker.sqlite_path(&url) {
                 return store::sqlite_file(checker, &format!("{section}.url"), &path);
@@ -85,6 +86,7 @@ pub fn read_other_services(
             }
             Some(database)
         });
+
         let store = database.map(|database| StoreConfig { database, tls: tls.clone(), connections: 2 });
         (name, Neighbour { config: config.map(|file| checker.path(&file)), store })
     });

@@ -96,6 +96,7 @@ pub fn outboxes(
     let keys: Vec<String> = (0..raw.len()).map(|index| checker.outbox_key(index)).collect();
     let outboxes: Vec<OutboxConfig> =
         raw.into_iter().zip(&keys).map(|(raw, key)| outbox(checker, key, raw, store)).collect();
+
     let tables: Vec<_> = outboxes.iter().map(|outbox| Identifier::table(&outbox.table)).collect();
     for (index, (outbox, key)) in outboxes.iter().zip(&keys).enumerate() {
         checker.name(&format!("{key}.name"), &outbox.name);
@@ -113,6 +114,7 @@ pub fn outboxes(
             );
         }
     }
+
     if let Some(store) = store {
         check_distinct_tables(checker, &outboxes, store);
     }
@@ -261,6 +263,7 @@ fn database(
         }
         return None;
     };
+
     let home = &store?.database;
     let database = match (Location::of(home), checker.sqlite_path(&url)) {
         (Location::File { .. }, Some(path)) => {
@@ -280,6 +283,7 @@ fn database(
         }
         (Location::File { .. }, None) | (Location::Server { .. }, Some(_)) => None,
     };
+
     let Some(database) = database else {
         let text = "must use the same database engine as store.url: run a separate process for each engine";
         checker.reject(&format!("{key}.url"), text);

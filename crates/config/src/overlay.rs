@@ -136,6 +136,7 @@ fn set_value<'i>(
     if segment.is_empty() {
         return Err(format!("the variable name has an empty segment: write {PREFIX}SECTION__KEY"));
     }
+
     match (shape, target.get_mut()) {
         (Shape::List(entry), DeValue::Array(items)) => {
             let position = find_entry(items, segment)?;
@@ -180,6 +181,7 @@ fn find_entry(items: &DeArray<'_>, segment: &str) -> Result<usize, String> {
             ))
         };
     }
+
     let matching: Vec<usize> = items
         .iter()
         .enumerate()

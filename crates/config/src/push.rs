@@ -61,6 +61,7 @@ pub fn check_outbox(
         }
         return;
     };
+
     let names: Vec<&str> = outboxes.iter().map(|outbox| outbox.name.as_str()).collect();
     checker.known(KEY, name, &names, "add an [[outbox]] with this name");
     if outboxes.iter().any(|outbox| outbox.name == name && outbox.database.is_some()) {
@@ -92,6 +93,7 @@ pub fn retry_policies(
         if with_retry.iter().any(|name| name == to) {
             return None;
         }
+
         let destination_policy = of_destinations.get(&DestinationName::new(to));
         let is_written = |key: &str| checker.has(&format!("consumer[{index}].{key}"));
         let takes_from_consumer = |key: &str| destination_policy.is_none() || is_written(key);
@@ -105,6 +107,7 @@ pub fn retry_policies(
         if takes_from_consumer("attempts_max") {
             policy.attempts_max = consumer.attempts_max.try_into().ok()?;
         }
+
         // By default, a push must also reach a minimum age to become DEAD, which protects it in a partial outage.
         // That would delay an explicit `attempts_max`, so drop it, unless a named destination inherits it from a
         // key in `[retry]`.
@@ -175,6 +178,7 @@ pub fn endpoints(
             );
             continue;
         };
+
         let name = consumer.name.clone().unwrap_or_default();
         if destinations.contains_key(&name) {
             let text = format!(
@@ -183,6 +187,7 @@ pub fn endpoints(
             );
             checker.reject(&format!("{section}.push_to"), text);
         }
+
         let endpoint = http::own_service(checker, &section, url, consumer, relay);
         endpoints.insert(DestinationName::new(name.as_str()), endpoint);
         consumer.push_to = Some(name);

@@ -109,6 +109,7 @@ pub(crate) fn read_reconcile(
         .into_iter()
         .filter_map(|(name, text)| Some((name, parse_timestamp(checker, &text)?)))
         .collect();
+
     let names: Vec<&str> = raw.check.iter().map(|check| check.name.as_deref().unwrap_or_default()).collect();
     checker.unique(&names, |index| format!("reconcile.check[{index}].name"));
     for (index, name) in names.iter().enumerate().filter(|(_, name)| consumers.contains(name)) {
@@ -116,6 +117,7 @@ pub(crate) fn read_reconcile(
             format!("{name:?} is already the name of a consumer's built-in check: choose another name");
         checker.reject(&format!("reconcile.check[{index}].name"), text);
     }
+
     checker.seconds("reconcile.verify_seconds", raw.verify_seconds, 0..=600);
     let every = raw
         .every_minutes
@@ -163,6 +165,7 @@ fn check(
     let left = read_side(checker, &key("left"), raw.left.unwrap_or_default(), context);
     let right = read_side(checker, &key("right"), raw.right.unwrap_or_default(), context);
     let check = DeclaredCheck { name: name?, left: left?, right: right?, repair: raw.repair };
+
     if check.left.measure.field().is_some() != check.right.measure.field().is_some() {
         checker.reject(section, "only one side has a value or a sum: set one on both sides or on neither");
     }
@@ -198,6 +201,7 @@ fn check_purged_events(side: &Side, other: &Side, outboxes: &[OutboxConfig]) -> 
              with retention_days, or compare with deduplication records",
         );
     }
+
     // The remaining problems arise only if an outbox purges its sent events, which it never does in a source table.
     outboxes.iter().find(|outbox| outbox.retention.is_some() && outbox.append_only.is_none())?;
     if matches!(side.measure, Measure::Sum(_)) {
@@ -228,6 +232,7 @@ fn read_side(checker: &mut Checker<'_>, section: &str, raw: RawSide, context: Co
         let known: Vec<&str> = other_services.keys().map(String::as_str).collect();
         checker.known(&key("database"), database, &known, &format!("add [database.{database}]"));
     }
+
     let source = match (raw.table, raw.events) {
         (Some(name), None) => {
             checker.identifier(&key("table"), &name, Named::Table);
@@ -248,11 +253,13 @@ fn read_side(checker: &mut Checker<'_>, section: &str, raw: RawSide, context: Co
             return None;
         }
     };
+
     if raw.value.is_some() && raw.sum.is_some() {
         checker.reject(section, "both value and sum are set: remove one of them");
     }
     let measured = if raw.sum.is_some() { "sum" } else { "value" };
     let measure = raw.sum.map(Measure::Sum).or(raw.value.map(Measure::Value)).unwrap_or(Measure::Presence);
+
     let template = checker.required(&key("key"), raw.key, "key = \"{id}\"")?;
     let template = checker.valid(&key("key"), KeyTemplate::parse(&template))?;
     for (name, field) in
@@ -270,5 +277,6 @@ fn read_side(checker: &mut Checker<'_>, section: &str, raw: RawSide, context: Co
             }
         }
     }
+
     Some(Side { database: raw.database, source, key: template, measure })
 }

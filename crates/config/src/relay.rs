@@ -53,6 +53,7 @@ pub fn read_relay(checker: &mut Checker<'_>, raw: RawRelay, retry: RetryPolicy) 
     let idle_poll = milliseconds(defaults.poll_max);
     // The default rises with `poll_min_milliseconds`, so that a config need not set both.
     let poll_max = raw.poll_max_milliseconds.unwrap_or(raw.poll_min_milliseconds.clamp(idle_poll, POLL_MAX));
+
     let settings = RelaySettings {
         batch_rows: checker.within("relay.batch_rows", raw.batch_rows, 1..=10_000),
         batch_bytes: checker.within("relay.batch_bytes", raw.batch_bytes, 1..=1 << 30),
@@ -88,6 +89,7 @@ pub fn read_relay(checker: &mut Checker<'_>, raw: RawRelay, retry: RetryPolicy) 
         order,
     };
     check_consistency(checker, &settings);
+
     let partitions = checker.within("relay.partitions", raw.partitions, 1..=1024);
     let partition_lease =
         checker.seconds("relay.partition_lease_seconds", raw.partition_lease_seconds, 3..=3600);
@@ -166,6 +168,7 @@ fn check_consistency(checker: &mut Checker<'_>, settings: &RelaySettings) {
             ),
         );
     }
+
     if settings.poll_min > settings.poll_max {
         let low = settings.poll_min.as_millis();
         let high = settings.poll_max.as_millis();
@@ -174,6 +177,7 @@ fn check_consistency(checker: &mut Checker<'_>, settings: &RelaySettings) {
             format!("{low} exceeds poll_max_milliseconds ({high}): lower this value or raise the maximum"),
         );
     }
+
     for (key, bytes) in [("batch_bytes", settings.batch_bytes), ("window_bytes", settings.window_bytes)] {
         if bytes > settings.held_bytes {
             checker.reject(

@@ -37,6 +37,7 @@ pub fn apply(value: &mut Spanned<DeValue<'_>>, shape: &Shape, text_end: usize) {
                     }
                 }
             }
+
             for (key, inner) in table.iter_mut() {
                 if let Some(shape) = shape.under(key.get_ref()) {
                     apply(inner, shape, text_end);

@@ -67,6 +67,7 @@ pub fn apply_overrides(
 ) -> RetryPolicy {
     let unroutable = [("retry", UnroutablePolicy::Retry), ("dead", UnroutablePolicy::Dead)];
     let at = |name: &str| format!("{key}.{name}");
+
     let mut policy = defaults;
     if let Some(seconds) = raw.base_seconds {
         policy.base = checker.seconds(&at("base_seconds"), seconds, 1..=DAY);
@@ -94,6 +95,7 @@ pub fn apply_overrides(
     if let Some(word) = &raw.unroutable {
         policy.unroutable = checker.choice(&at("unroutable"), word, &unroutable).unwrap_or_default();
     }
+
     if policy.base > policy.cap && (raw.base_seconds.is_some() || raw.cap_seconds.is_some()) {
         let base = policy.base.as_secs();
         let cap = policy.cap.as_secs();
@@ -109,5 +111,6 @@ pub fn apply_overrides(
             );
         }
     }
+
     policy
 }

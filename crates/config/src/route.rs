@@ -35,6 +35,7 @@ pub fn read_routes(
             let covering = earlier.first_match(event_type).map(|position| &rules[position]);
             check_event_type(checker, &event_type_key, event_type, covering);
         }
+
         let destination_key = format!("{key}.destination");
         let destination = checker.required(&destination_key, raw.destination, "destination = \"NAME\"");
         if let Some(name) = &destination {
@@ -44,6 +45,7 @@ pub fn read_routes(
         if checker.choice(&format!("{key}.subscribers"), &raw.subscribers, &choices) == Some(true) {
             optional_types.extend(event_type.clone());
         }
+
         let template = Template::parse(&raw.key);
         if let Err(problem) = &template {
             checker.reject(&format!("{key}.key"), problem);
@@ -54,11 +56,13 @@ pub fn read_routes(
             let defaults = *own.unwrap_or(&policies.relay);
             retry::apply_overrides(checker, &format!("{key}.retry"), &part, defaults)
         });
+
         if let (Some(event_type), Some(destination), Ok(key)) = (event_type, destination, template) {
             earlier.add(&event_type, rules.len());
             rules.push(Rule { event_type, destination, key, retry });
         }
     }
+
     let table = RouteTable::new(rules, names.iter().map(|name| DestinationName::new(*name)).collect());
     let table = optional_types.iter().fold(table, |table, name| table.with_optional_subscribers(name));
     table.with_retry(policies.destinations.clone())

@@ -64,6 +64,7 @@ impl PayloadSchema {
                 }
             })?;
         let Err(error) = self.validator.validate(&payload) else { return Ok(()) };
+
         let place = match self.mask_unknown_names(error.instance_path().as_str()) {
             root if root.is_empty() => "the payload".to_owned(),
             pointer => format!("payload field {pointer}"),
@@ -71,6 +72,7 @@ impl PayloadSchema {
         let keyword = error.kind().keyword();
         let rule = error.schema_path().as_str();
         let mut text = format!("{place} does not fit the schema: {keyword} failed, rule {rule:?}");
+
         if let ValidationErrorKind::Required { property } = error.kind() {
             // The name comes from the schema.
             let _ = write!(text, ", {property} is missing");

@@ -94,6 +94,7 @@ pub fn server_url(
     let password_key = format!("{section}.password_file");
     let schemes = ["postgres", "postgresql", "mysql", "mariadb"];
     let mut url = checker.url(&key, url, &schemes, (&password_key, password_file))?;
+
     let syntax = if url.is_postgres() { &POSTGRES } else { &MYSQL };
     if url.path.is_none() && !(url.is_postgres() && url.parameter("dbname").is_some()) {
         checker.reject(&key, format!("the URL has no database name: write {}", syntax.example));
@@ -108,6 +109,7 @@ pub fn server_url(
             url.query.retain(|(name, value)| name != "sslrootcert" || value != "system");
         }
     }
+
     // If a parameter is repeated, the driver uses the last value.
     let mut append = |key: &str, value: String| url.query.push((key.into(), value));
     match tls {

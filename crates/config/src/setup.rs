@@ -45,6 +45,7 @@ pub(crate) async fn set_up_databases(config: &Config) -> anyhow::Result<Vec<anyh
             }
         }
     }
+
     let store = parts::open_store(config).await?;
     if let Some(file) = &config.setup.sql_file {
         let sql = text::read(file, text::Limit::SQL)
@@ -54,6 +55,7 @@ pub(crate) async fn set_up_databases(config: &Config) -> anyhow::Result<Vec<anyh
         }
         store.home.run(&sql).await.with_context(|| format!("setup.sql_file {} failed", file.display()))?;
     }
+
     if config.outboxes.len() == 1 {
         store.migrate(config).await?;
     } else {

@@ -44,6 +44,7 @@ impl<'a> Source<'a> {
         let line_ends = text.match_indices('\n').map(|(at, _)| at).collect();
         let mut source =
             Self { file, text, line_ends, overrides, places: BTreeMap::new(), foreign: Vec::new() };
+
         let (root, errors) = DeTable::parse_recoverable(text);
         if !errors.is_empty() {
             let problems = errors.iter().map(|error| Problem {
@@ -54,6 +55,7 @@ impl<'a> Source<'a> {
             });
             return Err(ConfigError::new(problems.collect()));
         }
+
         // Merge the variables into the tree, record where each value came from, and then remove the unknown keys.
         let span = root.span();
         let mut root = Spanned::new(span, DeValue::Table(root.into_inner()));
@@ -65,6 +67,7 @@ impl<'a> Source<'a> {
             let problem = Problem { place: source.place_at(at), key, text };
             if is_foreign { source.foreign.push(problem) } else { problems.push(problem) }
         }
+
         let raw = deserialize(&source, &root, &mut problems);
         if problems.is_empty() {
             return Ok((raw, source));
@@ -124,6 +127,7 @@ impl<'a> Source<'a> {
                 Err(error) => error,
             };
             let span = error.span().unwrap_or(0..0);
+
             // A variable may have been parsed as a number, boolean or table where a string is expected, so try its
             // text. Only a variable's whole value has an empty span.
             let variable =
@@ -134,6 +138,7 @@ impl<'a> Source<'a> {
             {
                 continue;
             }
+
             // A value and its parents may start at the same offset. The longest path is the value's.
             let key = self.places.iter().filter(|(_, at)| **at == span.start).map(|(key, _)| key);
             let key = key.max_by_key(|key| key.len()).cloned().unwrap_or_default();
@@ -146,6 +151,7 @@ impl<'a> Source<'a> {
                 text = format!("{text}: write [{header}]");
             }
             problems.push(Problem { place: self.place_at(span.start), key, text });
+
             // Each retry reads the whole tree again, so limit their number.
             if problems.len() > SHOWN_MAX || !remove_by_span(&mut root, &span) {
                 return T::default();

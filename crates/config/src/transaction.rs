@@ -57,6 +57,7 @@ pub fn read_transaction(
     let spans = read_spans(checker, &raw);
     let first_check = first_check(checker, raw.first_check_seconds, raw.longest_local_seconds);
     let repair_every = checker.seconds("transaction.repair_seconds", raw.repair_seconds, 1..=86_400);
+
     let send_again_hours: u64 =
         checker.within("transaction.send_again_hours", raw.send_again_hours, 0..=HOURS_MAX);
     let send_again = Duration::from_hours(send_again_hours);
@@ -77,6 +78,7 @@ pub fn read_transaction(
         );
         checker.reject("transaction.send_again_hours", text);
     }
+
     let store = checker.required("transaction.store", raw.store, "store = \"orders-db\"");
     let store = store.and_then(|name| checker.valid("transaction.store", StoreName::new(name)));
     let destination =
@@ -85,6 +87,7 @@ pub fn read_transaction(
     checker.known("transaction.destination", &destination, names, &fix);
     let destination = DestinationName::new(destination);
     check_topics(checker, &destination, destinations.get(&destination)?, &raw.topics);
+
     Some(TransactionConfig {
         destination,
         topics: raw.topics,
@@ -117,6 +120,7 @@ fn read_spans(checker: &mut Checker<'_>, raw: &RawTransaction) -> Option<Spans> 
     let keep_unconfirmed = hours("keep_unconfirmed_hours", raw.keep_unconfirmed_hours);
     let local_key = "transaction.longest_local_seconds";
     let longest = checker.seconds(local_key, raw.longest_local_seconds, 1..=LOCAL_SECONDS_MAX);
+
     match Spans::new(longest, horizon, keep, keep_unconfirmed) {
         Ok(spans) => Some(spans),
         Err(InvalidSpans::LongestReachesHorizon { .. }) => {
@@ -174,6 +178,7 @@ fn check_topics(
         );
         return;
     };
+
     if cluster.is_classic() {
         checker.reject("transaction.destination", format!("transaction messages need {NEEDS_PROXY}"));
     }
@@ -188,6 +193,7 @@ fn check_topics(
             format!("set name_servers in [destination.{name}] to the cluster's name servers (host:9876)"),
         ));
     }
+
     if topics.is_empty() {
         checker.reject(
             "transaction.topics",
@@ -220,6 +226,7 @@ fn check_topics(
             ),
         }
     }
+
     let names: Vec<&str> = topics.iter().map(String::as_str).collect();
     checker.unique(&names, |index| format!("transaction.topics[{index}]"));
 }

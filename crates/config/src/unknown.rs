@@ -52,6 +52,7 @@ impl Known<'_> {
                 if typed.is_none() && matches!(self.shape, Shape::Typed(_)) && table.get("type").is_some() {
                     return;
                 }
+
                 let known = typed.as_ref().unwrap_or(self);
                 let kept = std::mem::take(table).into_iter().filter_map(|(key, mut value)| {
                     let name = key.get_ref();

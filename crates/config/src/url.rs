@@ -93,6 +93,7 @@ impl ConnectionUrl {
         if text.split_once('?').is_some_and(|(before, query)| !before.contains('@') && has_at(query)) {
             return Err(InvalidUrl::Path);
         }
+
         let mut text = expand(native.as_deref().unwrap_or(text), variable)?;
         if text.starts_with("postgres") && text.contains("host=")
             || text.contains("unix_socket=") && native.is_some()
@@ -100,6 +101,7 @@ impl ConnectionUrl {
             // libpq and PyMySQL allow an empty host if the query names a socket.
             text = text.replacen(":///", "://localhost/", 1).replacen("@/", "@localhost/", 1);
         }
+
         let parts = url::parse(&text).map_err(|malformed| match malformed {
             // JDBC's forms for clusters, such as `jdbc:mysql:replication://one,two/shop`.
             Malformed::Scheme if lists_hosts(&text) => InvalidUrl::Host,
@@ -125,6 +127,7 @@ impl ConnectionUrl {
             path: parts.path,
             query: parts.query,
         };
+
         if native.is_some() {
             dialect::translate(&mut url).map_err(InvalidUrl::Dialect)?;
         }
@@ -137,6 +140,7 @@ impl ConnectionUrl {
             let in_query = url.query.extract_if(.., |(name, _)| name == "password").last();
             url.password = in_query.map(|(_, password)| Secret::new(password)).or(url.password);
         }
+
         // SQLAlchemy writes a list as `?host=one:5432&host=two:5432`.
         let has_port = |host: &str| !host.starts_with('/') && host.matches(':').count() == 1;
         if url.is_postgres() && url.parameter("host").is_some_and(has_port)

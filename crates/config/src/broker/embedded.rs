@@ -46,6 +46,7 @@ pub fn read(
                 );
             }
         }
+
         if let Some(name) = checker.required(&format!("{key}.name"), queue.name, "name = \"orders\"") {
             check_short_string(checker, &format!("{key}.name"), &name);
             queues.push(EmbeddedQueueConfig { name, bindings: queue.bindings });
@@ -53,6 +54,7 @@ pub fn read(
     }
     let names: Vec<&str> = queues.iter().map(|queue| queue.name.as_str()).collect();
     checker.unique(&names, |index| format!("{key}.queue[{index}].name"));
+
     let path = checker.required(&format!("{key}.path"), raw.path, "path = \"queue.db\"")?;
     Some(EmbeddedConfig { path: checker.path(&path), queues })
 }

@@ -40,6 +40,7 @@ pub fn read(
     // Stand-in values let validation continue and report the remaining errors.
     let second_copy = read_duplicates(checker, section, &raw, deadline).unwrap_or(SecondCopy::Harmful);
     let mut options = Options::new(url.or_else(|| "https://unknown.invalid".parse().ok())?, second_copy);
+
     options.limits.deadline = deadline;
     options.credentials = read_credentials(checker, section, &raw);
     options.key_quoted = raw.key_quoted;
@@ -55,6 +56,7 @@ pub fn read(
     if let Some(bytes) = raw.answer_bytes {
         options.answer_bytes = checker.within(&key("answer_bytes"), bytes, 0..=64 << 10);
     }
+
     for network in &raw.allow_networks {
         options.allowed.extend(checker.valid(&key("allow_networks"), network.parse::<Network>()));
     }
@@ -66,10 +68,12 @@ pub fn read(
         options.proxies = Proxies::from_variables(&checker.environment.variables);
         options.proxies.trusted = trusted;
     }
+
     for (index, rule) in raw.answer.into_iter().enumerate() {
         options.answers.push(answers::read_rule(checker, &key(&format!("answer[{index}]")), rule));
     }
     options.lookup = raw.lookup.and_then(|lookup| answers::read_lookup(checker, &key("lookup"), lookup));
+
     let tls = tls_files(checker, section, raw.tls_ca_file, raw.tls_client_cert_file, raw.tls_client_key_file);
     check_client(checker, section, &tls);
     if !options.url.is_encrypted() && tls != TlsFiles::default() {
@@ -178,6 +182,7 @@ fn read_duplicates(
         ("harmful", Some(SecondCopy::Harmful)),
         ("harmless", Some(SecondCopy::Harmless)),
     ];
+
     let why = match (checker.choice(&key, &word, &words)?, raw.key_hours) {
         (Some(plain), None) => return Some(plain),
         (Some(_), Some(_)) => format!("does not apply to duplicates = \"{word}\": remove it"),
@@ -215,11 +220,13 @@ fn read_credentials(checker: &mut Checker<'_>, section: &str, raw: &Keys) -> Cre
             }
         }
     };
+
     for (name, text) in &raw.headers {
         let key = key(&format!("headers.{name}"));
         let value = checker.expanded(&key, text);
         add(checker, &key, name, value);
     }
+
     if raw.auth.is_some() && raw.auth_file.is_some() {
         checker.reject(&key("auth_file"), "both auth and auth_file are set: remove one of them");
     }
@@ -234,6 +241,7 @@ fn read_credentials(checker: &mut Checker<'_>, section: &str, raw: &Keys) -> Cre
         let value = checker.secret(&key("auth_file"), file);
         add(checker, &key("auth_file"), name, value);
     }
+
     for (index, file) in raw.signing_files.iter().enumerate() {
         let key = key(&format!("signing_files[{index}]"));
         match checker

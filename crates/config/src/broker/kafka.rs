@@ -57,6 +57,7 @@ pub fn read(checker: &mut Checker<'_>, key: &str, raw: Keys, relay: &RelaySettin
     if let Some(region) = raw.aws_iam_region {
         crate::iam::log_in_to_msk(checker, key, &mut connect, &region);
     }
+
     let mut options = DestinationOptions::new(connect);
     options.compression =
         checker.valid(&format!("{key}.compression"), raw.compression.parse()).unwrap_or_default();
@@ -68,11 +69,13 @@ pub fn read(checker: &mut Checker<'_>, key: &str, raw: Keys, relay: &RelaySettin
         options.message_bytes_max =
             checker.within(&format!("{key}.message_bytes_max"), bytes, 1000..=1_000_000_000);
     }
+
     check_content_type(checker, key, raw.content_type.as_deref());
     if let Some(raw) = raw.debezium {
         checker.forbid(key, &["content_type"], "has no effect in Debezium's format: remove it");
         options.debezium = Some(debezium::read(checker, &format!("{key}.debezium"), raw));
     }
+
     let mut config = KafkaConfig { options, topics: Vec::new(), groups: Vec::new() };
     for (index, raw) in raw.topic.into_iter().enumerate() {
         config.options.tombstone_topics.extend(raw.name.clone().filter(|_| raw.tombstones));
@@ -105,6 +108,7 @@ fn read_connection(
     let url = checker.required(&url_key, url, "url = \"kafka://host:9092\"")?;
     let url = checker.url(&url_key, &url, &["kafka", "kafkas"], (&password_key, password_file))?;
     check_tls(checker, key, &url, "kafkas", &files);
+
     let has_password = url.password.as_ref().is_some_and(|password| !password.expose().is_empty());
     // If `password_file` is set but could not be read, that error is already reported.
     if url.user.is_some() != has_password && (has_password || !checker.has(&password_key)) {
@@ -113,6 +117,7 @@ fn read_connection(
         checker.reject(&url_key, text);
         return None;
     }
+
     // `Checker::url` has reported any other scheme.
     let mut connect =
         checker.valid(&url_key, ConnectOptions::parse(&is_kafka(&url.scheme).then(|| url.expose())?))?;
@@ -121,10 +126,12 @@ fn read_connection(
         tls.client_cert = files.client_cert;
         tls.client_key = files.client_key;
     }
+
     if mechanism == SaslMechanism::OAuthBearer {
         connect.sasl = Some(token_login(checker, key, token_file, &connect)?);
         return Some(connect);
     }
+
     checker.forbid(
         key,
         &["token_file"],
@@ -207,6 +214,7 @@ fn read_group(
         checker.seconds(&format!("{key}.session_timeout_seconds"), raw.session_timeout_seconds, 1..=1800);
     let fetch_bytes =
         raw.fetch_bytes.map(|bytes| checker.within(&format!("{key}.fetch_bytes"), bytes, 4 << 10..=64 << 20));
+
     let name_key = format!("{key}.name");
     let topic_key = format!("{key}.topic");
     let topic = checker.required(&topic_key, raw.topic, "topic = \"orders\"");
@@ -222,6 +230,7 @@ fn read_group(
     if config.group(&name).is_some() {
         checker.reject(&name_key, format!("{name:?} is used twice: give each topic a group of its own"));
     }
+
     let mut group = SourceOptions::new(config.options.connect.clone(), topic.unwrap_or_default(), name);
     group.on_lost_records = on_lost_records.unwrap_or_default();
     group.session_timeout = session_timeout;

@@ -69,6 +69,7 @@ pub fn read(checker: &mut Checker<'_>, key: &str, raw: Keys, _: &RelaySettings) 
     // `exchanges` starts with `exchange`, if there is one, so its indexes differ from those of `other_exchange`.
     let first_other = usize::from(publishes_to_exchange);
     checker.unique(&names, |index| format!("{key}.other_exchange[{}].name", index - first_other));
+
     let context = binding::Exchanges {
         published: exchanges.first().filter(|_| publishes_to_exchange),
         is_written: checker.has(&format!("{key}.exchange")),
@@ -81,6 +82,7 @@ pub fn read(checker: &mut Checker<'_>, key: &str, raw: Keys, _: &RelaySettings) 
         dead_queues.extend(dead_letters::expand(checker, &key, &mut queue));
         queues.extend(read_queue(checker, &key, queue, &context));
     }
+
     // Declare each `dead_letter_queue`, unless the config already lists it.
     for dead in dead_queues {
         if queues.iter().all(|queue: &Queue| queue.name != dead.name) {
@@ -89,11 +91,13 @@ pub fn read(checker: &mut Checker<'_>, key: &str, raw: Keys, _: &RelaySettings) 
     }
     let names: Vec<&str> = queues.iter().map(|queue| queue.name.as_str()).collect();
     checker.unique(&names, |index| format!("{key}.queue[{index}].name"));
+
     let tls = tls_files(checker, key, raw.tls_ca_file, raw.tls_client_cert_file, raw.tls_client_key_file);
     let channels = checker.within(&format!("{key}.channels"), raw.channels, 1..=CHANNELS_MAX);
     check_content_type(checker, key, raw.content_type.as_deref());
     let bytes_key = format!("{key}.message_bytes_max");
     let message_bytes_max = raw.message_bytes_max.map(|bytes| checker.within(&bytes_key, bytes, 1..=1 << 30));
+
     let url_key = format!("{key}.url");
     let url = checker.required(&url_key, raw.url, "url = \"amqp://user@host:5672/%2f\"")?;
     let password_key = format!("{key}.password_file");
@@ -102,6 +106,7 @@ pub fn read(checker: &mut Checker<'_>, key: &str, raw: Keys, _: &RelaySettings) 
     if let Err(problem) = connect_options(&url, &tls) {
         checker.reject(&url_key, problem);
     }
+
     Some(RabbitMqConfig {
         url,
         tls,
@@ -128,6 +133,7 @@ fn read_exchange(checker: &mut Checker<'_>, key: &str, raw: RawExchange) -> Opti
         }
         word => checker.choice(&format!("{key}.type"), word, &kinds),
     };
+
     let name_key = format!("{key}.name");
     let name = checker.required(
         &name_key,
@@ -136,6 +142,7 @@ fn read_exchange(checker: &mut Checker<'_>, key: &str, raw: RawExchange) -> Opti
     )?;
     check_short_string(checker, &name_key, &name);
     let arguments = read_arguments(checker, &format!("{key}.arguments"), raw.arguments);
+
     Some(Exchange {
         durable: raw.durable,
         arguments: arguments.into_iter().collect(),
@@ -158,6 +165,7 @@ fn read_queue(
         check_short_string(checker, &name_key, name);
     }
     let kind = checker.choice(&format!("{key}.type"), &raw.kind, &kinds);
+
     let mut queue = Queue {
         durable: raw.durable,
         single_active_consumer: raw.single_active_consumer,
@@ -167,6 +175,7 @@ fn read_queue(
         ..Queue::durable(name.unwrap_or_default(), kind?)
     };
     binding::bind(checker, key, &mut queue, raw.bindings, exchanges);
+
     let strategies = DeadLetterStrategy::ALL.map(|strategy| (strategy.as_str(), strategy));
     let strategy = raw.dead_letter_strategy.as_deref();
     queue.dead_letter_strategy =
@@ -181,6 +190,7 @@ fn read_queue(
     queue.delivery_limit = raw.delivery_limit;
     queue.max_length =
         raw.max_length.map(|length| checker.within(&format!("{key}.max_length"), length, 1..=u64::MAX));
+
     let arguments_key = format!("{key}.arguments");
     // Some of RabbitMQ's arguments also have a key of their own. Only one of the two may be set.
     for (argument, value) in read_arguments(checker, &arguments_key, raw.arguments) {
@@ -193,6 +203,7 @@ fn read_queue(
             checker.reject(&arguments_key, problem);
         }
     }
+
     for error in queue.mistakes() {
         checker.reject(&format!("{key}.{}", error.key), format!("{}: {}", error.text, error.fix));
     }

@@ -158,6 +158,7 @@ pub fn read(checker: &mut Checker<'_>, key: &str, raw: Keys, _: &RelaySettings) 
     for (index, word) in raw.accept_statuses.iter().enumerate() {
         accepted.extend(checker.choice(&format!("{statuses_key}[{index}]"), word, &statuses));
     }
+
     let topics: Vec<_> = raw
         .topic
         .into_iter()
@@ -166,6 +167,7 @@ pub fn read(checker: &mut Checker<'_>, key: &str, raw: Keys, _: &RelaySettings) 
         .collect();
     let names: Vec<&str> = topics.iter().map(|topic| topic.name.as_str()).collect();
     checker.unique(&names, |index| format!("{key}.topic[{index}].name"));
+
     let groups: Vec<_> = raw
         .group
         .into_iter()
@@ -179,6 +181,7 @@ pub fn read(checker: &mut Checker<'_>, key: &str, raw: Keys, _: &RelaySettings) 
             checker.reject(&format!("{key}.group[{index}].name"), text);
         }
     }
+
     let bodies = [("reject", EmptyBody::Reject), ("placeholder", EmptyBody::Placeholder)];
     let empty_body = raw.empty_body.as_deref().unwrap_or("reject");
     let empty_body = checker.choice(&format!("{key}.empty_body"), empty_body, &bodies);
@@ -188,12 +191,14 @@ pub fn read(checker: &mut Checker<'_>, key: &str, raw: Keys, _: &RelaySettings) 
     check_content_type(checker, key, raw.content_type.as_deref());
     let bytes_key = format!("{key}.message_bytes_max");
     let message_bytes_max = raw.message_bytes_max.map(|bytes| checker.within(&bytes_key, bytes, 1..=1 << 30));
+
     let tls = tls_files(checker, key, raw.tls_ca_file, raw.tls_client_cert_file, raw.tls_client_key_file);
     let mut proxies = read_addresses(checker, &format!("{key}.endpoints"), &raw.endpoints, PROXY_PORT);
     let remoting_proxies =
         read_addresses(checker, &format!("{key}.remoting_endpoints"), &raw.remoting_endpoints, REMOTING_PORT);
     let name_servers =
         read_addresses(checker, &format!("{key}.name_servers"), &raw.name_servers, NAME_SERVER_PORT);
+
     let (url, secure_administration) = if raw.url.is_none() && !raw.name_servers.is_empty() {
         let login = classic::Login {
             access_key: raw.access_key,
@@ -215,6 +220,7 @@ pub fn read(checker: &mut Checker<'_>, key: &str, raw: Keys, _: &RelaySettings) 
         proxies.insert(0, Address { host: url.host.clone(), port: url.port.unwrap_or(PROXY_PORT) });
         (url, is_secure)
     };
+
     Some(RocketMqConfig {
         url,
         proxies,
@@ -257,6 +263,7 @@ fn secure_administration(
         }
         return false;
     };
+
     let secure = checker.choice(&tls_key, word, &REMOTING_TLS).unwrap_or_default();
     if secure && !behind_tls {
         checker.reject(&tls_key, "\"verified\" requires TLS to the proxies too: write rocketmqs:// in url");
@@ -283,6 +290,7 @@ fn read_url(
         checker.reject(&url_key, several);
         return None;
     }
+
     let password_key = format!("{key}.password_file");
     let url = checker.url(&url_key, &url, &["rocketmq", "rocketmqs"], (&password_key, password_file))?;
     // A variable in the host may also hold a list.
@@ -297,6 +305,7 @@ fn read_url(
             "the URL has only one of access key and secret key: write both or neither, or add password_file";
         checker.reject(&url_key, text);
     }
+
     // Errors must not quote the query: it may be the rest of a password with an unescaped `?`.
     let known = |name: &str| matches!(name, "connection_timeout" | "request_timeout" | "access_points_only");
     let fits = |(name, value): &(String, String)| match name.as_str() {
@@ -394,6 +403,7 @@ fn message_type(
              your service with a TransactionProducer (see [transaction])",
         );
     }
+
     match (chosen, delay) {
         (Some(MessageType::Delay(_)), Some(seconds)) => {
             Some(MessageType::Delay(checker.seconds(&delay_key, seconds, 1..=DELAY_MAX)))
@@ -444,6 +454,7 @@ fn read_group(checker: &mut Checker<'_>, key: &str, raw: RawGroup, topics: &[Top
     if let Some(name) = &name {
         names::check_group(checker, &name_key, name);
     }
+
     let topic = checker.required(&topic_key, raw.topic, "topic = \"orders\"");
     let mut kind = None;
     if let Some(topic) = &topic {
@@ -451,6 +462,7 @@ fn read_group(checker: &mut Checker<'_>, key: &str, raw: RawGroup, topics: &[Top
         checker.known(&topic_key, topic, &names, "add the topic to this destination");
         kind = topics.iter().find(|known| known.name == *topic).map(|known| &known.kind);
     }
+
     for (index, tag) in raw.tags.iter().enumerate() {
         if tag.trim().is_empty() || tag.contains(['|', ' ', '*']) || tag.chars().any(char::is_control) {
             let text =
@@ -467,6 +479,7 @@ fn read_group(checker: &mut Checker<'_>, key: &str, raw: RawGroup, topics: &[Top
         );
         checker.reject(&format!("{key}.ordered"), text);
     }
+
     let retries_key = format!("{key}.retries");
     if raw.retries == 0 {
         let text = "must be at least 1 (the default is 16): with 0, messages held by a crashed consumer go to the \
@@ -474,6 +487,7 @@ fn read_group(checker: &mut Checker<'_>, key: &str, raw: RawGroup, topics: &[Top
         checker.reject(&retries_key, text);
     }
     let retries = checker.within(&retries_key, raw.retries, 0..=1000);
+
     let invisible = checker.seconds(&format!("{key}.invisible_seconds"), raw.invisible_seconds, INVISIBLE);
     let ordered = raw.ordered.unwrap_or(kind == Some(&TopicKind::Fifo));
     let filter = if raw.tags.is_empty() { Filter::All } else { Filter::Tag(raw.tags.join(" || ")) };

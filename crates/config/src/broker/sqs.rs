@@ -40,6 +40,7 @@ pub(super) fn read_for(
         let fix = "write https:// in the endpoint, unless it is an emulator";
         checker.add_finding(Finding::warning("endpoint-unencrypted", format!("{key}.url"), text, fix));
     }
+
     broker.linger =
         checker.milliseconds(&format!("{key}.linger_milliseconds"), raw.linger_milliseconds, 0..=100);
     broker.message_bytes_max =
@@ -48,6 +49,7 @@ pub(super) fn read_for(
     if let Some(content_type) = raw.content_type {
         broker.content_type = content_type;
     }
+
     broker.topics = topics;
     for (index, raw) in raw.queue.into_iter().enumerate() {
         broker.queues.extend(read_queue(checker, &format!("{key}.queue[{index}]"), raw, &broker));

@@ -38,12 +38,14 @@ pub fn declared(
     let skipped = raw.bind.iter().filter(|(_, raw)| !raw.skip.is_empty());
     let skipped = skipped.map(|(name, raw)| (name.clone(), raw.skip.clone())).collect();
     let bindings = bindings(checker, &format!("{key}.bind"), raw.bind);
+
     let comparison = comparison(checker, key, raw.compare, raw.fingerprint, inbox);
     let history = history(checker, key, raw.compare_version, raw.compare_history, inbox);
     let template_key = format!("{key}.key");
     let template = template(checker, &template_key, raw.key, "key = \"order:{order_id}:paid\"");
     let bindings = bindings?;
     let statements = statements(checker, key, raw.statement, raw.statements.as_deref(), &bindings);
+
     let comparison_key = match comparison {
         Some(DeclaredComparison::Fingerprint(_)) => format!("{key}.fingerprint"),
         Some(DeclaredComparison::Columns(_)) | None => format!("{key}.compare"),
@@ -160,6 +162,7 @@ fn with_history_and_guard(
             return None;
         }
     };
+
     let Some(guard) = guard else { return Some(consumer) };
     let binding_key = match guard.rule {
         DeclaredRule::Transition { .. } => "state",
@@ -185,6 +188,7 @@ fn bindings(checker: &mut Checker<'_>, key: &str, raw: BTreeMap<String, RawBindi
         ("json", ValueType::Json),
         ("timestamp", ValueType::Timestamp),
     ];
+
     let count = raw.len();
     let mut bindings = BTreeMap::new();
     for (name, raw) in raw {
@@ -196,6 +200,7 @@ fn bindings(checker: &mut Checker<'_>, key: &str, raw: BTreeMap<String, RawBindi
             "type = \"integer\", \"decimal\", \"string\", \"boolean\", \"json\" or \"timestamp\"",
         );
         let value_type = word.and_then(|word| checker.choice(&type_key, &word, &types));
+
         let source = match (raw.pointer, raw.header) {
             (Some(pointer), None) => Some(BindingSource::Pointer(pointer)),
             (None, Some(_)) if !raw.skip.is_empty() => {
@@ -217,12 +222,14 @@ fn bindings(checker: &mut Checker<'_>, key: &str, raw: BTreeMap<String, RawBindi
                 None
             }
         };
+
         let (Some(value_type), Some(source)) = (value_type, source) else { continue };
         let binding = Binding { source, value_type, required: raw.required };
         if checker.valid(&key, binding.check(&name)).is_some() {
             bindings.insert(name, binding);
         }
     }
+
     if bindings.len() < count { None } else { Bindings::new(bindings).ok() }
 }
 
@@ -316,6 +323,7 @@ fn statements(
         }
         Some(_) | None => {}
     }
+
     let mut statements = Vec::new();
     for (index, raw) in raw.into_iter().enumerate() {
         let key = format!("{key}.statement[{index}]");

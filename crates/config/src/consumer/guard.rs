@@ -40,6 +40,7 @@ pub fn guard(
     let rule = word.as_deref().and_then(|word| checker.choice(&rule_key, word, &rules));
     let aggregate =
         template(checker, &format!("{key}.aggregate"), raw.aggregate, "aggregate = \"order:{order_id}\"");
+
     let rule = rule?;
     let word = word?;
     let inapplicable: &[&str] = match rule {
@@ -54,6 +55,7 @@ pub fn guard(
         &raw.on_reused_version,
         &[("skip", ()), ("conflict", ())],
     );
+
     let version = raw.version.map_or(VersionSource::Header, VersionSource::Binding);
     let (rule, wait) = match rule {
         Rule::ApplyIfNewer => (DeclaredRule::ApplyIfNewer(version), None),

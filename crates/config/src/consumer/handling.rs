@@ -41,11 +41,13 @@ pub fn handling(
     } else {
         return Handling::Statements;
     };
+
     for unused in unused.split(' ').map(|name| format!("{key}.{name}")) {
         if checker.has(&unused) {
             checker.reject(&unused, format!("has no effect with {why}: remove it"));
         }
     }
+
     // Such a consumer runs no SQL. By default, it deduplicates by event id.
     raw.statement = Vec::new();
     raw.statements = Some("none".into());

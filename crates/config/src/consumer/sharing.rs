@@ -68,6 +68,7 @@ fn check_pair(checker: &mut Checker<'_>, key: &str, consumer: &RawConsumer, earl
     let this = name(consumer);
     let other = name(earlier);
     let queue = consumer.queue.as_deref().unwrap_or_default();
+
     if consumer.external != earlier.external {
         let text = format!(
             "consumers {other:?} and {this:?} both read queue {queue:?}, so consign would take messages from the \
@@ -79,6 +80,7 @@ fn check_pair(checker: &mut Checker<'_>, key: &str, consumer: &RawConsumer, earl
         // One service may pass each message to several handlers, each with its own markers.
         return;
     }
+
     if consumer.source != earlier.source {
         let text = format!(
             "consumer {other:?} reads the same queue {queue:?} through [destination.{}]: use the same \

@@ -22,6 +22,7 @@ pub fn source(
     let source = checker.required(&source_key, raw.source.take(), "source = \"DESTINATION\"");
     let queue = raw.queue.take();
     let group = raw.group.take();
+
     let named = |name: &str| context.destinations.get(&DestinationName::new(name));
     let reads_group = match source.as_deref().and_then(named).map(DestinationConfig::reads) {
         Some(Reads::Groups) => true,
@@ -37,6 +38,7 @@ pub fn source(
         // The source is missing or invalid, which is reported elsewhere. Go by the key that is written.
         None => group.is_some(),
     };
+
     let types = TYPES.iter().filter_map(|(name, reads)| (*reads == Reads::Groups).then_some(*name));
     let types = types.collect::<Vec<_>>().join(" or ");
     let (name_key, name) = if reads_group {
@@ -58,6 +60,7 @@ pub fn source(
         let name = checker.required(&queue_key, queue, "queue = \"NAME\"")?;
         (queue_key, name)
     };
+
     let source = source?;
     if !checker.known_destination(&source_key, &source, context.names) {
         return None;

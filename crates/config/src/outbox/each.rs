@@ -60,6 +60,7 @@ fn values(each: Each, room: usize) -> Result<Vec<String>, String> {
             "a config can have at most {OUTBOXES_MAX} outboxes: divide them between several configs"
         ));
     }
+
     // These characters have no meaning in a URL, a path, a route key or a quoted identifier.
     let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-_".contains(&byte);
     let mut seen = BTreeSet::new();

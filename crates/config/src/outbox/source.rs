@@ -84,12 +84,14 @@ fn read_source(checker: &mut Checker<'_>, key: &str, raw: RawSource) -> Option<S
             return None;
         }
     };
+
     let mut table = SourceTable::minimal(Identifier::table(&name).ok()?, pending, sent);
     table.accepted = read_accepted(checker, key, &raw.accepted);
     table.min_age = Duration::from_secs(raw.min_age_seconds);
     table.failed = read_assignments(checker, &format!("{key}.failed"), &raw.failed);
     table.ignored = read_conditions(checker, &format!("{key}.ignored"), &raw.ignored);
     read_header_columns(checker, key, &mut table, &raw.header_columns);
+
     // A broker's message property travels as a header with a reserved prefix, which that broker's adapter converts.
     for (property, value) in &raw.property_columns {
         let key = format!("{key}.property_columns.{property}");
@@ -102,6 +104,7 @@ fn read_source(checker: &mut Checker<'_>, key: &str, raw: RawSource) -> Option<S
         };
         add_header(checker, &key, &mut table, format!("{prefix}{property}"), value);
     }
+
     for (standard, names) in &raw.columns {
         read_column(checker, &format!("{key}.columns.{standard}"), &mut table, standard, names);
     }
@@ -111,6 +114,7 @@ fn read_source(checker: &mut Checker<'_>, key: &str, raw: RawSource) -> Option<S
         (false, None, Some(path)) => table.type_source = TypeSource::PayloadField(path),
         _ => checker.reject(key, "takes only one of columns.event_type, event_type and event_type_field"),
     }
+
     if let Err(invalid) = table.validate() {
         checker.reject(&format!("{key}.{}", invalid.key), invalid.problem);
     }
@@ -283,6 +287,7 @@ pub fn check(checker: &mut Checker<'_>, outboxes: &[OutboxConfig], mode: &str) {
         let Some(source @ SourceTable { table, .. }) = &outbox.append_only else { continue };
         let section = if checker.has(&format!("{entry}.source")) { "source" } else { "append_only" };
         let key = format!("{entry}.{section}");
+
         if mode == "ordered" && !source.has_order() {
             let text = if source.expression("aggregate_id").is_some() {
                 format!(
@@ -302,6 +307,7 @@ pub fn check(checker: &mut Checker<'_>, outboxes: &[OutboxConfig], mode: &str) {
             };
             checker.reject("relay.mode", text);
         }
+
         if mode == "exclusive" && source.sequence.is_none() {
             checker.add_finding(Finding::warning(
                 "outbox-exclusive-order",
@@ -316,6 +322,7 @@ pub fn check(checker: &mut Checker<'_>, outboxes: &[OutboxConfig], mode: &str) {
                 "has no effect on a source table: remove it, and write sent = \"delete\" to delete its rows";
             checker.reject(&format!("{entry}.on_sent"), text);
         }
+
         // Any outbox's `table` counts, also this one's. Of two equal source tables, only the later is reported.
         let is_taken = |(at, other): (usize, &OutboxConfig)| {
             other.database == outbox.database

@@ -94,6 +94,7 @@ pub fn describe_relay(
             destinations.insert(to.clone(), Arc::new(AnyDestination::Http(pushes)));
         }
     }
+
     let pauses = store.pauses(Some(&outbox.name));
     let mut relay =
         RelaySpec::new(relay_options(config, outbox), opened, destinations, config.routes.clone(), pauses);

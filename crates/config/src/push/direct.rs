@@ -34,6 +34,7 @@ pub fn add_routes(
         let destination = DestinationName::new(name);
         let key = format!("{section}.push_to");
         check_push_destination(checker, &key, name, context);
+
         // Retry policies, pauses and dead letters are looked up by destination, so the consumer cannot share one.
         let pushers = consumers.iter().filter(|other| other.push_to == consumer.push_to).count();
         if pushers > 1 || routes.leads_to(&destination) {
@@ -43,6 +44,7 @@ pub fn add_routes(
             );
             checker.reject(&key, text);
         }
+
         let all = ["*".to_owned()];
         for event_type in if consumer.events.is_empty() { &all[..] } else { &consumer.events } {
             check_overlap(checker, &section, event_type, &destination, &routes);

@@ -52,6 +52,7 @@ pub fn is_unreachable(finding: &Finding) -> bool {
 async fn find_missing_targets(at: At<'_>) -> anyhow::Result<Vec<Finding>> {
     let At { config, name } = at;
     let destination = config.destinations[name].previewer();
+
     // A *probe* here is a topology with only one queue or topic, whose check reports `missing_code` if that target
     // does not exist. A declared target gets no probe.
     let mut probes = Vec::new();
@@ -59,6 +60,7 @@ async fn find_missing_targets(at: At<'_>) -> anyhow::Result<Vec<Finding>> {
         probes.extend(destination.probe_for(&key)?.map(|probe| (key, severity, probe)));
     }
     probes.truncate(PROBES_MAX);
+
     let mut findings = Vec::new();
     for (key, severity, TargetProbe { admin, noun, missing_code }) in probes {
         let found = admin.check_topology(name).await?;

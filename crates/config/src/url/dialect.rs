@@ -58,6 +58,7 @@ pub fn without_driver(text: &str) -> Option<String> {
 pub fn translate(url: &mut ConnectionUrl) -> Result<(), String> {
     let is_postgres = url.is_postgres();
     let known = if is_postgres { postgres::Options::PARAMETERS } else { &MYSQL_KEYS };
+
     // MySQL's drivers set TLS with a mode or with several switches. A stated mode wins, and otherwise the strictest
     // mode that a switch implies.
     let mut stated_mode = None;
@@ -113,8 +114,10 @@ pub fn translate(url: &mut ConnectionUrl) -> Result<(), String> {
         }
         follows_password = lower == "password";
     }
+
     let strictest = SSL_MODES.into_iter().rfind(|mode| implied_modes.contains(mode));
     url.query.extend(stated_mode.or(strictest.map(Into::into)).map(|mode| ("ssl-mode".into(), mode)));
+
     // These parts are printed, and would show the password of a URL such as `//host/db;password=…`.
     if [Some(&url.host), url.path.as_ref(), url.user.as_ref()]
         .into_iter()

@@ -74,6 +74,7 @@ impl Settings {
             raw.outbox.iter().filter_map(|it| Some((it.name.clone(), it.payload_type.as_ref()? == "text")));
         let url_consumers = raw.consumer.iter().filter(|it| it.push_to.as_deref().is_some_and(push::is_url));
         let direct = raw.consumer.iter().filter(|consumer| is_direct(consumer));
+
         let mut settings = Self {
             server_connections: raw
                 .store
@@ -114,6 +115,7 @@ impl Settings {
             provider_secret_files: raw.consumer.iter().flat_map(|it| it.signing_files.clone()).collect(),
             ..Self::default()
         };
+
         for (name, destination) in &raw.destination {
             let Some(broker) = &destination.broker else { continue };
             settings.provider_secret_files.extend(broker.provider_secret_files());

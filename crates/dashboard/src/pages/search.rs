@@ -35,6 +35,7 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
     {
         return Ok(Reply::see_other(&visit.link(&format!("{page}/{number}"), &[])));
     }
+
     // Trace the text as an event id or a business key. A single event gets its own page.
     let places = open_places(visit).await;
     let tracer = Tracer { places: &places, contents: visit.contents(), depth: DEPTH };
@@ -44,6 +45,7 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
     {
         return Ok(Reply::see_other(&visit.link("event", &[("id", &first.event)])));
     }
+
     make_readable(&places, &mut report).await;
     let is_traced = has_trace(&report, sought);
     let mut is_partial = report.unknown.iter().any(|gap| gap.reason == Reason::NotSearched);
@@ -52,6 +54,7 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
         report.facts.retain(|fact| fact.evidence == Evidence::Unknown);
         report.unknown.retain(|gap| gap.reason != Reason::NotSearched);
     }
+
     // Also search for the text as an aggregate id, an event type and the start of an id.
     let aggregates = places.outboxes().map(|(name, store)| search_aggregate(visit, name, store, sought));
     let others = visit.config.outboxes.iter().map(|outbox| search_type_or_prefix(visit, outbox, sought));
@@ -63,6 +66,7 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
         is_partial |= is_cut;
         sections.extend((!section.0.is_empty()).then_some(section));
     }
+
     let content = html! {
         @if report.facts.is_empty() && sections.is_empty() {
             p.notice { (visit.say("Nothing was found.", "没有找到任何结果。")) }
@@ -113,12 +117,14 @@ async fn search_type_or_prefix(visit: &Visit<'_>, outbox: &OutboxConfig, sought:
         is_partial |= count.is_capped && count.matched == 0;
         types.extend((count.matched > 0).then(|| (filter::label_with_count(status, count), link)));
     }
+
     let after =
         filter::read_parameter(visit, "after")?.filter(|_| visit.field("outbox") == Some(&outbox.name));
     let page = store.find_by_prefix(sought, after, EVENTS).await;
     // A service that does not produce events need not have an outbox table.
     let page = of_half(visit.config.produces(), page.map_err(Into::into))?;
     let times = events::read_due_times(&store, &page.items, None).await;
+
     let name = html! { @if visit.config.outboxes.len() > 1 { " · " (outbox.name) } };
     let section = html! {
         @if !types.is_empty() {

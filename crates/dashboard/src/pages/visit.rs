@@ -68,6 +68,7 @@ impl<'v> Visit<'v> {
             .unwrap_or_default();
         let preferred =
             preferred.split(',').find_map(|tag| find_allowed_value(LANGUAGE, tag.trim().get(..2)?));
+
         let mut visit = Self {
             site,
             config: &deployment.config,

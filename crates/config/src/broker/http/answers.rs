@@ -40,6 +40,7 @@ pub fn read_rule(checker: &mut Checker<'_>, section: &str, raw: RawAnswer) -> An
              those keys or change the outcome",
         );
     }
+
     let when = raw.when.and_then(|when| {
         if when.is.is_empty() {
             checker.reject(&key("when.is"), "required key is missing: write is = [\"succeeded\"]");
@@ -51,6 +52,7 @@ pub fn read_rule(checker: &mut Checker<'_>, section: &str, raw: RawAnswer) -> An
         };
         Some((pointer, when.is))
     });
+
     let reference = raw.reference.inspect(|text| check_pointer(checker, &key("reference"), text));
     AnswerRule {
         condition: read_condition(checker, section, &raw.status, when),
@@ -71,6 +73,7 @@ pub fn read_lookup(checker: &mut Checker<'_>, section: &str, raw: RawLookup) -> 
             "the lookup URL does not identify the call: add {event_id}, {key} or {business_key} to it",
         );
     }
+
     let as_single_values =
         |equals: BTreeMap<String, Value>| equals.into_iter().map(|(pointer, value)| (pointer, vec![value]));
     let found_rule = raw.found.unwrap_or_default();
@@ -79,6 +82,7 @@ pub fn read_lookup(checker: &mut Checker<'_>, section: &str, raw: RawLookup) -> 
         read_condition(checker, &key("found"), &found_rule.status, as_single_values(found_rule.equals));
     let absent = read_condition(checker, &key("absent"), &absent.status, as_single_values(absent.equals));
     let reference = found_rule.pointer.inspect(|text| check_pointer(checker, &key("found.pointer"), text));
+
     let shares_status = found
         .statuses
         .iter()
@@ -92,6 +96,7 @@ pub fn read_lookup(checker: &mut Checker<'_>, section: &str, raw: RawLookup) -> 
              `equals` in absent",
         );
     }
+
     let Some(seconds) = raw.settled_seconds else {
         checker.reject(
             &key("settled_seconds"),
@@ -115,6 +120,7 @@ fn read_condition(
     const FIX: &str = "write status = [402] or [\"2xx\"]";
     let key = format!("{section}.status");
     let mut condition = Condition::default();
+
     if statuses.is_empty() {
         checker.reject(&key, format!("required key is missing: {FIX}"));
     }
@@ -127,6 +133,7 @@ fn read_condition(
             _ => checker.reject(&key, format!("{word:?} is not a valid HTTP status: {FIX}")),
         }
     }
+
     for (text, values) in values {
         check_pointer(checker, section, &text);
         condition.values.push((
@@ -163,6 +170,7 @@ pub fn check_follow_ups(
 ) -> RouteTable {
     let route =
         |event: &String| routes.rules().iter().find(|rule| rule.takes(event)).map(|rule| &rule.destination);
+
     let mut limited = routes.clone();
     for (name, options) in destinations.iter().filter_map(|(name, it)| Some((name, it.provider()?))) {
         limited = limited.with_limits(name.clone(), options.limits);
@@ -179,6 +187,7 @@ pub fn check_follow_ups(
                     .collect();
                 reached.extend(next);
             }
+
             let why = if !(1..=TYPE_CHARACTERS_MAX).contains(&event.chars().count()) {
                 format!("is not a valid event type: use 1 to {TYPE_CHARACTERS_MAX} characters")
             } else if reached.is_empty() {

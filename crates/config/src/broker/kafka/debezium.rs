@@ -29,6 +29,7 @@ pub fn read(checker: &mut Checker<'_>, key: &str, raw: RawDebezium) -> DebeziumF
         let word = checker.required(&key, word, &example)?;
         checker.choice(&key, &word, &converters)
     };
+
     let mut format = DebeziumFormat::default();
     format.key_converter = converter("key_converter", raw.key_converter).unwrap_or_default();
     format.value_converter = converter("value_converter", raw.value_converter).unwrap_or(Converter::Json);
@@ -48,6 +49,7 @@ pub fn read(checker: &mut Checker<'_>, key: &str, raw: RawDebezium) -> DebeziumF
             "has no effect without expand_json_payload: remove it",
         );
     }
+
     if format.value_converter == Converter::JsonWithSchema && !raw.envelope.is_empty() {
         let example =
             "schema_prefix = \"TOPIC_PREFIX.SCHEMA.TABLE\", which starts the name of the envelope's schema";
@@ -62,6 +64,7 @@ pub fn read(checker: &mut Checker<'_>, key: &str, raw: RawDebezium) -> DebeziumF
     for name in &raw.numeric_fields {
         checker.known(&format!("{key}.numeric_fields"), name, &fields, "add it to envelope");
     }
+
     format.key_type =
         raw.key_type.and_then(|text| column_type(checker, &format!("{key}.key_type"), &text, Part::Key));
     format.payload_type = raw
@@ -71,6 +74,7 @@ pub fn read(checker: &mut Checker<'_>, key: &str, raw: RawDebezium) -> DebeziumF
         let parsed = column_type(checker, &format!("{key}.header_types.{name}"), &text, Part::Header(&name));
         format.header_types.extend(parsed.map(|parsed| (name, parsed)));
     }
+
     format.numeric_key = raw.numeric_key;
     format.mysql_json = raw.mysql_json;
     format.expand_json_payload = raw.expand_json_payload;
@@ -113,6 +117,7 @@ pub fn needed_settings(
     let headers = table.header_columns.iter().map(|(name, column)| (Part::Header(name), column));
     let parts = [(Part::Key, "aggregate_id"), (Part::Payload, "payload")].into_iter();
     let parts = parts.filter_map(|(part, standard)| Some((part, table.column(standard)?))).chain(headers);
+
     let mut needed = Vec::new();
     for (part, column) in parts.filter_map(|(part, name)| Some((part, find(name)?))) {
         let key = match part {
@@ -127,6 +132,7 @@ pub fn needed_settings(
         };
         needed.push(NeededSetting { column: column.clone(), setting });
     }
+
     // Debezium writes MySQL's JSON without spaces, which `mysql_json` imitates. PostgreSQL's JSON needs no setting.
     // Only MySQL's columns have a character set, which tells the two apart.
     let is_mysql = columns.iter().any(|column| column.character_set.is_some());

@@ -24,6 +24,7 @@ pub fn check_target(checker: &mut Checker<'_>, Target { key, topic, .. }: &Targe
     if !topic.contains('{') || !key.starts_with("route") {
         return require_topic(checker, key, topic, cluster);
     }
+
     // A route without `key` has the default template, `{event_type}`.
     let text = if !checker.has(key) {
         "a route to Kafka must name its topic: write key = \"orders\", or key = \"{event_type}\" for one topic per \

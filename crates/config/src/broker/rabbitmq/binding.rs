@@ -59,6 +59,7 @@ fn add_binding(
     // The type is known only for an exchange that this config creates.
     let owned = exchanges.all.iter().find(|known| known.name == exchange && !known.external);
     let kind = owned.map(|exchange| &exchange.kind);
+
     if !raw.arguments.is_empty() {
         let arguments =
             read_arguments(checker, key, raw.arguments).into_iter().map(|(header, value)| match value {
@@ -89,6 +90,7 @@ fn add_binding(
         }
         return;
     }
+
     let Some(routing_key) = raw.key else {
         checker.reject(key, "the binding is empty: add key, or arguments for a headers exchange");
         return;

@@ -63,6 +63,7 @@ impl Login {
                 "has incomplete credentials: write access_key with one of secret_key and password_file",
             );
         }
+
         let text = format!("rocketmq://{name_server}");
         let mut url = checker.url(
             &format!("{key}.name_servers[0]"),
@@ -70,6 +71,7 @@ impl Login {
             &["rocketmq"],
             (&file_key, self.password_file),
         )?;
+
         if let Some(text) = self.access_key {
             url.user = Some(checker.expanded(&access_path, &text)?.expose().to_owned());
         }

@@ -30,6 +30,7 @@ pub fn check(
              events concurrently: set relay.mode = \"ordered\", or use \"normal\"",
         );
     }
+
     let mut groups = Vec::new();
     for (_, earlier) in all.range(..name) {
         if let DestinationConfig::RocketMq(earlier) = earlier
@@ -40,6 +41,7 @@ pub fn check(
         }
     }
     check_retry_topics(checker, name, cluster, &groups);
+
     for target in targets {
         if let Some(topic) = &target.topic {
             check_target(checker, &target.key, name, cluster, topic);
@@ -63,6 +65,7 @@ fn check_shared(
             checker.reject(&format!("destination.{name}.group[{at}].name"), text);
         }
     }
+
     for (at, topic) in cluster.topics.iter().enumerate() {
         let Some(other) = earlier.topic(&topic.name).filter(|other| other.kind != topic.kind) else {
             continue;
@@ -127,6 +130,7 @@ fn check_target(
     if !checker.known(key, topic, &names, &fix) {
         return;
     }
+
     let Some(declared) = cluster.topic(topic).filter(|declared| !cluster.may_send_to(declared)) else {
         return;
     };

@@ -38,6 +38,7 @@ pub fn check_group(checker: &mut Checker<'_>, key: &str, group: &GroupConfig, re
             ),
         );
     }
+
     // With `keeps_refused`, a failed message goes back to the broker instead of being parked, so each attempt uses
     // up one of the broker's deliveries.
     let deliveries = group.retries.saturating_add(1);
@@ -85,6 +86,7 @@ pub fn check_dead_letter(
     let mut report = |code, text: String, fix: &str| {
         checker.add_finding(Finding::error(code, format!("{key}.dead_letter"), text, fix));
     };
+
     if let Some(group) = queue.and_then(|queue| cluster.group(queue))
         && group.subscription.topic == letter.key
     {
@@ -98,6 +100,7 @@ pub fn check_dead_letter(
              consign_dead_delivery",
         );
     }
+
     if matches!(cluster.message_type, MessageType::Delay(_)) {
         report(
             "dead-letters-undated",

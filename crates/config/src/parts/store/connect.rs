@@ -157,6 +157,7 @@ async fn open(
     if let Some(ConnectionUrl { password: Some(password), .. }) = database.server_url() {
         load_first_token(password).await?;
     }
+
     match Location::of(database) {
         Location::Server { url, time_zone } if url.is_postgres() => {
             let mut options = postgres::Options::new(url.expose());
@@ -167,6 +168,7 @@ async fn open(
             }
             options.connections_max = store.connections;
             options.connect_timeout = lookup::command_timeout().unwrap_or(options.connect_timeout);
+
             let server = postgres::Database::open(&options)?;
             if reach == Reach::Home {
                 server.reach().await.with_context(|| connect_failure(url))?;
@@ -182,6 +184,7 @@ async fn open(
             }
             options.connections_max = store.connections;
             options.connect_timeout = lookup::command_timeout().unwrap_or(options.connect_timeout);
+
             let server = mysql::Database::open(&options)?;
             if reach == Reach::Home {
                 server.reach().await.with_context(|| connect_failure(url))?;

@@ -16,6 +16,7 @@ pub(super) async fn findings(
 ) -> Result<Vec<Finding>, StoreError> {
     let columns = database.table_columns(table.table.clone()).await?;
     let columns: Vec<_> = columns.into_iter().map(|(column, _)| column).collect();
+
     let mut findings = Vec::new();
     for (name, destination) in &config.destinations {
         findings.extend(destination.needed_settings(table, &columns).into_iter().map(

@@ -28,6 +28,7 @@ pub async fn findings(config: &Config, outbox: &Outbox) -> Result<Vec<Finding>, 
         Ok(doubled) => doubled,
         Err(error) => return Ok(vec![missing_table_finding("consign_effect_result", error)?]),
     };
+
     let fix = "run `consign calls list`, reverse each duplicate at the provider, then run `consign calls \
          resolve`";
     let outdated = (config.has_effects() && !outbox.effect_tables_are_current().await?).then(|| {
@@ -39,6 +40,7 @@ pub async fn findings(config: &Config, outbox: &Outbox) -> Result<Vec<Finding>, 
             "run `consign migrate`",
         )
     });
+
     let found = doubled.into_iter().filter(|(_, count)| *count > 0);
     Ok(found
         .map(|(name, count)| {

@@ -72,6 +72,7 @@ impl Store {
         if let Some(shard) = self.shards.get(&outbox.name) {
             findings = shard.database.findings(process_micros()).await?;
         }
+
         let store = self.outbox(outbox)?;
         findings.extend(store.findings().await?);
         if let Some(table) = &outbox.append_only {
@@ -88,6 +89,7 @@ impl Store {
         } else if config.has_leader(outbox) {
             findings.extend(consign_store::internal::exclusive_order_finding(&store).await?);
         }
+
         if let Ok(Some(owner)) = store.owner().await {
             let text = format!("{owner} is the leader of this outbox in exclusive mode");
             findings.push(if config.has_leader(outbox) {
@@ -101,6 +103,7 @@ impl Store {
                 )
             });
         }
+
         findings.extend(effects::findings(config, &store).await?);
         if let Some(settings) = order_settings(config) {
             let mut ordered = store.ordered(settings).ordered_findings().await?;
@@ -117,6 +120,7 @@ impl Store {
                 findings.extend(status.and_then(|status| blocked_finding(outbox, &status)));
             }
         }
+
         if outbox.database.is_some() {
             // Table names may repeat across databases.
             for finding in &mut findings {
@@ -133,6 +137,7 @@ pub async fn findings_by_outbox(store: &Store, config: &Config) -> anyhow::Resul
     let mut general = store.server_findings(config).await;
     let is_untested_engine = general.iter().any(|finding| finding.code == "server-untested");
     let has_shards = !store.shards.is_empty();
+
     // A failed check of home normally ends the command. It becomes a finding if there is more to report: the state
     // of shards, or an untested database engine, which may explain the failure.
     let mut add_general = |found: anyhow::Result<Vec<Finding>>| match found {
@@ -148,6 +153,7 @@ pub async fn findings_by_outbox(store: &Store, config: &Config) -> anyhow::Resul
         Err(error) => Err(error),
     };
     add_general(store.home.findings(process_micros()).await.map_err(Into::into))?;
+
     let checked = config.outboxes.iter().filter(|_| config.produces() && !config.destinations.is_empty());
     let mut of_outboxes = Vec::new();
     for (outbox, found) in for_each_outbox(checked, |outbox| store.outbox_findings(config, outbox)).await {
@@ -160,11 +166,13 @@ pub async fn findings_by_outbox(store: &Store, config: &Config) -> anyhow::Resul
         };
         of_outboxes.extend(found.into_iter().map(|finding| (Some(outbox.name.clone()), finding)));
     }
+
     let mut of_service = Vec::new();
     match store.service_findings(config).await {
         Ok(found) => of_service = found,
         failed => add_general(failed)?,
     }
+
     general.dedup();
     let without_outbox = |findings: Vec<Finding>| findings.into_iter().map(|finding| (None, finding));
     Ok(without_outbox(general).chain(of_outboxes).chain(without_outbox(of_service)).collect())

@@ -23,6 +23,7 @@ impl Store {
             let checked = check_relayed(config, outbox, opened.clone()).await;
             anyhow::Ok((&outbox.name, opened, checked))
         });
+
         let mut outboxes = Vec::new();
         let mut unavailable = Vec::new();
         for checked in join_all(checks).await {
@@ -37,6 +38,7 @@ impl Store {
             };
             outboxes.push((name.clone(), opened));
         }
+
         if unavailable.len() == outboxes.len()
             && let Some((outbox, error)) = unavailable.pop()
         {

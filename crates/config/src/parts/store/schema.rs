@@ -81,6 +81,7 @@ impl Store {
                 });
             }
         }
+
         let mut schemas = Vec::new();
         if config.needs_markers() {
             let schema = Schema::new(self.home.clone()).with_markers(marker_mapping(&config.inbox)?);

@@ -121,6 +121,7 @@ impl Store {
             let dashboard = if config.dashboard.is_some() { DASHBOARD_CONNECTIONS as usize } else { 0 };
             RELAY_CONNECTIONS + pool_size + handlers + dashboard + listeners
         };
+
         let text = format!(
             "one process opens up to {total} connections for {}, and the server admits {limit}",
             counted(databases, "database")

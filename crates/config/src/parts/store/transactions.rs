@@ -27,6 +27,7 @@ pub fn judge(transaction: &TransactionConfig, standing: Result<Standing, StoreEr
             return Finding::error("transactions-unreadable", subject, error.to_string(), fix);
         }
     };
+
     let oldest = oldest_unconfirmed.unwrap_or_default();
     let found = format!(
         "{} without a confirmed message in the topic; the oldest is {} s old",
