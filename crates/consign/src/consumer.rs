@@ -46,7 +46,7 @@ mod shared;
 pub(crate) mod unordered;
 
 use parked::{ParkedSource, Wake};
-use process::Process;
+use process::ProcessContext;
 pub use progress::Progress;
 pub use shared::{SharedQueue, SharedSource, UnhandledPolicy};
 
@@ -212,7 +212,7 @@ where
         );
         let reporting = tokio::spawn(reporting);
 
-        let process = Process {
+        let process = ProcessContext {
             progress,
             consumer: self.consumer.name().to_owned(),
             observer: self.observer,
@@ -228,7 +228,7 @@ where
         let worker = Worker::new(name, self.inbox, self.dead_letters, filter, settings, process)
             .with_parked_max(parked_max);
 
-        let running = Running {
+        let running = ConsumerLoop {
             worker: Arc::new(worker),
             consumer: self.consumer,
             store,
@@ -261,7 +261,7 @@ async fn report_problems<S: InboxStore>(consumer: String, progress: Progress, st
 type Lanes<Q, S, H> = WorkerQueues<AnyReceipt<<Q as Source>::Receipt, S>, H>;
 
 /// The result of a worker task.
-struct Finished {
+struct WorkerResult {
     /// `None` for a message that could not be parsed.
     lane: Option<usize>,
     /// How many of its deliveries came from the parked messages.
@@ -271,13 +271,13 @@ struct Finished {
 }
 
 /// The state of a consumer's main loop.
-struct Running<Q: Source, S: InboxStore, C: Interpret<S::Transaction>, D, F> {
-    worker: Arc<Worker<S, D, F, Process>>,
+struct ConsumerLoop<Q: Source, S: InboxStore, C: Interpret<S::Transaction>, D, F> {
+    worker: Arc<Worker<S, D, F, ProcessContext>>,
     consumer: Arc<C>,
     store: Arc<S>,
     lanes: Lanes<Q, S, C::Handler>,
     /// Spawned tasks, so that no transaction is cancelled before its COMMIT or ROLLBACK.
-    tasks: FuturesUnordered<JoinHandle<Finished>>,
+    tasks: FuturesUnordered<JoinHandle<WorkerResult>>,
     totals: ConsumerTotals,
     /// When an idle worker began waiting for its partial batch to fill.
     partial_since: Option<Instant>,
@@ -289,7 +289,7 @@ struct Running<Q: Source, S: InboxStore, C: Interpret<S::Transaction>, D, F> {
     intake_suspended: watch::Receiver<bool>,
 }
 
-impl<Q, S, C, D, F> Running<Q, S, C, D, F>
+impl<Q, S, C, D, F> ConsumerLoop<Q, S, C, D, F>
 where
     Q: Source,
     S: InboxStore + Parking + 'static,
@@ -427,7 +427,7 @@ where
                 .count();
             let begun = Instant::now();
             let report = BEGUN.scope(begun.into_std(), worker.process(batch)).await;
-            Finished { lane: Some(lane), retry_count, report, took: begun.elapsed() }
+            WorkerResult { lane: Some(lane), retry_count, report, took: begun.elapsed() }
         }));
     }
 
@@ -464,15 +464,20 @@ where
                 self.tasks.push(tokio::spawn(async move {
                     let begun = Instant::now();
                     let report = worker.refuse(delivery, reason).await;
-                    Finished { lane: None, retry_count: wait.is_some().into(), report, took: begun.elapsed() }
+                    WorkerResult {
+                        lane: None,
+                        retry_count: wait.is_some().into(),
+                        report,
+                        took: begun.elapsed(),
+                    }
                 }));
             }
         }
     }
 
     /// Counts the results of a worker task, and frees its lane for the next batch.
-    fn record_finished(&mut self, finished: Result<Finished, tokio::task::JoinError>) {
-        let Finished { lane, retry_count, report, took } = finished.expect("a consumer worker panicked");
+    fn record_finished(&mut self, finished: Result<WorkerResult, tokio::task::JoinError>) {
+        let WorkerResult { lane, retry_count, report, took } = finished.expect("a consumer worker panicked");
         self.retry_count -= retry_count;
         self.totals += report.totals;
         let ConsumerTotals { applied, duplicates, conflicts, stale, dead, .. } = report.totals;

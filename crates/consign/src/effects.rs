@@ -32,7 +32,7 @@ use crate::draw::SystemDraw;
 
 mod handler;
 
-use handler::{Handler, HandlerConversation, check_cutoff};
+use handler::{HandlerConversation, PushHandler, check_cutoff};
 
 pub use consign_broker::http::*;
 pub use consign_core::effect::{SecondCopy, Verdict};
@@ -49,7 +49,7 @@ pub struct Effects {
     first_pushes: Arc<FirstPushes>,
     clock: ProcessClock,
     /// Set if the outbox pushes directly to a consumer's handler, without a broker.
-    handler: Option<Arc<Handler>>,
+    handler: Option<Arc<PushHandler>>,
     /// The time up to which that handler's markers were purged. Older events are not pushed, because the handler
     /// could not recognise them as duplicates.
     pub(crate) cutoff: Option<Arc<PushCutoff>>,
@@ -67,7 +67,10 @@ impl Effects {
     /// requests are unique among outboxes with different names.
     #[must_use]
     pub fn pushing(self, consumer: &str, outbox: &str) -> Self {
-        Self { handler: Some(Arc::new(Handler { consumer: consumer.into(), outbox: outbox.into() })), ..self }
+        Self {
+            handler: Some(Arc::new(PushHandler { consumer: consumer.into(), outbox: outbox.into() })),
+            ..self
+        }
     }
 
     /// Makes the call in its own task, so that a response is recorded even after the relay stops waiting.

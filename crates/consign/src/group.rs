@@ -1,7 +1,7 @@
 //! What the relays of several outboxes share in one process. Each outbox still has its own relay engine.
 //!
-//! Every claim of a relay passes through its `Member`, which limits the claim's bytes, and can add the outbox's
-//! name to each claimed event. `budget` bounds the bytes that all relays hold, and `leaders` spreads the
+//! Every claim of a relay passes through its `RelayMember`, which limits the claim's bytes, and can add the
+//! outbox's name to each claimed event. `budget` bounds the bytes that all relays hold, and `leaders` spreads the
 //! leaderships over the processes.
 
 use std::sync::Arc;
@@ -36,7 +36,7 @@ impl RelayGroup {
 
 /// One relay's part in a [`RelayGroup`].
 #[derive(Debug)]
-pub(crate) struct Member {
+pub(crate) struct RelayMember {
     group: Arc<RelayGroup>,
     outbox: String,
     account: Account,
@@ -45,7 +45,7 @@ pub(crate) struct Member {
     wakeup: Wakeup,
 }
 
-impl Member {
+impl RelayMember {
     pub(crate) fn new(group: Arc<RelayGroup>, outbox: String, wakeup: Wakeup) -> Self {
         Self { account: Account::new(&group.budget), group, outbox, is_throttled: false.into(), wakeup }
     }

@@ -264,7 +264,7 @@ impl<Tx, T> Keyed<Tx, T> {
             + Sync
             + 'static,
     {
-        HandledConsumer { parts: Arc::new(Parts { keyed: self, change: Box::new(change) }) }
+        HandledConsumer { parts: Arc::new(ConsumerParts { keyed: self, change: Box::new(change) }) }
     }
 }
 
@@ -286,19 +286,19 @@ impl<D: Dialect, T: Sync + 'static> Keyed<consign_store::Transaction<D>, T> {
     }
 }
 
-struct Parts<Tx, T> {
+struct ConsumerParts<Tx, T> {
     keyed: Keyed<Tx, T>,
     change: BoxedChange<Tx, T>,
 }
 
 /// A complete consumer with a Rust handler.
 pub struct HandledConsumer<Tx, T> {
-    parts: Arc<Parts<Tx, T>>,
+    parts: Arc<ConsumerParts<Tx, T>>,
 }
 
 /// A handler bound to one parsed message.
 pub struct HandledChange<Tx, T> {
-    parts: Arc<Parts<Tx, T>>,
+    parts: Arc<ConsumerParts<Tx, T>>,
     received: Received<T>,
 }
 

@@ -33,7 +33,7 @@ use tokio::sync::{Notify, mpsc};
 use tokio::time::{Instant, timeout_at};
 
 use self::pausing::Paused;
-use self::publishing::Publishing;
+use self::publishing::PublishBatcher;
 use self::recalls::Recalls;
 use crate::clock::ProcessClock;
 use crate::draw::SystemDraw;
@@ -157,7 +157,7 @@ where
 
         // Database operations, and one readiness watch per destination.
         let mut pending_inputs: FuturesUnordered<PendingInput> = FuturesUnordered::new();
-        let mut publishing = Publishing::new(self.destinations.clone(), self.clock);
+        let mut publishing = PublishBatcher::new(self.destinations.clone(), self.clock);
         for (name, destination) in &self.destinations {
             pending_inputs.push(first_readiness(name.clone(), Arc::clone(destination)));
         }

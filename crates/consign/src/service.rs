@@ -43,11 +43,11 @@ use assembly::{
     AnyConsumer, ConsumerSpec, InboxSpec, RelayMode, RelayOptions, RelaySpec, Service, ServiceSpec,
     SharedFilter,
 };
-use broker::{Broker, Needs};
+use broker::{BrokerNeeds, ChosenBroker};
 pub use running::{Drained, Halted, Running};
 pub use subscription::Subscription;
 use subscription::{Subscriptions, check, check_wildcards, readers};
-use tables::Tables;
+use tables::ServiceTables;
 
 /// Builds a relay and its consumers: choose a broker, add consumers, then call [`start`](Self::start).
 ///
@@ -57,8 +57,8 @@ use tables::Tables;
 pub struct Consign<DB: Supported> {
     pool: Pool<DB>,
     name: String,
-    tables: Tables,
-    broker: Option<Broker>,
+    tables: ServiceTables,
+    broker: Option<ChosenBroker>,
     #[cfg(feature = "http")]
     providers: Vec<providers::HttpDestination>,
     /// Whether to create the broker's topology at startup.
@@ -154,7 +154,7 @@ impl<DB: Supported> Consign<DB> {
         Self {
             pool: pool.clone(),
             name: "relay".into(),
-            tables: Tables {
+            tables: ServiceTables {
                 outbox: OutboxMapping::new(named(OutboxMapping::TABLE)),
                 markers: MarkerMapping::new(named(MarkerMapping::TABLE)),
                 creates: false,
@@ -203,7 +203,7 @@ impl<DB: Supported> Consign<DB> {
     /// Uses RabbitMQ. Events go to the topic exchange `exchange`, with their type as the routing key.
     #[cfg(feature = "rabbitmq")]
     pub fn rabbitmq(self, url: &str, exchange: impl Into<String>) -> Self {
-        Self { broker: Some(Broker::RabbitMq { url: url.into(), exchange: exchange.into() }), ..self }
+        Self { broker: Some(ChosenBroker::RabbitMq { url: url.into(), exchange: exchange.into() }), ..self }
     }
 
     /// Uses RocketMQ 5 through the proxy at `url`, such as `rocketmq://localhost:8081`. Events go to `topic`
@@ -217,7 +217,7 @@ impl<DB: Supported> Consign<DB> {
     pub fn rocketmq(self, url: &str, name_servers: Option<&str>, topic: impl Into<String>) -> Self {
         let url = url.into();
         let name_servers = name_servers.map(str::to_owned);
-        Self { broker: Some(Broker::RocketMq { url, name_servers, topic: topic.into() }), ..self }
+        Self { broker: Some(ChosenBroker::RocketMq { url, name_servers, topic: topic.into() }), ..self }
     }
 
     /// Uses Kafka at `url`, such as `kafka://localhost:9092`. Events go to `topic` with their aggregate id as the
@@ -225,19 +225,25 @@ impl<DB: Supported> Consign<DB> {
     #[cfg(feature = "kafka")]
     pub fn kafka(self, url: &str, topic: impl Into<String>) -> Self {
         let options = crate::kafka::ConnectOptions::parse(url).map(crate::kafka::DestinationOptions::new);
-        Self { broker: Some(Broker::Kafka { options: options.map(Box::new), topic: topic.into() }), ..self }
+        Self {
+            broker: Some(ChosenBroker::Kafka { options: options.map(Box::new), topic: topic.into() }),
+            ..self
+        }
     }
 
     /// Like [`kafka`](Self::kafka), with options such as TLS files, the SASL mechanism and compression.
     #[cfg(feature = "kafka")]
     pub fn kafka_with(self, options: crate::kafka::DestinationOptions, topic: impl Into<String>) -> Self {
-        Self { broker: Some(Broker::Kafka { options: Ok(Box::new(options)), topic: topic.into() }), ..self }
+        Self {
+            broker: Some(ChosenBroker::Kafka { options: Ok(Box::new(options)), topic: topic.into() }),
+            ..self
+        }
     }
 
     /// Uses a queue in a SQLite file, which is created if needed. Any number of processes can share the file.
     #[cfg(feature = "embedded")]
     pub fn embedded(self, file: impl Into<std::path::PathBuf>) -> Self {
-        Self { broker: Some(Broker::Embedded(file.into())), ..self }
+        Self { broker: Some(ChosenBroker::Embedded(file.into())), ..self }
     }
 
     /// Declares the exchange or topic at startup, and each consumer's queue or group with its event types.
@@ -348,7 +354,8 @@ impl<DB: Supported> Consign<DB> {
         let mut queues = Vec::new();
         if let Some(broker) = &broker {
             let stop = shutdown.clone();
-            let needs = Needs { subscriptions: &subscriptions, declares, relay: &options.settings, stop };
+            let needs =
+                BrokerNeeds { subscriptions: &subscriptions, declares, relay: &options.settings, stop };
             let opened = broker.open(needs).await?;
             let (broker_name, key) = broker.route();
             let mut destination = opened.destination(&name, clock).await?;
@@ -418,7 +425,7 @@ impl<DB: Supported> Consign<DB> {
         let settings = match (&self.relay, &self.broker) {
             (Some(settings), _) => settings.clone(),
             #[cfg(feature = "kafka")]
-            (None, Some(Broker::Kafka { .. })) => {
+            (None, Some(ChosenBroker::Kafka { .. })) => {
                 RelaySettings { window: KAFKA_WINDOW, ..RelaySettings::default() }
             }
             (None, _) => RelaySettings::default(),

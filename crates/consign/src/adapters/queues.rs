@@ -83,8 +83,12 @@ pub async fn consume<S: InboxStore + Parking + Clone + 'static>(
     }
 
     for (name, consumers) in by_queue {
-        let queue =
-            Queue { consumers, store: store.clone(), policy: UnhandledPolicy { name, patience }, clock };
+        let queue = ConsumedQueue {
+            consumers,
+            store: store.clone(),
+            policy: UnhandledPolicy { name, patience },
+            clock,
+        };
         let is_paused = queue.names().any(|name| pauses.of(Pausable::Consumer, name).is_some());
         let opened = if is_paused { None } else { Some(queue.open().await?) };
         running.push(queue.run(opened, pauses.clone(), shutdown.clone()).boxed());
@@ -93,7 +97,7 @@ pub async fn consume<S: InboxStore + Parking + Clone + 'static>(
 }
 
 /// The consumers of one queue, which are started, paused and stopped together.
-struct Queue<S> {
+struct ConsumedQueue<S> {
     consumers: Vec<(Reader, Start)>,
     store: S,
     policy: UnhandledPolicy,
@@ -101,9 +105,9 @@ struct Queue<S> {
 }
 
 /// The source of each consumer, and the dispatcher that feeds these sources if the consumers share the queue.
-type Opened<S> = (Vec<AnySource>, Option<SharedQueue<AnySource, S>>);
+type OpenedSources<S> = (Vec<AnySource>, Option<SharedQueue<AnySource, S>>);
 
-impl<S: InboxStore + Parking + Clone + 'static> Queue<S> {
+impl<S: InboxStore + Parking + Clone + 'static> ConsumedQueue<S> {
     fn names(&self) -> impl Iterator<Item = &str> {
         self.consumers.iter().map(|(reader, _)| reader.consumer.as_str())
     }
@@ -114,7 +118,7 @@ impl<S: InboxStore + Parking + Clone + 'static> Queue<S> {
 
     /// Opens a source for each consumer. Consumers with event types get parts of one shared source, whose
     /// prefetch is the sum of theirs.
-    async fn open(&self) -> Result<Opened<S>, OpenError> {
+    async fn open(&self) -> Result<OpenedSources<S>, OpenError> {
         let mut sources = Vec::new();
         let mut shared = None;
         let total_prefetch =
@@ -136,7 +140,7 @@ impl<S: InboxStore + Parking + Clone + 'static> Queue<S> {
     }
 
     /// Opens the queue once it is not paused.
-    async fn reopen(&self, pauses: &Pauses) -> Opened<S> {
+    async fn reopen(&self, pauses: &Pauses) -> OpenedSources<S> {
         loop {
             pauses.until(|now| !self.is_paused(now)).await;
             match self.open().await {
@@ -151,7 +155,7 @@ impl<S: InboxStore + Parking + Clone + 'static> Queue<S> {
     /// shutdown, or when they end by themselves. `opened` is `None` if the queue starts paused.
     async fn run(
         self,
-        mut opened: Option<Opened<S>>,
+        mut opened: Option<OpenedSources<S>>,
         pauses: Pauses,
         mut stop: Shutdown,
     ) -> Vec<(String, ConsumerEnd)> {

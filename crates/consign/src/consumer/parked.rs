@@ -29,7 +29,7 @@ const POLL_INTERVAL_MAX: Duration = Duration::from_secs(1);
 const POLL_INTERVAL_WITHOUT_TABLE: Duration = Duration::from_secs(30);
 
 /// A query for due deliveries, spawned so that it cannot be cancelled.
-type Query = JoinHandle<Result<Vec<ParkedDelivery>, StoreError>>;
+type ParkedQuery = JoinHandle<Result<Vec<ParkedDelivery>, StoreError>>;
 
 /// Triggers an immediate poll for parked deliveries.
 #[derive(Debug, Default)]
@@ -65,7 +65,7 @@ pub(super) struct ParkedSource<S> {
     clock: ProcessClock,
     /// The query in progress, and the end of its lease. Stored here so that dropping the future of `next` loses no
     /// leased row.
-    query: Option<(Query, Monotonic)>,
+    query: Option<(ParkedQuery, Monotonic)>,
     /// Whether the missing table has been logged.
     warned: bool,
 }
@@ -139,7 +139,7 @@ impl<S: Parking + 'static> ParkedSource<S> {
         }
     }
 
-    fn spawn_query(&self, limit: usize) -> Query {
+    fn spawn_query(&self, limit: usize) -> ParkedQuery {
         let store = Arc::clone(&self.store);
         let consumer = self.consumer.clone();
         let limit = u32::try_from(limit).unwrap_or(u32::MAX);

@@ -1,8 +1,8 @@
 //! Provides a consumer's workers with time, randomness, shutdown and logging.
 //!
 //! The workers are in `consign-core` and have no runtime of their own, so they reach all of these through
-//! [`WorkerContext`]. The workers of one consumer share a [`Process`], whose channels lead back to the consumer's
-//! loop in `consumer.rs`.
+//! [`WorkerContext`]. The workers of one consumer share a [`ProcessContext`], whose channels lead back to the
+//! consumer's loop in `consumer.rs`.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -25,7 +25,7 @@ use crate::shutdown::Shutdown;
 
 /// The [`WorkerContext`] of a real process. A worker reports each step as [`News`], which this type turns into log
 /// lines, calls of the observer, and the failures that the readiness check shows.
-pub(super) struct Process {
+pub(super) struct ProcessContext {
     pub consumer: String,
     pub observer: Arc<dyn Observe>,
     /// Read by the readiness check.
@@ -42,7 +42,7 @@ pub(super) struct Process {
     pub suspend_intake: watch::Sender<bool>,
 }
 
-impl Process {
+impl ProcessContext {
     /// Records failures for the readiness check. Waiting for an earlier aggregate version is not a failure.
     fn record_failure_for_readiness(&self, message_id: Option<&str>, news: &News<'_>) {
         match *news {
@@ -72,7 +72,7 @@ impl Process {
     }
 }
 
-impl WorkerContext for Process {
+impl WorkerContext for ProcessContext {
     /// Sleeps for `span`. Returns false if a shutdown interrupted the sleep.
     async fn pause(&self, span: Duration) -> bool {
         let mut shutdown = self.shutdown.clone();

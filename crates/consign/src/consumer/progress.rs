@@ -28,14 +28,14 @@ const ERROR_BYTES_MAX: usize = 500;
 
 /// A handle on the progress of one running consumer. Clones share the state.
 #[derive(Clone, Debug, Default)]
-pub struct Progress(Arc<Mutex<State>>);
+pub struct Progress(Arc<Mutex<ProgressState>>);
 
 #[derive(Debug, Default)]
-struct State {
+struct ProgressState {
     /// Start of the current period in which batches ran continuously without completing a delivery.
     busy_since: Option<Instant>,
     /// The failures since a delivery was last completed.
-    failing: Option<Failing>,
+    failing: Option<FailurePeriod>,
     /// The business key or id of the message that failed last, unless a delivery was completed since.
     failed_message: Option<String>,
     /// When a message last failed directly after a different one.
@@ -50,13 +50,13 @@ struct State {
 
 /// A series of failures with no completed delivery in between, and the last error.
 #[derive(Debug)]
-struct Failing {
+struct FailurePeriod {
     first: Instant,
     last: Instant,
     error: String,
 }
 
-impl State {
+impl ProgressState {
     fn recent_position_key(&self) -> Option<&str> {
         let (id, at) = self.position_key.as_ref()?;
         (at.elapsed() < POSITION_KEY_EXPIRES_AFTER).then_some(id)
@@ -72,7 +72,7 @@ impl State {
 
 impl Progress {
     pub(super) fn new(source: SourceFailure) -> Self {
-        Self(Arc::new(Mutex::new(State { source, ..State::default() })))
+        Self(Arc::new(Mutex::new(ProgressState { source, ..ProgressState::default() })))
     }
 
     /// Returns why the consumer is stalled, or `None` if it is making progress or idle.
@@ -90,7 +90,7 @@ impl Progress {
                     && failing.last.elapsed() < FAILURES_EXPIRE_AFTER
         });
         let (duration, reason) = match failing {
-            Some(Failing { first, error, .. }) => {
+            Some(FailurePeriod { first, error, .. }) => {
                 (first.elapsed().max(busy.unwrap_or_default()), error.as_str())
             }
             None => (busy?, "a handler, the database or the broker does not return"),
@@ -179,7 +179,8 @@ impl Progress {
         let earlier =
             state.failing.take().filter(|failing| busy || last - failing.last < FAILURES_EXPIRE_AFTER);
         let error = one_line(error);
-        state.failing = Some(Failing { first: earlier.map_or(last, |failing| failing.first), last, error });
+        state.failing =
+            Some(FailurePeriod { first: earlier.map_or(last, |failing| failing.first), last, error });
     }
 
     /// Records which message has failed, by its business key or id.
@@ -190,7 +191,7 @@ impl Progress {
         }
     }
 
-    fn state(&self) -> MutexGuard<'_, State> {
+    fn state(&self) -> MutexGuard<'_, ProgressState> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -6,8 +6,8 @@
 //! process that has a consumer for its type, as during a rolling deployment, then *adopts* it: the parked row moves
 //! to that consumer. If no process does so in time, the message becomes a dead letter.
 //!
-//! A shutdown, or the stop of any consumer, stops the source (`Stage::Stopped`). Once every consumer has finished
-//! its deliveries, the queue closes the source (`Stage::Closed`).
+//! A shutdown, or the stop of any consumer, stops the source (`SharedQueueStage::Stopped`). Once every consumer
+//! has finished its deliveries, the queue closes the source (`SharedQueueStage::Closed`).
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -65,14 +65,14 @@ pub struct SharedQueue<Q: Source, S> {
     policy: UnhandledPolicy,
     format: MessageFormat,
     clock: ProcessClock,
-    subscribers: Vec<Subscriber<Q::Receipt>>,
+    subscribers: Vec<QueueSubscriber<Q::Receipt>>,
     /// Notified by a consumer that stops.
     stop: Arc<Notify>,
-    stage: watch::Sender<Stage>,
+    stage: watch::Sender<SharedQueueStage>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Stage {
+enum SharedQueueStage {
     Open,
     /// The source has stopped, so a returned delivery now keeps its position in the queue.
     Stopped,
@@ -82,7 +82,7 @@ enum Stage {
 
 /// The queue's end of one [`SharedSource`].
 #[derive(Debug)]
-struct Subscriber<R> {
+struct QueueSubscriber<R> {
     consumer: String,
     event_types: Vec<String>,
     deliveries: mpsc::Sender<Delivery<R>>,
@@ -95,7 +95,7 @@ struct Subscriber<R> {
 pub struct SharedSource<R> {
     deliveries: mpsc::Receiver<Delivery<R>>,
     stop: Arc<Notify>,
-    stage: watch::Receiver<Stage>,
+    stage: watch::Receiver<SharedQueueStage>,
     /// Dropped when the last delivery is finished.
     unfinished: oneshot::Sender<()>,
     lost_ranges: Option<Arc<AtomicU64>>,
@@ -111,7 +111,7 @@ where
     pub fn new(source: Q, store: S, policy: UnhandledPolicy, clock: ProcessClock) -> Self {
         let store = Arc::new(store);
         let stop = Arc::new(Notify::new());
-        let stage = watch::Sender::new(Stage::Open);
+        let stage = watch::Sender::new(SharedQueueStage::Open);
         Self {
             source,
             store,
@@ -143,7 +143,7 @@ where
         let (unfinished, finished) = oneshot::channel();
         let consumer = consumer.to_owned();
         let event_types = event_types.to_vec();
-        self.subscribers.push(Subscriber { consumer, event_types, deliveries: sender, finished });
+        self.subscribers.push(QueueSubscriber { consumer, event_types, deliveries: sender, finished });
         let stop = Arc::clone(&self.stop);
         let stage = self.stage.subscribe();
         SharedSource {
@@ -203,12 +203,12 @@ where
                 () = stop_requested(&self.stop, &mut shutdown), if !stopping => {
                     stopping = true;
                     self.source.stop().await;
-                    self.stage.send_replace(Stage::Stopped);
+                    self.stage.send_replace(SharedQueueStage::Stopped);
                 }
             }
         }
 
-        self.stage.send_replace(Stage::Stopped);
+        self.stage.send_replace(SharedQueueStage::Stopped);
         while tasks.next().await.is_some() {}
         // Dropping the senders signals the end of the stream to the consumers.
         let unfinished: Vec<_> = self.subscribers.into_iter().map(|subscriber| subscriber.finished).collect();
@@ -217,7 +217,7 @@ where
         }
 
         self.source.close().await;
-        self.stage.send_replace(Stage::Closed);
+        self.stage.send_replace(SharedQueueStage::Closed);
     }
 
     /// Returns the index of the consumer that handles the message. A tombstone has no event type, so it can be
@@ -320,7 +320,7 @@ where
 }
 
 /// Reserves capacity for one delivery, or returns `None` if the consumer ended. Pending without a consumer.
-async fn capacity<R>(subscriber: Option<&Subscriber<R>>) -> Option<mpsc::Permit<'_, Delivery<R>>> {
+async fn capacity<R>(subscriber: Option<&QueueSubscriber<R>>) -> Option<mpsc::Permit<'_, Delivery<R>>> {
     match subscriber {
         Some(subscriber) => subscriber.deliveries.reserve().await.ok(),
         None => std::future::pending().await,
@@ -380,7 +380,7 @@ impl<R: Receipt + 'static> Source for SharedSource<R> {
     async fn stop(&mut self) {
         self.stop.notify_one();
         // An error means that the queue is already closed.
-        let _ = self.stage.wait_for(|stage| *stage >= Stage::Stopped).await;
+        let _ = self.stage.wait_for(|stage| *stage >= SharedQueueStage::Stopped).await;
         // Return the buffered deliveries. If that fails, the broker still redelivers them.
         self.deliveries.close();
         while let Some(delivery) = self.deliveries.recv().await {
@@ -392,6 +392,6 @@ impl<R: Receipt + 'static> Source for SharedSource<R> {
         let Self { deliveries, mut stage, unfinished, .. } = self;
         // This tells the queue that the consumer has finished. The queue closes its source once all have.
         drop((deliveries, unfinished));
-        let _ = stage.wait_for(|stage| *stage == Stage::Closed).await;
+        let _ = stage.wait_for(|stage| *stage == SharedQueueStage::Closed).await;
     }
 }

@@ -16,7 +16,7 @@ use consign_store::internal::PushCutoff;
 
 /// The consumer that an outbox pushes to.
 #[derive(Clone, Debug)]
-pub(super) struct Handler {
+pub(super) struct PushHandler {
     pub consumer: String,
     pub outbox: String,
 }
@@ -25,10 +25,10 @@ pub(super) struct Handler {
 /// deduplicates by.
 pub(super) struct HandlerConversation<'h, C> {
     pub inner: C,
-    pub handler: &'h Handler,
+    pub handler: &'h PushHandler,
 }
 
-impl Handler {
+impl PushHandler {
     /// Returns the event as a push, whose answers the HTTP client judges by the rules for handlers. The header must
     /// not reach a table: consumers reject a message that has it.
     pub fn as_push(&self, event: &Event) -> Event {

@@ -9,10 +9,10 @@
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 #[derive(Debug, Default)]
-pub(super) struct Budget(Mutex<Totals>);
+pub(super) struct Budget(Mutex<BudgetTotals>);
 
 #[derive(Debug, Default)]
-struct Totals {
+struct BudgetTotals {
     /// The limit for all relays together, if there is one.
     bound: Option<usize>,
     accounts: usize,
@@ -26,7 +26,7 @@ impl Budget {
         self.totals().bound = bound;
     }
 
-    fn totals(&self) -> MutexGuard<'_, Totals> {
+    fn totals(&self) -> MutexGuard<'_, BudgetTotals> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -35,18 +35,18 @@ impl Budget {
 #[derive(Debug)]
 pub(super) struct Account {
     budget: Arc<Budget>,
-    usage: Mutex<Usage>,
+    usage: Mutex<AccountUsage>,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
-struct Usage {
+struct AccountUsage {
     bytes: usize,
     /// Whether the last claim left due events behind.
     has_backlog: bool,
 }
 
-impl Usage {
-    fn set(&mut self, bytes: usize, totals: &mut Totals) {
+impl AccountUsage {
+    fn set(&mut self, bytes: usize, totals: &mut BudgetTotals) {
         totals.bytes = totals.bytes - self.bytes + bytes;
         totals.busy_accounts = totals.busy_accounts - usize::from(self.bytes > 0) + usize::from(bytes > 0);
         self.bytes = bytes;
@@ -90,7 +90,7 @@ impl Account {
         usage.has_backlog = has_backlog;
     }
 
-    fn usage(&self) -> MutexGuard<'_, Usage> {
+    fn usage(&self) -> MutexGuard<'_, AccountUsage> {
         self.usage.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -26,12 +26,12 @@ pub struct MeasuredConsumer {
     duration: Arc<Histogram>,
     delay: Arc<Histogram>,
     spans: Spans,
-    run: Mutex<Run>,
+    run: Mutex<ConsumerRun>,
 }
 
 /// The consumer's current run. After a pause it starts a new one, whose totals begin at zero.
 #[derive(Debug, Default)]
-struct Run {
+struct ConsumerRun {
     progress: Progress,
     /// The totals that have already been added to the counters.
     counted: [u64; RESULTS.len()],
@@ -66,7 +66,7 @@ impl MeasuredConsumer {
         ConsumerActivity { is_busy, deliveries: counts.iter().sum(), dead }
     }
 
-    fn run(&self) -> MutexGuard<'_, Run> {
+    fn run(&self) -> MutexGuard<'_, ConsumerRun> {
         self.run.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -98,7 +98,7 @@ impl Observe for MeasuredConsumer {
     }
 
     fn started(&self, progress: Progress) {
-        *self.run() = Run { progress, counted: [0; RESULTS.len()] };
+        *self.run() = ConsumerRun { progress, counted: [0; RESULTS.len()] };
     }
 
     /// Includes the source's own count in the metric: how often Kafka had deleted records before they were read.

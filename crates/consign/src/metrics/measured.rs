@@ -210,7 +210,7 @@ impl<D> MeasuredDestination<D> {
 
 impl<D: Destination> Destination for MeasuredDestination<D> {
     async fn publish(&self, mode: PublishMode, publish: Publish) -> Outcome {
-        let in_flight = InFlight::start(self, &publish, Instant::now());
+        let in_flight = MeasuredPublish::start(self, &publish, Instant::now());
         let outcome = self.destination.publish(mode, publish).await;
         in_flight.finish(&outcome);
         outcome
@@ -219,7 +219,7 @@ impl<D: Destination> Destination for MeasuredDestination<D> {
     async fn publish_batch(&self, mode: PublishMode, batch: Vec<Publish>, report: &mut ReportOutcome<'_>) {
         let started = Instant::now();
         let mut in_flight: Vec<_> =
-            batch.iter().map(|publish| Some(InFlight::start(self, publish, started))).collect();
+            batch.iter().map(|publish| Some(MeasuredPublish::start(self, publish, started))).collect();
         let mut measure = |index: usize, outcome: Outcome| {
             if let Some(publish) = in_flight.get_mut(index).and_then(Option::take) {
                 publish.finish(&outcome);
@@ -256,7 +256,7 @@ impl<D: Destination> Destination for MeasuredDestination<D> {
 }
 
 /// An in-flight publish. Its metrics are recorded on drop, because the relay cancels an overdue publish.
-struct InFlight<'a, D> {
+struct MeasuredPublish<'a, D> {
     destination: &'a MeasuredDestination<D>,
     started: Instant,
     created_at_micros: Option<i64>,
@@ -267,7 +267,7 @@ struct InFlight<'a, D> {
     span: Option<Box<Span>>,
 }
 
-impl<'a, D> InFlight<'a, D> {
+impl<'a, D> MeasuredPublish<'a, D> {
     fn start(destination: &'a MeasuredDestination<D>, publish: &Publish, started: Instant) -> Self {
         let Publish { event, route, .. } = publish;
         destination.in_flight.change(1.0);
@@ -308,7 +308,7 @@ impl<'a, D> InFlight<'a, D> {
     }
 }
 
-impl<D> Drop for InFlight<'_, D> {
+impl<D> Drop for MeasuredPublish<'_, D> {
     fn drop(&mut self) {
         self.destination.in_flight.change(-1.0);
         self.destination.duration.observe(self.started.elapsed());

@@ -3,8 +3,8 @@
 //! [`WatchedOutbox`] wraps a relay's store and records each result in [`Stalls`]. The health checks and the relay's
 //! problem report read [`Stalls::current`].
 //!
-//! Each kind of [`Work`] is tracked separately. It is *stalled* once it has failed for [`STALLED_AFTER`], until the
-//! same kind of work succeeds again or the failure stops recurring.
+//! Each kind of [`RelayWork`] is tracked separately. It is *stalled* once it has failed for [`STALLED_AFTER`],
+//! until the same kind of work succeeds again or the failure stops recurring.
 
 use std::collections::BTreeMap;
 use std::iter::once;
@@ -20,7 +20,7 @@ use consign_store::internal::{record_activity, take_marking_failure};
 use tokio::time::Instant;
 
 use crate::consumer::progress::one_line;
-use crate::group::Member;
+use crate::group::RelayMember;
 use crate::partitions::RelayOutbox;
 
 /// Work that has failed for this long is stalled.
@@ -34,7 +34,7 @@ const CLAIMS_TO_RECOVER: u8 = 3;
 const SENT: &str = "SENT";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Work {
+enum RelayWork {
     Claim,
     /// The update of single rows, which the store skips if the database rejects it.
     UpdateRows,
@@ -45,7 +45,7 @@ enum Work {
 
 /// Failures of one kind of work, without a recovery in between.
 #[derive(Debug)]
-struct Failures {
+struct WorkFailures {
     first: Instant,
     last: Instant,
     error: String,
@@ -53,11 +53,11 @@ struct Failures {
 
 /// The failing claims and settles of one relay.
 #[derive(Debug, Default)]
-pub struct Stalls(Mutex<State>);
+pub struct Stalls(Mutex<StallsState>);
 
 #[derive(Debug, Default)]
-struct State {
-    failing: BTreeMap<Work, Failures>,
+struct StallsState {
+    failing: BTreeMap<RelayWork, WorkFailures>,
     claims_since_failure: u8,
     /// The store's last description of the rows that it skips.
     skipped_rows: Option<String>,
@@ -68,18 +68,18 @@ impl Stalls {
     pub fn current(&self) -> Option<String> {
         let state = self.state();
         let mut recent = state.failing.iter().filter(|(_, it)| it.last.elapsed() < FORGOTTEN_AFTER);
-        let (work, Failures { error, .. }) = recent.find(|(work, it)| match work {
+        let (work, WorkFailures { error, .. }) = recent.find(|(work, it)| match work {
             // A relay stops claiming while its destinations are down. So measure up to the last failure, or a
             // single failed claim before an outage would become a stall.
-            Work::Claim => it.last - it.first >= STALLED_AFTER,
-            Work::UpdateRows | Work::Settle(_) => it.first.elapsed() >= STALLED_AFTER,
+            RelayWork::Claim => it.last - it.first >= STALLED_AFTER,
+            RelayWork::UpdateRows | RelayWork::Settle(_) => it.first.elapsed() >= STALLED_AFTER,
         })?;
         Some(match work {
-            Work::Claim => format!("keeps failing to claim events: {error}"),
-            Work::UpdateRows => {
+            RelayWork::Claim => format!("keeps failing to claim events: {error}"),
+            RelayWork::UpdateRows => {
                 format!("has published no event since the database rejected the update of {error}")
             }
-            Work::Settle(status) => format!("keeps failing to mark events as {status}: {error}"),
+            RelayWork::Settle(status) => format!("keeps failing to mark events as {status}: {error}"),
         })
     }
 
@@ -87,11 +87,11 @@ impl Stalls {
         let mut state = self.state();
         if let Some(error) = error {
             state.claims_since_failure = 0;
-            state.record_failure(Work::Claim, &error.to_string());
+            state.record_failure(RelayWork::Claim, &error.to_string());
         } else {
             state.claims_since_failure = state.claims_since_failure.saturating_add(1);
             if state.claims_since_failure >= CLAIMS_TO_RECOVER {
-                state.failing.remove(&Work::Claim);
+                state.failing.remove(&RelayWork::Claim);
             }
         }
     }
@@ -105,11 +105,11 @@ impl Stalls {
         let is_new = skipped_rows != state.skipped_rows;
         match &skipped_rows {
             Some(rows)
-                if !has_claimed_others && (is_new || state.failing.contains_key(&Work::UpdateRows)) =>
+                if !has_claimed_others && (is_new || state.failing.contains_key(&RelayWork::UpdateRows)) =>
             {
-                state.record_failure(Work::UpdateRows, rows);
+                state.record_failure(RelayWork::UpdateRows, rows);
             }
-            Some(_) | None => drop(state.failing.remove(&Work::UpdateRows)),
+            Some(_) | None => drop(state.failing.remove(&RelayWork::UpdateRows)),
         }
         state.skipped_rows = skipped_rows;
     }
@@ -117,23 +117,23 @@ impl Stalls {
     fn record_settle(&self, statuses: impl Iterator<Item = &'static str>, error: Option<&str>) {
         let mut state = self.state();
         if let Some(error) = error {
-            statuses.for_each(|status| state.record_failure(Work::Settle(status), error));
+            statuses.for_each(|status| state.record_failure(RelayWork::Settle(status), error));
         } else if !state.failing.is_empty() {
-            statuses.for_each(|status| drop(state.failing.remove(&Work::Settle(status))));
+            statuses.for_each(|status| drop(state.failing.remove(&RelayWork::Settle(status))));
         }
     }
 
-    fn state(&self) -> MutexGuard<'_, State> {
+    fn state(&self) -> MutexGuard<'_, StallsState> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl State {
-    fn record_failure(&mut self, work: Work, error: &str) {
+impl StallsState {
+    fn record_failure(&mut self, work: RelayWork, error: &str) {
         let now = Instant::now();
         let earlier = self.failing.get(&work).filter(|it| now - it.last < FORGOTTEN_AFTER);
         let first = earlier.map_or(now, |it| it.first);
-        self.failing.insert(work, Failures { first, last: now, error: one_line(error) });
+        self.failing.insert(work, WorkFailures { first, last: now, error: one_line(error) });
     }
 }
 
@@ -143,11 +143,11 @@ pub(crate) struct WatchedOutbox<B> {
     outbox: RelayOutbox<B>,
     stalls: Arc<Stalls>,
     /// Limits each claim to the relay's share of the bytes that the process may hold.
-    member: Member,
+    member: RelayMember,
 }
 
 impl<B> WatchedOutbox<B> {
-    pub(crate) const fn new(outbox: RelayOutbox<B>, stalls: Arc<Stalls>, member: Member) -> Self {
+    pub(crate) const fn new(outbox: RelayOutbox<B>, stalls: Arc<Stalls>, member: RelayMember) -> Self {
         Self { outbox, stalls, member }
     }
 }

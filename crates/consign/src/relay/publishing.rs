@@ -1,8 +1,8 @@
 //! Passes the engine's publishes to the destinations in batches, and collects their outcomes in one queue.
 //!
-//! The relay's loop calls [`Publishing::add`] for each publish command, and then waits in
-//! [`Publishing::next_outcomes`], which starts and polls the batches. Until its batch starts, a publish can be
-//! *withdrawn*, so that it does not overtake an earlier event that has just failed.
+//! The relay's loop calls [`PublishBatcher::add`] for each publish command, and then waits in
+//! [`PublishBatcher::next_outcomes`], which starts and polls the batches. Until its batch starts, a publish can
+//! be *withdrawn*, so that it does not overtake an earlier event that has just failed.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -29,10 +29,10 @@ const OVERDUE: Duration = Duration::from_secs(1);
 /// Maximum number of outcomes that the engine gets before its commands run again.
 const OUTCOMES_PER_STEP: usize = 4096;
 
-type Outcomes = Vec<(PublishId, Outcome)>;
+type PublishOutcomes = Vec<(PublishId, Outcome)>;
 
 /// The publishes of one engine step that have the same destination, mode and deadline.
-struct Batch {
+struct UnstartedBatch {
     destination: DestinationName,
     mode: PublishMode,
     deadline: Monotonic,
@@ -41,17 +41,17 @@ struct Batch {
 }
 
 /// The publishes of a relay, from the engine's command to their outcome.
-pub(super) struct Publishing<D> {
+pub(super) struct PublishBatcher<D> {
     destinations: BTreeMap<DestinationName, Arc<D>>,
     clock: ProcessClock,
-    unstarted: VecDeque<Batch>,
+    unstarted: VecDeque<UnstartedBatch>,
     running: FuturesUnordered<BoxFuture<'static, ()>>,
     sender: mpsc::UnboundedSender<(PublishId, Outcome)>,
     /// The engine limits the publishes in flight, which bounds this queue.
     outcomes: mpsc::UnboundedReceiver<(PublishId, Outcome)>,
 }
 
-impl<D: Destination + 'static> Publishing<D> {
+impl<D: Destination + 'static> PublishBatcher<D> {
     pub(super) fn new(destinations: BTreeMap<DestinationName, Arc<D>>, clock: ProcessClock) -> Self {
         let (sender, outcomes) = mpsc::unbounded_channel();
         Self {
@@ -71,7 +71,7 @@ impl<D: Destination + 'static> Publishing<D> {
         tracing::debug!(event_id = %publish.event.id, event_type = publish.event.event_type, %destination, "publishing");
 
         let deadline = publish.deadline;
-        let fits = |batch: &&mut Batch| {
+        let fits = |batch: &&mut UnstartedBatch| {
             batch.deadline == deadline && batch.mode == mode && batch.destination == *destination
         };
         if let Some(batch) = self.unstarted.back_mut().filter(fits) {
@@ -79,7 +79,7 @@ impl<D: Destination + 'static> Publishing<D> {
             batch.publishes.push(publish);
         } else {
             let destination = destination.clone();
-            self.unstarted.push_back(Batch {
+            self.unstarted.push_back(UnstartedBatch {
                 destination,
                 mode,
                 deadline,
@@ -103,7 +103,7 @@ impl<D: Destination + 'static> Publishing<D> {
     /// No batch starts while an outcome is queued. The engine therefore sees each known failure first, and can
     /// withdraw the events behind it. To keep the order, an adapter only has to hold back the events that it
     /// already has.
-    pub(super) async fn next_outcomes(&mut self) -> Outcomes {
+    pub(super) async fn next_outcomes(&mut self) -> PublishOutcomes {
         while self.outcomes.is_empty()
             && let Some(batch) = self.unstarted.pop_front()
         {
@@ -131,7 +131,7 @@ impl<D: Destination + 'static> Publishing<D> {
 /// Publishes a batch, and sends exactly one outcome for each of its events.
 async fn publish<D: Destination>(
     destination: Arc<D>,
-    batch: Batch,
+    batch: UnstartedBatch,
     overdue: Instant,
     outcomes: mpsc::UnboundedSender<(PublishId, Outcome)>,
 ) {

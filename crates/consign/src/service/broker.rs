@@ -1,7 +1,8 @@
 //! Derives the broker's settings and topology from a service's subscriptions.
 //!
-//! The builder stores its broker as an unchecked [`Broker`], so that its methods cannot fail. `Consign::start` then
-//! calls [`Broker::open`]. The *topology* is the exchange or topic, and each consumer's queue or group.
+//! The builder stores its broker as an unchecked [`ChosenBroker`], so that its methods cannot fail.
+//! `Consign::start` then calls [`ChosenBroker::open`]. The *topology* is the exchange or topic, and each
+//! consumer's queue or group.
 
 use consign_broker::custom::{Connector, CustomBroker};
 #[cfg(feature = "embedded")]
@@ -25,7 +26,7 @@ mod kafka;
 mod rocketmq;
 
 /// The broker that the builder was given.
-pub(super) enum Broker {
+pub(super) enum ChosenBroker {
     #[cfg(feature = "rabbitmq")]
     RabbitMq {
         url: String,
@@ -52,19 +53,19 @@ impl<DB: Supported> Consign<DB> {
     /// publish that has not returned by its deadline is dropped and retried. Such a service cannot have
     /// consumers; for those, use [`custom_broker`](Self::custom_broker).
     pub fn custom_destination(self, destination: impl Destination + 'static) -> Self {
-        Self { broker: Some(Broker::Custom(CustomBroker::from_destination(destination))), ..self }
+        Self { broker: Some(ChosenBroker::Custom(CustomBroker::from_destination(destination))), ..self }
     }
 
     /// Uses a broker of your own, with the event type as the route key. Create its queues yourself, because
     /// [`declare_queues`](Self::declare_queues) has no effect on it.
     pub fn custom_broker(self, connector: impl Connector) -> Self {
-        Self { broker: Some(Broker::Custom(CustomBroker::new(connector))), ..self }
+        Self { broker: Some(ChosenBroker::Custom(CustomBroker::new(connector))), ..self }
     }
 }
 
 /// What a service needs from its broker.
 #[allow(dead_code, reason = "a build with one broker may not read every field")]
-pub(super) struct Needs<'a> {
+pub(super) struct BrokerNeeds<'a> {
     pub subscriptions: &'a Subscriptions,
     /// Whether to create the topology on a server, and to wait for the server.
     pub declares: bool,
@@ -72,7 +73,7 @@ pub(super) struct Needs<'a> {
     pub stop: Shutdown,
 }
 
-impl Broker {
+impl ChosenBroker {
     /// Returns the name of the relay's only destination, and the template of its route key.
     pub(super) fn route(&self) -> (&'static str, &str) {
         match self {
@@ -100,7 +101,7 @@ impl Broker {
     }
 
     /// Validates the settings and declares the topology. An embedded broker always gets its queues.
-    pub(super) async fn open(&self, needs: Needs<'_>) -> Result<AnyBroker, StartError> {
+    pub(super) async fn open(&self, needs: BrokerNeeds<'_>) -> Result<AnyBroker, StartError> {
         match self {
             #[cfg(feature = "rabbitmq")]
             Self::RabbitMq { url, exchange } => {

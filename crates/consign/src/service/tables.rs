@@ -15,7 +15,7 @@ use crate::dialect::{Dialect, Supported};
 use crate::partitions::RelayOutbox;
 
 #[derive(Clone, Debug)]
-pub(super) struct Tables {
+pub(super) struct ServiceTables {
     pub(super) outbox: OutboxMapping,
     pub(super) markers: MarkerMapping,
     /// Whether to create missing tables and columns.
@@ -24,14 +24,14 @@ pub(super) struct Tables {
     pub(super) records_calls: bool,
 }
 
-impl Tables {
+impl ServiceTables {
     /// Opens the outbox and, if the service `consumes`, the inbox. Fails if their tables do not match.
     pub(super) async fn open<DB: Supported>(
         &self,
         pool: &Pool<DB>,
         relay: &RelayOptions,
         consumes: bool,
-    ) -> Result<Opened<DB>, StartError> {
+    ) -> Result<OpenedTables<DB>, StartError> {
         let store = DB::Backend::beside(pool).await.map_err(StartError::Store)?;
         if self.creates {
             let schema = with_exact_payload(relay.schema(
@@ -68,5 +68,5 @@ impl Tables {
     }
 }
 
-pub(super) type Opened<DB> =
+pub(super) type OpenedTables<DB> =
     (RelayOutbox<<DB as Supported>::Backend>, Option<Inbox<<DB as Supported>::Backend>>);

@@ -33,7 +33,7 @@ const KEY_EPOCH_SECONDS: i64 = 1_609_459_200;
 /// Sends messages that become visible when a local transaction commits. Cheap to clone.
 #[derive(Debug)]
 pub struct TransactionProducer<M, H> {
-    shared: Arc<Shared<M, H>>,
+    shared: Arc<ProducerParts<M, H>>,
 }
 
 impl<M, H> Clone for TransactionProducer<M, H> {
@@ -43,7 +43,7 @@ impl<M, H> Clone for TransactionProducer<M, H> {
 }
 
 #[derive(Debug)]
-struct Shared<M, H> {
+struct ProducerParts<M, H> {
     markers: M,
     broker: Arc<H>,
     /// The maximum transaction duration and the retention of markers.
@@ -134,7 +134,7 @@ where
         let (identity, rest) = bits.split_first_chunk::<8>().expect("16 bytes contain a chunk of 8");
         let first = rest.first_chunk::<4>().expect("8 bytes contain a chunk of 4");
         Self {
-            shared: Arc::new(Shared {
+            shared: Arc::new(ProducerParts {
                 markers,
                 broker,
                 spans,
@@ -217,7 +217,7 @@ where
     }
 }
 
-impl<M, H> Shared<M, H> {
+impl<M, H> ProducerParts<M, H> {
     fn key(&self, begun_at_micros: i64) -> TransactionKey {
         let seconds = (begun_at_micros / 1_000_000 - KEY_EPOCH_SECONDS).max(0);
         let number = self.number.fetch_add(1, Ordering::Relaxed);

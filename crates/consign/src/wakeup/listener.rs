@@ -49,7 +49,7 @@ pub fn listen(
     wakeups: BTreeMap<String, Wakeup>,
     mut shutdown: Shutdown,
 ) -> Result<impl Future<Output = ()> + Send, ListenError> {
-    let listener = match Listener::bind(&address) {
+    let listener = match WakeupSocket::bind(&address) {
         Ok(listener) => Some(listener),
         Err(error @ ListenError::Taken(_)) => {
             tracing::warn!(%error, "wake-up address is in use; relying on polling until it is free");
@@ -66,7 +66,7 @@ pub fn listen(
 }
 
 /// Listens forever, and binds the address again after an error.
-async fn serve(address: Address, first: Option<Listener>, wakeups: &BTreeMap<String, Wakeup>) {
+async fn serve(address: Address, first: Option<WakeupSocket>, wakeups: &BTreeMap<String, Wakeup>) {
     let mut listener = first;
     loop {
         if let Some(listener) = listener.take() {
@@ -74,7 +74,7 @@ async fn serve(address: Address, first: Option<Listener>, wakeups: &BTreeMap<Str
             tracing::warn!(%address, %error, "listening for wake-ups failed; retrying");
         }
         tokio::time::sleep(RETRY).await;
-        if let Ok(bound) = Listener::bind(&address) {
+        if let Ok(bound) = WakeupSocket::bind(&address) {
             tracing::info!(%address, "listening for wake-ups");
             listener = Some(bound);
             // Wake-ups sent in the meantime were missed.
@@ -88,7 +88,7 @@ fn wake_all(wakeups: &BTreeMap<String, Wakeup>) {
 }
 
 #[derive(Debug)]
-enum Listener {
+enum WakeupSocket {
     #[cfg(unix)]
     Unix {
         socket: UnixDatagram,
@@ -97,7 +97,7 @@ enum Listener {
     Udp(UdpSocket),
 }
 
-impl Listener {
+impl WakeupSocket {
     fn bind(address: &Address) -> Result<Self, ListenError> {
         let refused = |error: io::Error| match error.kind() {
             io::ErrorKind::AddrInUse => ListenError::Taken(address.clone()),

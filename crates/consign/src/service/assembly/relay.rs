@@ -26,7 +26,7 @@ use super::tasks::{Ended, Service, TaskKind};
 use super::{Monitor, RelayMode, RelayOptions};
 use crate::adapters::AnyDestination;
 use crate::clock::ProcessClock;
-use crate::group::{Member, RelayGroup, shard_subject};
+use crate::group::{RelayGroup, RelayMember, shard_subject};
 use crate::metrics::measured::measured_with_routes;
 use crate::partitions::{self, RelayOutbox};
 use crate::pause::Pauses;
@@ -123,7 +123,7 @@ impl<B: Backend> RelaySpec<B> {
         let table = self.outbox.table().clone();
         let has_leases = !matches!(self.outbox, RelayOutbox::Competing(_));
         let lease = has_leases.then_some(self.options.partition_lease);
-        let member = Member::new(self.group, name.clone(), self.wakeup.clone());
+        let member = RelayMember::new(self.group, name.clone(), self.wakeup.clone());
         let (store, destinations) = measured_with_routes(
             monitor.registry(),
             &name,

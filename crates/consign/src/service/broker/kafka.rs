@@ -6,7 +6,7 @@ use consign_broker::kafka::{
     Admin, DestinationOptions, KafkaError, SourceOptions, Topology, check_topic_name,
 };
 
-use super::Needs;
+use super::BrokerNeeds;
 use crate::adapters::AnyBroker;
 use crate::opening::retry_while_unavailable;
 
@@ -15,7 +15,7 @@ use crate::opening::retry_while_unavailable;
 pub async fn open(
     options: Result<Box<DestinationOptions>, KafkaError>,
     topic: &str,
-    needs: Needs<'_>,
+    needs: BrokerNeeds<'_>,
 ) -> Result<AnyBroker, KafkaError> {
     let mut options = options?;
     options.fit_deadline(needs.relay.publish.deadline);

@@ -9,7 +9,7 @@ use consign_broker::rocketmq::{
 };
 use consign_core::relay::Order;
 
-use super::Needs;
+use super::BrokerNeeds;
 use crate::adapters::{AnyBroker, OpenError};
 use crate::opening::retry_while_unavailable;
 
@@ -22,9 +22,9 @@ pub async fn open(
     url: &str,
     name_servers: Option<&str>,
     topic: &str,
-    needs: Needs<'_>,
+    needs: BrokerNeeds<'_>,
 ) -> Result<AnyBroker, OpenError> {
-    let Needs { subscriptions, declares, relay, stop } = needs;
+    let BrokerNeeds { subscriptions, declares, relay, stop } = needs;
     let ordered = relay.order != Order::Competing;
     let connect: Options = url.parse().map_err(OpenError::new)?;
     let admin = name_servers.map(AdminOptions::new).transpose().map_err(OpenError::new)?.map(|options| {
