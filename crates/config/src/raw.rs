@@ -160,8 +160,8 @@ sections! {
         pub tls_client_cert_file: Option<String>,
         /// The client's private key (PEM).
         pub tls_client_key_file: Option<String>,
-        /// Maximum number of [connections](../operations/production.md#database-connections) to each database for the transactions of consumers,
-        /// and separately for commands and background work, 1 to 1000. Relays have up to nine more.
+        /// Maximum number of [connections](../operations/production.md#database-connections) to each database for the
+        /// transactions of consumers, and separately for commands and background work, 1 to 1000. Relays have up to nine more.
         pub connections: u64 = 8,
         /// If outboxes have their own `url`: the [most connections](../operations/scale-out.md#connections) of a
         /// process to one server, 2 to 10000. The transactions of consumers use `connections` in addition.
