@@ -38,6 +38,7 @@ pub fn run(seed: u64, log: &mut RunLog) {
     let state = State { honours_keys: second_copy != SecondCopy::Harmful, ..State::default() };
     let world = &World(Mutex::new(state));
     let event = Arc::new(event());
+
     let mut attempts: Vec<Pin<Box<dyn Future<Output = Outcome>>>> = Vec::new();
     for token in 0..STEPS {
         let mut confirmed = false;
@@ -63,11 +64,13 @@ pub fn run(seed: u64, log: &mut RunLog) {
                 }
             }
         }
+
         let mut state = world.state();
         if confirmed && draw.chance(30) {
             // Simulate a successful settle. Any later attempt is a replay.
             state.settled = state.settled.or(state.in_doubt.take().map(|row| row.since));
         }
+
         let broken = match state.effects.len() {
             0 if confirmed => "a call was confirmed although the provider did not apply it",
             0 | 1 => continue,

@@ -40,12 +40,14 @@ pub fn run(seed: u64, log: &mut RunLog) {
     if !draw.chance(SHARE) {
         return;
     }
+
     let settings = RelaySettings { poll_max: STEP * 2, ..RelaySettings::default() };
     let mut store = SimStore::new(&settings, None);
     let mut own = RunLog::new(log.now, false);
     let mut processes: Vec<Process> =
         (0..2 + draw.index(2)).map(|_| Process::start(&settings, &mut draw, own.now)).collect();
     let kill_at = draw.index(2 * BUSY_STEPS);
+
     for step in 0..STEPS {
         own.now = own.now.plus(STEP);
         if step < BUSY_STEPS && draw.chance(25) {
@@ -54,17 +56,20 @@ pub fn run(seed: u64, log: &mut RunLog) {
             store.insert(Row::new(number, kind, draw.index(DESTINATIONS.len()), 0));
             store.commit(&mut own, number);
         }
+
         let victim = (step == kill_at && step < BUSY_STEPS).then(|| draw.index(processes.len()));
         // Kill only a relay that holds no rows. Lease expiry is covered by the main simulation.
         if let Some(victim) = victim.filter(|victim| processes[*victim].engine.held() == 0) {
             processes.remove(victim);
         }
+
         // The first relay gets the rows. The sort is stable, so that relay stays first until its standby.
         processes.sort_by_key(|process| !process.connected || process.engine.standing_by_for().is_some());
         for (place, process) in processes.iter_mut().enumerate() {
             process.work(place == 0, &mut store, &mut own);
         }
     }
+
     let has_route = |row: &Row| {
         let mut connected = processes.iter().filter(|process| process.connected);
         row.kind == RowKind::Plain && connected.any(|process| process.routes[row.destination])

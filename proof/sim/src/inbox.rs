@@ -72,6 +72,7 @@ impl Consumers {
         state.missing = missing;
         state.cut = cut.clone();
         state.attempts_max = options.settings.attempts_max;
+
         let consumer = facts::consumer(options.rule, options.accounts, options.fingerprint);
         let settings = &options.settings;
         let bounds = consign_core::consumer::Bounds { rows: settings.batch, bytes: settings.batch_bytes };
@@ -83,6 +84,7 @@ impl Consumers {
             tasks: Vec::new(),
             options,
         };
+
         consumers.with_log(log, Self::feed);
         consumers
     }
@@ -154,6 +156,7 @@ impl Consumers {
                 if !state.processes[process].alive || at.is_none_or(|at| at > now) {
                     return;
                 }
+
                 state.processes[process].turn_at = None;
                 let stalled = state.processes[process].stalled_until;
                 if stalled > now {

@@ -98,6 +98,7 @@ impl Group {
         let slot = index(number);
         let member = self.draw.index(2);
         let Partition { owner, revoked, .. } = self.partitions[slot];
+
         match self.draw.below(50) {
             0..15 if !revoked => return self.read(number),
             15..28 => {

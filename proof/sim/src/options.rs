@@ -123,14 +123,17 @@ impl Faults {
         const OF_DELETES: u64 = 0x6465_6c65_7465;
         const OF_PROVIDERS: u64 = 0x7072_6f76_6964;
         const OF_QUEUES: u64 = 0x7175_6575_6573;
+
         if draw.chance(3) {
             return Self::NONE;
         }
+
         let percent = 8 + draw.below(45);
         let mut faults = Self::NONE;
         for enabled in &mut faults.0[..Fault::GoneDestinations as usize] {
             *enabled = draw.chance(percent);
         }
+
         faults.0[Fault::GoneDestinations as usize] = Seeded::new(seed ^ OF_ENDINGS).chance(30);
         faults.0[Fault::RefusedStatuses as usize] = Seeded::new(seed ^ OF_TABLES).chance(5);
         faults.0[Fault::BrokenHandlers as usize] = Seeded::new(seed ^ OF_HANDLERS).chance(15);
@@ -139,15 +142,18 @@ impl Faults {
             faults.0[fault as usize] = apart.chance(12);
         }
         faults.0[Fault::OldRelays as usize] = Seeded::new(seed ^ OF_RELEASES).chance(10);
+
         let mut of_providers = Seeded::new(seed ^ OF_PROVIDERS);
         if of_providers.chance(5) {
             for fault in [Fault::FailingPayloads, Fault::Declines, Fault::ProviderOutages] {
                 faults.0[fault as usize] = of_providers.chance(50);
             }
         }
+
         faults.0[Fault::EarlySweeps as usize] = Seeded::new(seed ^ OF_SWEEPS).chance(20);
         faults.0[Fault::RefusedMoves as usize] = Seeded::new(seed ^ OF_MOVES).chance(30);
         faults.0[Fault::IgnoredDeletes as usize] = Seeded::new(seed ^ OF_DELETES).chance(20);
+
         let mut of_queues = Seeded::new(seed ^ OF_QUEUES);
         if of_queues.chance(12) {
             for fault in [Fault::SlowTraffic, Fault::FifoGroups] {
@@ -245,6 +251,7 @@ impl Options {
     pub fn draw(seed: u64) -> Self {
         let mut draw = Seeded::new(seed);
         let faults = Faults::draw(seed, &mut draw);
+
         // Most runs are small, so that many seeds can run per minute.
         let (rows, aggregates) = match draw.below(200) {
             0 => (60 + draw.index(140), 1 + draw.index(50)),
@@ -254,6 +261,7 @@ impl Options {
         let relays = if draw.chance(8) { 3 + draw.index(3) } else { 1 + draw.index(2) };
         let stage = Stage::draw(seed);
         let (relays, rows) = if stage == Stage::Consumers { (0, 0) } else { (relays, rows) };
+
         let destinations = 1 + draw.index(2);
         let faults_end = millis(1_000 + draw.below(8_000));
         let settings = settings(&mut draw, rows > 12);
@@ -324,6 +332,7 @@ fn settings(draw: &mut Seeded, large: bool) -> RelaySettings {
         _ => (6_000, 3_000, 1_000),
     };
     let batch_rows = if large { 4 + draw.below_u32(60) } else { 1 + draw.below_u32(5) };
+
     RelaySettings {
         batch_rows,
         batch_bytes: 600 + draw.index(4_000) * batch_rows as usize,

@@ -217,6 +217,7 @@ impl Run<'_> {
         let now = self.log.now;
         self.relays[relay].handle(now, input);
         self.store.recall(now, &mut self.relays[relay], |row| self.last_errors.get(&row));
+
         while let Some(command) = self.relays[relay].next_command() {
             let answer = match command {
                 Command::Claim(request) => Input::Claimed(self.store.claim(self.log, &request)),

@@ -143,6 +143,7 @@ impl Scenario {
     fn draw(seed: u64, faults: Faults) -> Self {
         const OF_SCENARIOS: u64 = 0x7363_656e_6172;
         let mut draw = Seeded::new(seed ^ OF_SCENARIOS);
+
         let mut batch = Vec::new();
         if faults.may(Fault::FailingPayloads) {
             batch.resize(draw.pick(&[1, 3, 6, 12, 30]), Payload::Failing);
@@ -151,6 +152,7 @@ impl Scenario {
             batch.push(Payload::Declined(draw.pick(&[400, 402, 422])));
         }
         batch.resize(batch.len() + draw.index(3), Payload::Healthy);
+
         let mut outages = Vec::new();
         let mut end = Duration::ZERO;
         for _ in 0..if faults.may(Fault::ProviderOutages) { 1 + draw.below(OUTAGES_MAX) } else { 0 } {
@@ -160,6 +162,7 @@ impl Scenario {
             end = start + millis(down / 2 + draw.below(down));
             outages.push(start..end);
         }
+
         let retry = RetryPolicy {
             cap: Duration::from_secs(2),
             attempts_max: 1 + draw.below_u32(4),
@@ -169,6 +172,7 @@ impl Scenario {
         };
         let order = draw.pick(&[Order::Competing, Order::PerAggregate { dead: DeadHead::Block }]);
         let batch_rows = draw.pick(&[10, 500]);
+
         Self {
             seed,
             relays: 1 + draw.index(2),
@@ -195,6 +199,7 @@ impl Scenario {
         let routes = routes(1).with_limits(name.clone(), Limits { window: self.window, deadline: DEADLINE });
         let mut draw = Seeded::new(self.seed);
         let relay = |_| Relay::new(self.settings.clone(), routes.clone(), Seeded::new(draw.number()), start);
+
         // The store's check for dead letters does not know about `max_age`, so relax its limits.
         let mut checked = self.settings.clone();
         if let Some(max_age) = checked.retry.max_age {
@@ -211,6 +216,7 @@ impl Scenario {
             start,
             log,
         };
+
         self.batch.iter().for_each(|payload| run.insert(*payload));
         for relay in 0..self.relays {
             // Some tables have no column for the mark of a waiting row.
@@ -219,6 +225,7 @@ impl Scenario {
             }
             run.feed(relay, Input::Readiness(name.clone(), Readiness::Accepting));
         }
+
         run.until_done();
         run.results
     }
@@ -243,6 +250,7 @@ impl Run<'_> {
         // Without healthy traffic, a failing event is indistinguishable from an outage and must wait.
         let can_end = |event: &EventResult| event.payload != Payload::Failing || healthy_every.is_some();
         let open = |event: &EventResult| matches!(event.status, Status::New) && can_end(event);
+
         while self.log.violation.is_none() {
             let now = self.log.now;
             if now >= calm && !self.results[..batch.len()].iter().any(open) {
@@ -255,11 +263,13 @@ impl Run<'_> {
                 let row = self.results.iter().position(open);
                 return self.log.violate("P3", row, "the event was neither sent nor dead-lettered".into());
             }
+
             let timers =
                 self.relays.iter().enumerate().filter_map(|(at, relay)| Some((relay.next_timer()?, at)));
             let (timer, relay) = timers.min().unwrap_or((now.plus(LIVENESS_BOUND), 0));
             let next = [next_insert, self.inputs.next_at()].into_iter().flatten().fold(timer, Ord::min);
             self.log.now = next.max(now);
+
             if next_insert == Some(next) {
                 self.insert(Payload::Healthy);
                 next_insert = healthy_every.map(|every| next.plus(every));
@@ -319,6 +329,7 @@ impl Run<'_> {
         let since_start = self.log.now.since(self.start);
         let down = self.scenario.outages.iter().any(|outage| outage.contains(&since_start));
         self.log.note(Actor::Relay(relay), if down { "calls in an outage" } else { "calls" }, Some(row), 0);
+
         let event = &mut self.results[row];
         event.calls += 1;
         match (down, event.payload) {
@@ -337,6 +348,7 @@ impl Run<'_> {
                     allowed,
                     "the event was sent again after the provider declined it with {status}"
                 );
+
                 let ending = Ending {
                     event: Arc::clone(&publish.event),
                     destination: publish.route.destination.clone(),
@@ -364,6 +376,7 @@ impl Run<'_> {
         let event = &mut self.results[row];
         event.took = self.log.now.since(event.inserted_at);
         event.attempts = self.store.row(row).attempts;
+
         let error = match to {
             Transition::Sent(_) => {
                 event.status = Status::Sent;
@@ -392,6 +405,7 @@ impl Run<'_> {
             }
             Transition::Retry { why, .. } | Transition::Release { why, .. } => why,
         };
+
         if !error.is_empty() && event.errors.last() != Some(error) {
             event.errors.push(error.clone());
         }

@@ -27,10 +27,12 @@ pub fn table(outcome: &Outcome, all: bool) -> String {
     };
     let steps: Vec<&Step> = outcome.trace.iter().filter(about).collect();
     let hidden = if all { 0 } else { steps.len().saturating_sub(LINES_MAX) };
+
     let mut table = format!("{:>9}  {:<10}  {:<24}  {:<7}  change\n", "time", "actor", "event", "row");
     if hidden > 0 {
         let _ = writeln!(table, "{:>9}  (earlier steps omitted: {hidden})", "");
     }
+
     let start = outcome.trace.first().map(|step| step.at);
     for step in &steps[hidden..] {
         let at = step.at.since(start.unwrap_or(step.at));
@@ -45,6 +47,7 @@ pub fn table(outcome: &Outcome, all: bool) -> String {
         table.push_str(line.trim_end());
         table.push('\n');
     }
+
     if let Some(violation) = &outcome.violation {
         let of = violation.row.map_or_else(String::new, |row| format!(", event {row}"));
         let _ = writeln!(table, "violated: {}{of}: {}", violation.invariant, violation.what);
@@ -60,12 +63,14 @@ pub fn world(options: &Options, cut: &Cut) -> String {
     if options.has_source_table() {
         return format!("{}\nfaults: {faults}", Setup::draw(options.seed));
     }
+
     let settings = &options.settings;
     let consumers = options.consumers.as_ref().map_or_else(String::new, |consumers| {
         let processes = consumers.processes - cut.consumers.len();
         let facts = consumers.facts;
         format!("\nconsumers: {processes}, messages from other producers: {}", facts - cut.messages.len())
     });
+
     format!(
         "relays: {}, events: {}, destinations: {}, order: {}, lease: {:?}, window: {}, batch: \
          {}{consumers}\nfaults: {faults}",

@@ -248,6 +248,7 @@ impl World {
                 if prepared.in_time(Monotonic::new(table.now)).is_err() {
                     return table.note(Actor::Producer, "times out and rolls back");
                 }
+
                 let mark = if table.marker.is_some() { Mark::Taken } else { Mark::Inserted };
                 table.held = mark == Mark::Inserted;
                 table.note(Actor::Producer, "inserts its marker");
@@ -261,11 +262,13 @@ impl World {
                     2 => (true, Err(CommitError::Unknown(lost()))),
                     _ => (true, Ok(())),
                 };
+
                 table.held = false;
                 table.note(Actor::Producer, if applied { "commits" } else { "does not commit" });
                 if applied {
                     table.commit();
                 }
+
                 // The notification can be lost, because the broker does not acknowledge it.
                 match marked.ended(&answer).filter(|_| self.draw.chance(70)) {
                     Some(((), End::Commit(_))) => table.notify_commit(),

@@ -87,6 +87,7 @@ impl System {
     fn new(mut draw: Seeded) -> Self {
         let is_calm = draw.chance(25);
         let spans_max = if is_calm { 256 } else { draw.pick(&[8, 256]) };
+
         Self {
             broker: draw.pick(&[Broker::Log, Broker::Queue, Broker::UnlimitedPrefetch]),
             settings: Settings {
@@ -125,6 +126,7 @@ impl System {
                 return Err(("L14", format!("a loss was not reported within {ROUNDS_TO_REPORT} rounds")));
             }
         }
+
         let listed = self.listed();
         if self.changes > 0 {
             return self.check_after_changes();
@@ -138,6 +140,7 @@ impl System {
         if self.verification.size() > SHARDS.len() * self.settings.spans_max {
             return Err(("L14", "the state has more spans than its bound".into()));
         }
+
         if self.draw.chance(50) {
             self.verification.accept_losses();
         } else {

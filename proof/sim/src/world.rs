@@ -182,6 +182,7 @@ impl World {
             options,
             cut,
         };
+
         if !world.options.has_source_table() {
             world.begin();
         }
@@ -195,6 +196,7 @@ impl World {
                 self.schedule(delay, Event::Start(relay));
             }
         }
+
         let longest =
             u64::try_from(self.options.faults_end.as_millis()).expect("the duration fits into a u64");
         let mut moments: Vec<u64> = (0..self.options.rows).map(|_| 1 + self.draw.below(longest)).collect();
@@ -204,6 +206,7 @@ impl World {
         if hot && self.options.settings.order != Order::Competing {
             self.injections.count(Fault::HotAggregate);
         }
+
         for (number, moment) in moments.into_iter().enumerate() {
             let mut row = self.draw_row(number, hot);
             if let Some(consumers) = &self.options.consumers {
@@ -219,6 +222,7 @@ impl World {
                 self.schedule(after, Event::Insert(number));
             }
         }
+
         self.schedule(millis(100), Event::Chaos);
         if let Some(options) = self.options.consumers.clone() {
             let missing = self.options.missing;
@@ -267,15 +271,18 @@ impl World {
         if !self.passing() {
             return;
         }
+
         if self.options.has_source_table() {
             let Self { log, injections, injected, .. } = self;
             return source::run(&self.options, &self.cut, source::Output { log, injections, injected });
         }
+
         let faults_end = self.log.now.plus(self.options.faults_end);
         while self.log.now < faults_end && self.passing() {
             self.step();
         }
         self.heal();
+
         loop {
             self.run_until_drained();
             let open: Vec<bool> = self.store.rows().iter().map(|row| !row.ended()).collect();
@@ -286,6 +293,7 @@ impl World {
             self.finishing = false;
             (0..self.slots.len()).for_each(|relay| self.start(relay));
         }
+
         if self.passing() {
             self.check_at_the_end();
         }

@@ -26,10 +26,12 @@ impl Consumers {
             let processes = state.processes.len();
             state.draw.index(processes)
         };
+
         let (kind, alive) = {
             let mut state = self.shared.state();
             (state.draw.below(8), state.processes[process].alive)
         };
+
         let mut state = self.shared.state();
         if state.faults.may(Fault::BrokenHandlers) && state.inject(Fault::BrokenHandlers, 10) {
             let span = state.span(8_000);
@@ -39,6 +41,7 @@ impl Consumers {
         }
         state.fill_table();
         state.purge_markers();
+
         match kind {
             0 | 1 if alive && state.inject(Fault::ConsumerCrashes, 100) => {
                 drop(state);

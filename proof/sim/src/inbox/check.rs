@@ -147,11 +147,13 @@ impl State {
         let Some(number) = fact else { return };
         let fact = &self.facts[number];
         let refused = self.rejected_orders.contains(&fact.order) || self.missed_users.contains(&fact.user);
+
         // Failures count only if this process applied another delivery after it first saw this one.
         let here = self.processes[self.running.0];
         let had = self.first_had.get(&(self.running.0, here.incarnation, fact.order)).copied();
         let others = here.applied_at.is_some_and(|applied_at| had.is_some_and(|had| had <= applied_at));
         let spent = self.failures.get(&number).is_some_and(|failures| *failures >= self.attempts_max);
+
         // Use the state recorded at lease time, because parked rows can change during processing.
         let overdue = self.overdue.contains(&(self.running_process(), number));
         let early = self.early.contains(&number) && overdue;
@@ -159,6 +161,7 @@ impl State {
         let other = fact.undecodable || self.conflicting(fact) || early || old;
         let rejected = self.rejections.first.contains_key(&fact.order);
         let at_fault = ((refused || rejected) && spent && others) || other;
+
         self.log.met.meet_if(self.purges.purged.contains(&fact.order), Met::PurgedDuplicateHeld);
         if !refused && !other {
             self.check_outage_is_disproved(number);

@@ -160,23 +160,27 @@ pub fn next_delivery(shared: &Shared, process: usize) -> Option<Delivery<SimRece
     if held >= state.deliveries.prefetch {
         return None;
     }
+
     let next = state.deliveries.ready.iter().position(|copy| state.is_deliverable(*copy))?;
     let copy = state.deliveries.ready.remove(next)?;
     let channel = state.deliveries.channels[process];
     let latest = state.deliveries.latest;
     state.deliveries.latest = latest.max(copy);
+
     let carried = &mut state.deliveries.copies[copy];
     carried.stage = Stage::Held { process, channel };
     let fact = carried.fact;
     let before = carried.deliveries;
     carried.deliveries += 1;
     state.log.met.meet_if(before > 0 && copy < latest, Met::ReorderedOnRedelivery);
+
     let mut message = state.facts[fact].message(fact);
     state.date(fact, &mut message);
     message.redelivered = before > 0;
     if state.deliveries.counts {
         message.delivery_count = before + 1;
     }
+
     state.running = (process, state.running.1);
     state.note("is delivered", Some(fact), u64::from(before));
     state.has(Some(fact));

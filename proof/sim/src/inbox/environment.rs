@@ -36,6 +36,7 @@ impl State {
             Processed::Stale => "is stale",
         };
         self.note(what, fact, 0);
+
         let Some(number) = fact else { return };
         let order = self.facts[number].order;
         let waited = |reason: ParkReason| {
@@ -48,6 +49,7 @@ impl State {
         let held = waited(ParkReason::Held);
         let unknown = self.unknown_commits.iter().rev().find(|(known, _)| *known == order);
         let was_applied = unknown.map(|(_, applied)| *applied);
+
         match processed {
             Processed::Applied => {
                 self.log.met.meet(Met::Applied);

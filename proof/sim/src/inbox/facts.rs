@@ -101,6 +101,7 @@ pub fn consumer(rule: Rule, accounts: bool, fingerprint: bool) -> DeclaredConsum
     };
     let names = ["order", "user", "amount", "stream", "version"];
     let bindings = Bindings::new(BTreeMap::from(names.map(integer))).expect("the bindings are valid");
+
     let statement = |sql: &str| {
         Statement::parse(sql, bindings.known_names(), ExpectRows::Exactly(1)).expect("the SQL is valid")
     };
@@ -111,6 +112,7 @@ pub fn consumer(rule: Rule, accounts: bool, fingerprint: bool) -> DeclaredConsum
     if accounts {
         statements.insert(0, statement(award));
     }
+
     let compared =
         |column: &str, binding: &str| ComparedBinding { column: column.into(), binding: binding.into() };
     let comparison = if fingerprint {
@@ -118,10 +120,12 @@ pub fn consumer(rule: Rule, accounts: bool, fingerprint: bool) -> DeclaredConsum
     } else {
         DeclaredComparison::Columns(vec![compared("user_id", "user"), compared("amount", "amount")])
     };
+
     let template = |text: &str| KeyTemplate::parse(text).expect("the template is valid");
     let key = template("order:{order}:paid");
     let consumer = DeclaredConsumer::new(CONSUMER, key, bindings, comparison, statements)
         .expect("the consumer is valid");
+
     let version = VersionSource::Binding("version".into());
     let rule = match rule {
         Rule::Unguarded => return consumer,

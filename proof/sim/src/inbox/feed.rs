@@ -32,6 +32,7 @@ impl Consumers {
                 state.tables.accounts.insert(user, 0);
             }
         }
+
         state.deliveries.has_groups = state.inject(Fault::FifoGroups, 100);
         let is_slow = state.inject(Fault::SlowTraffic, 100);
         if is_slow && state.draw.chance(50) {
@@ -39,6 +40,7 @@ impl Consumers {
             state.broken_until = state.log.now.plus(Duration::from_hours(1));
             state.broken_how = state.draw.below(3);
         }
+
         let (interval_max, latest) = if is_slow { (3_000, 10 * LATEST_MILLIS) } else { (250, LATEST_MILLIS) };
         let users = self.options.users;
         let mut versions = vec![0; usize::try_from(self.options.streams).unwrap_or(1)];
@@ -55,6 +57,7 @@ impl Consumers {
                 undecodable: false,
                 body: Bytes::new(),
             };
+
             moment += state.draw.below(interval_max);
             let fact = maybe_make_invalid(&mut state, fact);
             if state.cut.messages.contains(&number) {
@@ -64,10 +67,12 @@ impl Consumers {
                 send(&mut state, fact, millis(moment.min(latest)));
             }
         }
+
         // Other producers may also send duplicates of outbox facts, or conflicting versions of them.
         for number in 0..state.facts.len() {
             vary(&mut state, number);
         }
+
         for process in 0..self.options.processes {
             let delay = state.span(50);
             if !state.cut.consumers.contains(&process) {

@@ -94,6 +94,7 @@ impl Consumers {
         if state.processes[process].alive {
             return;
         }
+
         let incarnation = state.processes[process].incarnation + 1;
         state.processes[process] = super::shared::ProcessState {
             alive: true,
@@ -105,6 +106,7 @@ impl Consumers {
         state.note("starts", None, incarnation);
         state.turn_soon(process);
         drop(state);
+
         let shared = self.shared.clone();
         let dead_letters = if self.options.dead_letters {
             let route = Route { destination: DestinationName::new("dead"), key: "dead".into() };
@@ -121,6 +123,7 @@ impl Consumers {
             self.options.settings.clone(),
             Environment { shared, process },
         );
+
         self.processes[process] = self.fresh_process();
         self.processes[process].worker = Some(Arc::new(worker));
     }
@@ -272,6 +275,7 @@ impl Consumers {
         if pauses && !self.wants_one_more(process) {
             return;
         }
+
         let here = &mut self.processes[process];
         let now = self.shared.state().log.now;
         if immediately {
@@ -284,12 +288,14 @@ impl Consumers {
             let delay = here.poll_at.since(now);
             return self.shared.state().turn_after(process, delay);
         }
+
         let release = {
             let known = &mut self.shared.state().processes[process];
             known.poll_now = false;
             std::mem::take(&mut known.release)
         };
         here.polling = true;
+
         let store = SimInbox(self.shared.clone());
         let lease = self.options.lease;
         let until = now.plus(lease);

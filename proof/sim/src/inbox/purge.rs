@@ -64,6 +64,7 @@ impl State {
         if !self.inject(Fault::MarkerPurges, 15) {
             return;
         }
+
         let retention = self.span(1_500);
         let cutoff = self.log.now.minus(retention);
         let old = self.purges.applied_at.extract_if(.., |_, applied_at| *applied_at < cutoff);
@@ -71,10 +72,12 @@ impl State {
         if old.is_empty() {
             return;
         }
+
         self.log.note(Actor::Operator, "purges markers", None, old.len() as u64);
         if self.guards(StoreGuard::PurgeRecordsCutoff) {
             self.purges.cutoff = self.purges.cutoff.max(Some(cutoff));
         }
+
         for order in old {
             self.tables.markers.remove(&place(CONSUMER, &format!("order:{order}:paid")));
             self.purges.purged.insert(order);

@@ -152,6 +152,7 @@ impl Tables {
         };
         let step = parked.step.map(|(aggregate, version)| (place(parked.consumer, aggregate), version));
         let due_at = now.plus(parked.delay);
+
         if let Some(row) = self.parked.iter_mut().find(same) {
             row.reason = parked.reason;
             row.attempts = parked.attempts;
@@ -162,6 +163,7 @@ impl Tables {
             }
             return true;
         }
+
         self.parked_ids += 1;
         self.parked.push(Parked {
             id: self.parked_ids,
@@ -203,6 +205,7 @@ impl Tables {
                 applied.is_some_and(|applied| applied >= version - 1)
             })
         };
+
         let mut found: Vec<usize> = (0..self.parked.len())
             .filter(|place| {
                 let row = &self.parked[*place];
@@ -211,6 +214,7 @@ impl Tables {
             .collect();
         found.sort_by_key(|place| (self.parked[*place].due_at, self.parked[*place].id));
         found.truncate(limit as usize);
+
         let mut deliveries = Vec::with_capacity(found.len());
         for place in found {
             self.lease_tokens += 1;
@@ -220,6 +224,7 @@ impl Tables {
             row.overdue = row.due_at <= now && !behind;
             let overdue = row.due_at <= now && !(waits_here && behind);
             row.lease = Some((token.clone(), now.plus(lease)));
+
             let mut message = row.message.clone();
             message.delivery_count = row.attempts + 1;
             deliveries.push(ParkedDelivery {

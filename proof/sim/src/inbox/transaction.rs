@@ -115,6 +115,7 @@ impl SimTransaction {
         if let Some(reason) = state.tables.transaction(self.number).broken {
             return Poll::Ready(Err(broken(reason)));
         }
+
         let mut lock_result = state.tables.locks.request(self.number, key);
         if let LockResult::Deadlock(other) = lock_result {
             state.log.met.meet(Met::Deadlock);
@@ -125,6 +126,7 @@ impl SimTransaction {
             }
             lock_result = state.tables.locks.request(self.number, key);
         }
+
         match lock_result {
             LockResult::Granted => Poll::Ready(Ok(ticket.is_some())),
             LockResult::Busy(holder) | LockResult::Deadlock(holder) => {
@@ -219,6 +221,7 @@ impl SimTransaction {
             }
             None => {}
         }
+
         if state.inject(Fault::RolledBackCommits, 6) {
             state.log.met.meet(Met::CommitRolledBack);
             state.note("commit is rolled back", None, number as u64);
@@ -230,10 +233,12 @@ impl SimTransaction {
             };
             return CommitResult::RolledBack(error);
         }
+
         if !state.inject(Fault::LostInboxCommits, 12) {
             state.apply(number);
             return CommitResult::Committed;
         }
+
         match state.draw.below(3) {
             0 => {
                 state.lost_commit(number, true);
@@ -299,6 +304,7 @@ impl InboxTransaction for SimTransaction {
         if operation.key.chars().count() > KEY_CHARS_MAX {
             return Err(StoreError::Data("business_key is longer than its column".into()));
         }
+
         let key = place(&operation.consumer, &operation.key);
         let (committed, unique) = {
             let state = self.shared.state();
@@ -306,6 +312,7 @@ impl InboxTransaction for SimTransaction {
         };
         // The unique index decides, so wait while another open transaction holds the key.
         let waited = unique && !committed && self.lock(LockKey::Marker(key.clone())).await?;
+
         let mut state = self.shared.state();
         let fact = state.fact_of(operation.event_id.as_ref().map(consign_core::event::EventId::as_str));
         let taken = (unique && state.tables.markers.contains_key(&key))
@@ -317,6 +324,7 @@ impl InboxTransaction for SimTransaction {
         );
         state.log.met.meet_if(waited && taken, Met::WaitEndedTaken);
         state.log.met.meet_if(waited && !taken, Met::WaitEndedFree);
+
         if taken {
             return Ok(Mark::Taken);
         }

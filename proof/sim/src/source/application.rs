@@ -136,6 +136,7 @@ impl Environment {
             Sequence::PerAggregate => (number + aggregate.unwrap_or(0) % 3 * 5) as u64,
         };
         let defect = if reused_id.is_some() { None } else { self.draw_defect() };
+
         let record = Record {
             id: reused_id.unwrap_or(number),
             aggregate,
@@ -197,6 +198,7 @@ impl Environment {
         let has_waiting_copy = self.retries.rows.get(&id).is_some_and(|retry| retry.status == Status::New);
         let delay = self.part_of(Duration::from_secs(3));
         let record = &mut self.history.events[event];
+
         let what = match change {
             Change::Edit
                 if (is_pending || row.marker == Marker::Failed) && record.version + 1 < VERSIONS_MAX =>
@@ -226,15 +228,18 @@ impl Environment {
             }
             Change::Edit | Change::Postpone | Change::Cancel | Change::Reset => return,
         };
+
         record.changed_at = now;
         record.delivered_at = None;
         let Record { aggregate, was_resent, .. } = *record;
         self.log.note(Actor::Producer, what, Some(id), 0);
+
         let is_deleted = matches!(change, Change::Delete | Change::Reuse);
         self.table.put(id, Some(row).filter(|_| !is_deleted));
         if is_deleted || change == Change::Cancel {
             self.withdraw(event);
         }
+
         if change == Change::Reuse {
             let aggregate = if self.draw.chance(50) { aggregate } else { self.draw_aggregate() };
             let event = self.create_event(aggregate, Some(id));
@@ -261,6 +266,7 @@ impl Environment {
             }
             return;
         }
+
         let id = self.draw.index(self.history.events.len() + 1);
         let is_sent = self.table.rows.get(&id).is_some_and(|row| row.marker == Marker::Sent);
         if is_sent && !self.retries.rows.contains_key(&id) && !self.retries.entries.contains_key(&id) {

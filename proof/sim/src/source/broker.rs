@@ -114,17 +114,20 @@ impl Scenario<'_> {
         let connection = &mut process.connections[message.destination];
         let content = message.label.content;
         let record = &mut environment.history.events[content.event];
+
         let failing_route = self.failing_route.as_mut().filter(|_| record.meets_lasting_fault);
         if let Some(failure) = failing_route.and_then(|route| route.failure(environment.log.now)) {
             record.was_unroutable |= matches!(failure, Outcome::Unroutable { .. });
             record.may_be_overtaken |= record.was_unroutable && !self.setup.is_ordered();
             return Some((false, failure));
         }
+
         let outage = self.destinations[message.destination];
         let partition = environment.aggregate_of(content).unwrap_or(0) % PARTITIONS;
         let is_down =
             environment.log.now < outage.down_until && outage.partition.is_none_or(|down| down == partition);
         let is_shared = message.mode == PublishMode::Window;
+
         let failure = match environment.history.kind(content) {
             _ if is_shared && Some(message.id) <= connection.closed_up_to => channel_closed(),
             _ if is_down => match outage.symptom {

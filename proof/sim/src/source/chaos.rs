@@ -21,10 +21,12 @@ impl Scenario<'_> {
         if environment.is_healed {
             return;
         }
+
         environment.change_a_row();
         if environment.inject(Fault::Operators, 400) {
             environment.operate();
         }
+
         let relay = environment.draw.index(self.setup.relays);
         let destination = environment.draw.index(self.setup.destinations);
         let next = environment.part_of(2 * self.setup.faults_end / ROUNDS);
@@ -42,6 +44,7 @@ impl Scenario<'_> {
         let fault = environment.inject(fault, 400).then_some(fault);
         let now = environment.log.now;
         drop(environment);
+
         self.schedule(next, Action::Chaos);
         match (fault, &mut self.processes[relay]) {
             (Some(Fault::Crashes), _) => self.end_process(relay, "is killed"),

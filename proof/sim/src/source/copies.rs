@@ -61,18 +61,21 @@ impl Environment {
             self.log.met.meet(Met::WriteFenced);
             return None;
         }
+
         let keeps_order = how == Transfer::Enqueue;
         let is_unchanged = |this: &Self, key: &RowKey| this.unsent_checksum(&key.id) == Some(key.checksum);
         let mut refused = Vec::new();
         if keeps_order && !rows.iter().all(|key| is_unchanged(self, key)) {
             return Some(refused);
         }
+
         let mut blocked = BTreeSet::new();
         for key in rows {
             if !is_unchanged(self, key) || key.aggregate.as_ref().is_some_and(|key| blocked.contains(key)) {
                 continue;
             }
             self.check_transfer(key, how);
+
             let id = parse_id(&key.id);
             let existing = self.retries.rows.get(&id).copied();
             let dead = existing.filter(|retry| key.has_dead_copy && retry.has_failed());
@@ -86,6 +89,7 @@ impl Environment {
                 refused.push(key.clone());
                 continue;
             }
+
             self.log.met.meet_if(dead.is_some(), Met::DeadCopyReplaced);
             self.log.met.meet_if(keeps_order && dead.is_none(), Met::Enqueued);
             let lease_end = self.log.now.plus(self.setup.settings.lease);
@@ -166,6 +170,7 @@ impl Environment {
         if !self.is_leader(token) {
             return None;
         }
+
         let mut failed = Vec::new();
         for (update, key) in updates {
             let id = parse_id(&key.id);
@@ -188,6 +193,7 @@ impl Environment {
                     self.retries.entries.remove(&id);
                 }
             }
+
             if let Some(mark) = update.mark {
                 self.mark_if_unchanged(id, key.checksum, mark);
             }

@@ -155,6 +155,7 @@ impl Driver {
             self.acquire_lease().await?;
         }
         let Some(token) = self.token() else { return Ok(Some(Claimed::default())) };
+
         let mut step = self.leader.borrow_mut().begin_claim(self.now(), request, token, self.setup.table);
         loop {
             let answer = match step {

@@ -175,6 +175,7 @@ impl Environment {
         if self.log.violation.is_some() {
             return;
         }
+
         for (event, record) in self.history.events.iter().enumerate() {
             let retry = self.retries.rows.get(&record.id);
             let is_stored = retry.is_some_and(|retry| retry.is_unsent() || retry.has_failed());
@@ -188,6 +189,7 @@ impl Environment {
                 );
                 self.log.met.meet(Met::Vanished);
             }
+
             let content = Content { event, version: record.version };
             let row = self.table.rows.get(&record.id).filter(|row| row.content == content);
             // The application has edited a failed row after an earlier content was sent.

@@ -296,6 +296,7 @@ impl Environment {
         let History { events, destinations, has_opened_route, open_terms, .. } = &mut self.history;
         let record = &mut events[content.event];
         let destination = &destinations[record.destination];
+
         let is_suspect =
             record.defect.is_some() || record.was_unroutable || key.has_dead_copy || *has_opened_route;
         let has_reason = match how {
@@ -316,6 +317,7 @@ impl Environment {
             has_reason,
             "a healthy row went to the retry table ({how:?})"
         );
+
         record.was_transferred = true;
         if !self.setup.is_ordered() && self.setup.table.sequence != Sequence::Absent {
             record.may_be_overtaken = true;

@@ -77,6 +77,7 @@ impl Scenario<'_> {
         if self.is_ending {
             return;
         }
+
         let mut environment = self.environment.borrow_mut();
         environment.log.note(Actor::Relay(relay), "starts", None, 0);
         let draw = Seeded::new(environment.draw.number());
@@ -88,6 +89,7 @@ impl Scenario<'_> {
         );
         drop(environment);
         engine.allow_large_batches();
+
         self.started += 1;
         let mut process = Process {
             number: self.started,
@@ -103,6 +105,7 @@ impl Scenario<'_> {
             raced: HashSet::new(),
             idle_claims: IdleClaims::default(),
         };
+
         process.spawn(async |driver| {
             loop {
                 driver.renew_lease().await;
@@ -124,6 +127,7 @@ impl Scenario<'_> {
     pub fn step_process(&mut self, relay: usize) {
         let now = self.now();
         let Some(process) = &mut self.processes[relay] else { return };
+
         let is_due = |task: &Task| task.due_at(process.suspended_until).is_some_and(|due| due <= now);
         if let Some(place) = process.tasks.iter().position(is_due) {
             let progress = self.environment.borrow().history.progress;
@@ -135,12 +139,14 @@ impl Scenario<'_> {
                 }
                 Poll::Pending => {}
             }
+
             let has_written = self.environment.borrow().history.progress > progress;
             if has_written && self.environment.borrow_mut().inject(Fault::CrashPoints, 30) {
                 self.end_process(relay, "is killed");
             }
             return;
         }
+
         let input = process.inbox.pop_front().unwrap_or(Input::Timer);
         if let Input::Outcome(id, outcome) = &input
             && let Some(event) = process.publishes.remove(id)
@@ -160,6 +166,7 @@ impl Scenario<'_> {
             );
             environment.record_outcome(event, is_confirmed);
         }
+
         process.engine.handle(now, input);
         self.run_commands(relay);
     }
@@ -175,6 +182,7 @@ impl Scenario<'_> {
                 require!(log, "L0", None, is_ahead, "relay {relay} set a timer that is already due");
                 return;
             };
+
             match command {
                 Command::Claim(request) => self.claim(relay, request),
                 Command::Publish(id, mode, publish) => self.publish(relay, id, mode, &publish),
@@ -238,12 +246,14 @@ impl Scenario<'_> {
         let record = &environment.history.events[event];
         let (row, destination) = (record.id, record.destination);
         environment.log.note(Actor::Relay(relay), "publishes", Some(row), label.content.version.into());
+
         let is_in_flight = |earlier| process.in_flight.get(&earlier).is_some_and(|count| *count > 0);
         let overtaken = environment.check_publish(&publish.event, is_in_flight);
         let has_raced = process.raced.remove(&event) && mode == PublishMode::Quarantine;
         let overtaken = overtaken.filter(|_| !has_raced);
         process.publishes.insert(id, event);
         *process.in_flight.entry(event).or_default() += 1;
+
         let latency = environment.span(self.setup.broker_latency);
         let arrives_at = process.connections[destination].send(environment.log.now.plus(latency));
         let crashes = environment.history.kind(label.content) == Kind::Crashing;
@@ -251,6 +261,7 @@ impl Scenario<'_> {
         if crashes {
             return self.end_process(relay, "crashes");
         }
+
         let message = Message {
             process: process.number,
             id,

@@ -45,6 +45,7 @@ impl Setup {
         let is_large = draw.chance(2);
         // Only a long run can show a stall that yields, or one that must not.
         let is_long = !is_large && draw.chance(8);
+
         let order = match draw.below(6) {
             0 => Order::PerAggregate { dead: DeadHead::Block },
             1 => Order::PerAggregate { dead: DeadHead::Skip },
@@ -55,6 +56,7 @@ impl Setup {
             0..3 => Sequence::Serial,
             _ => Sequence::PerAggregate,
         };
+
         let keeps_rows = draw.chance(60);
         let table = Table {
             sequence,
@@ -64,12 +66,14 @@ impl Setup {
             takes_receipts: !keeps_rows && draw.chance(70),
             ..Table::default()
         };
+
         let faults_end = millis(if is_long { 100_000 } else { 1_000 + draw.below(5_000) });
         let is_possible = |change: &Change| match change {
             Change::Postpone => table.has_schedule,
             Change::Cancel | Change::Reset => keeps_rows,
             Change::Edit | Change::Delete | Change::Reuse => true,
         };
+
         Self {
             table: Table { has_failed_marker: keeps_rows && draw.chance(50), ..table },
             has_type_column: draw.chance(80),

@@ -150,6 +150,7 @@ impl Environment {
         self.log.met.meet_if(after.is_some() && read.horizon.is_some(), Met::Horizon);
         let excluded: HashSet<usize> = read.excluded_ids.iter().map(|id| parse_id(id)).collect();
         let is_leader = self.is_leader(token);
+
         let mut page = Page { took: millis(1), ..Page::default() };
         let mut bytes = 0;
         let mut last = None;
@@ -173,6 +174,7 @@ impl Environment {
             {
                 continue;
             }
+
             let event = self.history.decode(row.content, claimed_at);
             let weight = event.as_ref().map_or(0, consign_core::event::Event::weight);
             bytes += weight;
@@ -180,6 +182,7 @@ impl Environment {
             if page.is_cut_short {
                 break;
             }
+
             let is_sent = is_leader && self.table.has_receipt(row.content) && skipped.is_none();
             require!(self.log, "I35", Some(id), !is_sent, "a sent row was read again");
             self.log.note(Actor::Store, "read", Some(id), 0);
@@ -197,11 +200,13 @@ impl Environment {
                 age: now.since(row.created_at),
                 delay: row.due.since(row.created_at),
             });
+
             last = Some((sequence, id));
             if page.rows.len() >= read.limit as usize {
                 break;
             }
         }
+
         self.table.cursor = last.or(after);
         page.last = last
             .map(|(sequence, id)| Cursor { id: id.to_string().into(), sequence: Some(sequence.to_string()) });

@@ -85,6 +85,7 @@ impl SimStore {
         let mut claimed = Claimed { more: plan.more, deferred: plan.deferred, ..Claimed::default() };
         let mut halted = Vec::new();
         let flags = self.guards(StoreGuard::SweepFlags);
+
         for number in plan.rows {
             let row = &self.rows[number];
             let age = now.since(row.created_at);
@@ -92,6 +93,7 @@ impl SimStore {
             if repeats || !row.outcome.is_empty() {
                 event.headers.push((REPEAT.into(), "1".into()));
             }
+
             if row.aggregate.is_some_and(|aggregate| halted.contains(&aggregate)) {
                 // An earlier row in this claim will be marked DEAD and blocks the aggregate.
                 let claim = request.claim(event, row.attempts_begun(), age);
@@ -171,12 +173,14 @@ impl SimStore {
         let by_lease = self.guards(StoreGuard::SweepLease);
         let over = |row: &Row| row.locked_until <= now || !by_lease;
         let expired = |row: &&mut Row| row.status == Status::Sending && over(row) && !row.locked;
+
         for row in self.rows.iter_mut().filter(expired).take(request.limit as usize) {
             log.met.meet_if(row.leased_until > log.now, Met::LiveLeaseSwept);
             row.token = None;
             let swept_before = row.outcome == SWEPT;
             row.outcome = SWEPT;
             let age = now.since(row.created_at);
+
             if row.attempts >= request.attempts_max && age >= request.min_age_before_dead && swept_before {
                 require!(
                     log,

@@ -107,6 +107,7 @@ impl SimStore {
         if !self.admits(log.now, by) && rows.iter().any(|&number| !is_read(&self.rows[number])) {
             return None;
         }
+
         let mut held = Vec::new();
         let until = log.now.plus(request.length);
         for &number in rows {

@@ -176,6 +176,7 @@ impl Row {
                 format!("illegal transition from {} to {}", from.word(), to.word()),
             );
         }
+
         log.note_change(actor, what, self.number, (from.word(), to.word()));
         self.was_sent |= to == Status::Sent;
         self.was_passed |= matches!(to, Status::Dead | Status::Discarded);

@@ -49,16 +49,19 @@ impl SimStore {
                 }
             }
         };
+
         let Plan { mut rows, more, .. } = self.cut(rows, request);
         let locked: Vec<i64> =
             rows.iter().copied().filter(|row| self.rows[*row].locked).map(sequence_of).collect();
         let end = leader.awaited_lock(log.now, &locked);
         log.met.meet_if(end.is_some(), Met::AwaitedLock);
         rows.retain(|row| end.is_none_or(|end| sequence_of(*row) < end));
+
         let last = rows.last().copied().map(sequence_of);
         let skipped: Vec<usize> = rows.extract_if(.., |row| self.rows[*row].locked).collect();
         let sequences = rows.iter().copied().map(sequence_of).collect();
         let more = more || end.is_some();
+
         let Some(held) = self.hold(log, request, &rows, read.mode, leader_token) else {
             return Fetch::Fenced;
         };

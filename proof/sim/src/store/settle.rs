@@ -29,6 +29,7 @@ impl SimStore {
         let row = &mut self.rows[number];
         let token = settlement.token().bits();
         let word = settlement.to().word();
+
         // I4: a settle needs the row's current lease token.
         if row.status != Status::Sending || (row.token != Some(token) && by_token) {
             // A settled row has no token, so a retry matches regardless of which relay settled the row.
@@ -37,6 +38,7 @@ impl SimStore {
                 log.met.meet(Met::SettleRepeatedAndFoundApplied);
                 return Settled::AlreadyApplied;
             }
+
             let own = row.settled == Some((token, word)) && !repeat;
             require!(
                 log,
@@ -51,6 +53,7 @@ impl SimStore {
             log.note(Actor::Store, "settle fenced", Some(row.number), 0);
             return Settled::Fenced;
         }
+
         let back = |row: &mut Row, log: &mut RunLog, what, delay: Duration| {
             row.turn(log, Actor::Store, what, Status::New);
             row.available_at = now.plus(delay);
@@ -108,6 +111,7 @@ impl SimStore {
                 row.turn(log, Actor::Store, "settle dead", Status::Dead);
             }
         }
+
         row.token = None;
         row.outcome = word;
         row.settled = Some((token, word));

@@ -66,6 +66,7 @@ impl SimStore {
                 known.began_at = if over { began_at } else { known.began_at.min(began_at) };
                 known.reason.clone_from(reason);
                 known.failed_at = now;
+
                 let ended = known.succeeded_at.is_some_and(|at| at > began_at);
                 let paused_until = pause.filter(|_| !ended).map(|pause| now.plus(pause));
                 known.paused_until = paused_until.or(known.paused_until);

@@ -16,6 +16,7 @@ impl World {
         if self.healed_at.is_some() || self.slots.is_empty() {
             return;
         }
+
         let relay = self.draw.index(self.slots.len());
         let destination = self.draw.index(self.options.destinations);
         match self.draw.below(14) {
@@ -37,6 +38,7 @@ impl World {
             12 if self.inject(Fault::Wakeups, 100) => self.feed(relay, Input::Wakeup),
             _ => {}
         }
+
         let delay = self.span(600);
         self.schedule(delay, Event::Chaos);
     }

@@ -33,24 +33,28 @@ impl World {
             self.log.violate("I7", Some(number), "published without a lease".into());
             return None;
         };
+
         let confirmed = lease.result == Some(PublishResult::Confirmed);
         require!(self.log, "I11", Some(number), !confirmed, "published again after a confirm");
         let in_flight = lease.in_flight;
         require!(self.log, "I11", Some(number), !in_flight, "published twice concurrently under one lease");
         lease.in_flight = true;
         lease.published = true;
+
         let token = lease.token;
         let ends = lease.ends;
         let read = lease.read;
         require!(self.log, "I7", Some(number), now < publish.deadline, "published at or after its deadline");
         let in_time = publish.deadline.plus(margin) <= ends;
         require!(self.log, "I7", Some(number), in_time, "the deadline violates the lease margin");
+
         let row = self.store.row(number);
         let held = row.status == Status::Sending && row.token == Some(token);
         let jumped = self.store.jumped();
         require!(self.log, "I6", Some(number), held || jumped || read, "another claim holds the lease");
         let same = publish.event.payload.as_ref() == Some(&row.payload);
         require!(self.log, "I12", Some(number), same, "published with a different payload");
+
         self.check_concurrency(relay, lane, publish);
         self.check_mark(publish, token);
         Some(token)
@@ -74,6 +78,7 @@ impl World {
         let destination = relay::destination(&publish.route.destination);
         let beside = || slot.flights.values().filter(move |flight| flight.destination == destination);
         let row = Some(number);
+
         let view = slot.view[destination].accepting;
         require!(self.log, "B6", row, view, "published to a destination known to be unavailable");
         // A probe whose channel closed has ended, even if the relay is notified later. Quarantined messages
@@ -83,6 +88,7 @@ impl World {
         require!(self.log, "B9", row, !second, "two concurrent probes of an open circuit");
         let draining = slot.drain_ends.is_some();
         require!(self.log, "B8", row, !draining, "published by a relay that was asked to stop");
+
         match lane {
             PublishMode::Window => {
                 // The window may be exceeded by one probe if it was full when the circuit opened. A second
@@ -107,6 +113,7 @@ impl World {
                 require!(self.log, "I15", row, single, "two quarantined messages are in flight together");
             }
         }
+
         if suspect {
             let alone = slot.flights.is_empty() && !slot.settle_open;
             require!(self.log, "I15", row, alone, "a suspected poison message was not published alone");
@@ -184,10 +191,12 @@ impl World {
             require!(self.log, "I4", row, past_drain, "settled without a lease");
             return;
         };
+
         let result = lease.result;
         let published = lease.published;
         let repeated = std::mem::replace(&mut lease.settled, true);
         let malformed = self.store.row(number).kind == RowKind::Malformed;
+
         match settlement.to() {
             Transition::Sent(_) => {
                 let proven = result == Some(PublishResult::Confirmed);
@@ -222,6 +231,7 @@ impl World {
                 );
                 require!(self.log, "I10", row, !not_at_fault, "marked DEAD for result {result:?}: {reason}");
                 self.slots[relay].history.mark_dead(number, token);
+
                 // An operator may have requeued the row meanwhile. Check only the first time a settle is
                 // sent, because the row may fail under another token before the settle is retried.
                 let Row { token: claim, read, .. } = *self.store.row(number);
@@ -237,6 +247,7 @@ impl World {
                 }
             }
         }
+
         self.meet_settlement(settlement.to());
     }
 
@@ -302,6 +313,7 @@ impl World {
             let unjudged = status == Status::New && self.gone.is_none() && row.is_at_fault();
             self.log.met.meet_if(unjudged, Met::WaitedForOthers);
             require!(self.log, "I24", at, ended, "still {} after all relays stopped", status.word());
+
             let copies = row.copies;
             let publishes = row.publishes;
             require!(self.log, "I11", at, copies <= publishes, "copies: {copies}, publishes: {publishes}");
@@ -315,11 +327,13 @@ impl World {
                 "an undeliverable event is SENT ({:?})",
                 row.kind
             );
+
             let once = (sent, copies, row.attempts) == (true, 1, 1);
             let faultless = self.options.faults == Faults::NONE;
             require!(self.log, "I11", at, once || !faultless, "copies without any fault: {copies}");
             self.log.met.meet_if(copies > 1, Met::PublishedTwice);
         }
+
         let all = self.store.rows().iter().all(|row| row.status == Status::Sent);
         self.log.met.meet_if(all, Met::AllSent);
     }

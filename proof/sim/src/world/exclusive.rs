@@ -133,6 +133,7 @@ impl World {
             self.log.note(Actor::Relay(relay), "becomes the leader", None, 0);
         }
         let Some(leader_token) = owner.token(now) else { return Some(Claimed::default()) };
+
         if let Some(facts) = &mut self.order {
             return match self.store.fetch_in_sequence(&mut self.log, request, InSequence(owner), leader_token)
             {
@@ -146,6 +147,7 @@ impl World {
                 }
             };
         }
+
         if self.store.has_competing_claims(now, owner) && owner.record_foreign_writer(now) {
             self.log.met.meet(Met::OwnerMetRival);
         }

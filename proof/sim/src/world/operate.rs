@@ -19,6 +19,7 @@ impl World {
         let new = first(Status::New);
         // Operators may act on an outdated list, in which case the command matches no row.
         let stale = from;
+
         match self.draw.below(8) {
             0..3 => {
                 let requeued = self.store.requeue(&mut self.log, dead.unwrap_or(stale));

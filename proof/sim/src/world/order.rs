@@ -44,6 +44,7 @@ impl World {
         let has_other_modes = self.options.faults.may(Fault::OldRelays)
             || self.options.owners.is_some_and(|owners| owners.mixed);
         let row = self.store.row(number);
+
         // A message from a closed channel is still in flight while it waits for its quarantine.
         let is_open =
             |lease: &Lease| lease.in_flight || lease.result == Some(PublishResult::Shared) && !lease.settled;
@@ -59,6 +60,7 @@ impl World {
         {
             return;
         }
+
         let fails_by_itself = |row: &Row| {
             row.kind != RowKind::Plain
                 || row.was_returned
@@ -68,6 +70,7 @@ impl World {
         let lane = self.store.rows()[..number]
             .iter()
             .filter(|earlier| (earlier.aggregate, earlier.destination) == (row.aggregate, row.destination));
+
         // An edit schedules its row.
         for earlier in
             lane.filter(|row| row.status != Status::Absent && !fails_by_itself(row) && !row.was_edited)

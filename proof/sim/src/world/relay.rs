@@ -362,6 +362,7 @@ impl World {
                     whole.map(|claim| (number(&claim.event().id), Some(from_ref(claim.event()).addr())));
                 let malformed = claimed.malformed.iter().map(|settlement| (number(settlement.id()), None));
                 slot.history.unreadable.extend(malformed.clone().map(|(row, _)| row));
+
                 for (row, claim) in whole.chain(malformed) {
                     let in_flight = false;
                     let published = false;
@@ -461,6 +462,7 @@ impl World {
                 Command::Stopped => self.stopped(relay),
             }
         }
+
         self.check_engine(relay);
         commands
     }
@@ -490,6 +492,7 @@ impl World {
         if let Some(timer) = slot.timer {
             require!(self.log, "L0", None, timer > now, "relay {relay} set a timer that is already due");
         }
+
         let is_split = slot.refused_batch.take().is_none();
         require!(self.log, "L11", None, is_split, "a batch with a rejected row was not split immediately");
         let held = engine.held();
@@ -501,6 +504,7 @@ impl World {
             held <= most,
             "relay {relay} holds {held} rows, but the limit is {most}"
         );
+
         // After its shutdown deadline, the engine abandons its leases and lets them expire.
         if slot.drain_ends.is_none_or(|ends| now < ends) {
             let leased = slot.leases.len();
@@ -544,6 +548,7 @@ impl World {
                 for flight in slot.flights.values_mut().filter(|flight| flight.destination == there) {
                     flight.probe = false;
                 }
+
                 self.log.met.meet(Met::CircuitOpened);
                 self.log.note(Actor::Relay(relay), "opens a circuit", None, destination(name) as u64);
             }

@@ -94,6 +94,7 @@ impl World {
                 return Some((StoreError::Data("invalid value for column status".into()), Duration::ZERO));
             }
         }
+
         if self.inject(Fault::Deadlocks, 15) {
             self.log.met.meet(match work {
                 Work::Claim(_) => Met::ClaimDeadlock,

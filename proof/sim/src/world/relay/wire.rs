@@ -27,11 +27,13 @@ impl World {
         self.check_order(row);
         self.store.row_mut(row).publishes += 1;
         self.log.note(Actor::Relay(relay), "publishes", Some(row), destination as u64);
+
         let now = self.log.now;
         let elsewhere = self.slots.iter().enumerate().any(|(other, slot)| {
             other != relay && slot.alive() && slot.flights.values().any(|flight| flight.row == row)
         });
         self.log.met.meet_if(elsewhere, Met::PublishedByTwo);
+
         let slot = &mut self.slots[relay];
         let mut overlapped = false;
         for beside in slot.flights.values_mut().filter(|flight| flight.destination == destination) {
@@ -52,6 +54,7 @@ impl World {
             lost: false,
             taken: false,
         };
+
         slot.flights.insert(id, flight);
         self.send(relay, id, lane, publish);
     }
@@ -67,6 +70,7 @@ impl World {
         if there.down || !self.slots[relay].view[destination].connected {
             return self.schedule_at(now.plus(millis(1)), completion(broker::not_connected()));
         }
+
         // The publish times out unless another outcome arrives before the deadline.
         self.schedule_at(publish.deadline, completion(broker::timed_out()));
         let left = publish.deadline.since(now);
@@ -77,12 +81,14 @@ impl World {
         // Messages on one connection arrive in order.
         let soon = now.plus(delay).max(view.sent_until).min(publish.deadline);
         view.sent_until = soon;
+
         let arrive = |world: &mut Self, at, confirm| {
             let copy = Copy { event: publish.event.clone(), row, at };
             let token = world.slots[relay].flights.get(&id).map_or(0, |flight| flight.token);
             let sent = Sent { relay, incarnation, id, token, destination, copy, confirm };
             world.schedule_at(at, Event::Accept(sent));
         };
+
         let kind = self.store.row(row).kind;
         match kind {
             RowKind::Plain if self.inject(Fault::Refusals, 15) => {
@@ -126,11 +132,13 @@ impl World {
         if flight.as_ref().is_some_and(|flight| flight.lost) || (!alive && self.draw.chance(30)) {
             return;
         }
+
         let there = &self.broker.destinations[sent.destination];
         if there.blocked {
             // The message stays buffered until the broker unblocks.
             return self.schedule_at(now.plus(millis(200)), Event::Accept(sent));
         }
+
         let relay = sent.relay;
         let incarnation = sent.incarnation;
         let id = sent.id;
@@ -140,6 +148,7 @@ impl World {
             self.store.row_mut(number).was_returned = true;
             return self.schedule_at(now.plus(millis(1)), completion(broker::returned()));
         }
+
         let late = flight.is_none();
         if let Some(flight) = flight {
             flight.taken = true;
@@ -148,11 +157,13 @@ impl World {
             let delay = self.span(20);
             self.schedule(delay, completion(broker::confirmed()));
         }
+
         sent.copy.at = now;
         self.check_copy(&sent.copy);
         let row = self.store.row_mut(number);
         row.copies += 1;
         row.copies_since_reset += 1;
+
         let status = row.status;
         let held = row.token == Some(sent.token);
         let met = &mut self.log.met;
@@ -161,6 +172,7 @@ impl World {
         met.meet_if(matches!(status, Status::Dead | Status::Discarded), Met::CopyAfterDead);
         met.meet_if(!alive, Met::CopyAfterCrash);
         met.meet_if(late && sent.confirm && alive, Met::UnblockedLate);
+
         self.log.note(Actor::Broker(sent.destination), "takes", Some(number), u64::from(late));
         self.broker.take(sent.destination, sent.copy);
         if let Some(consumers) = &mut self.consumers {
@@ -180,6 +192,7 @@ impl World {
         if !slot.is(incarnation) || slot.flights.get(&id).is_none_or(|flight| flight.edition != edition) {
             return;
         }
+
         if slot.paused_until > self.log.now {
             let until = slot.paused_until;
             let event = Event::Completion { relay, incarnation, id, edition, outcome };
@@ -188,6 +201,7 @@ impl World {
         if matches!(outcome, Outcome::Confirmed(_)) && self.maybe_crash(relay, Some(Met::CrashBeforeSettle)) {
             return;
         }
+
         self.record_outcome(relay, id, &outcome);
         // A relay takes one step for all outcomes that arrive together. Odd seeds simulate that by delaying the step.
         let now = self.log.now;
@@ -207,6 +221,7 @@ impl World {
         let Some(flight) = slot.flights.remove(&id) else { return };
         let view = &mut slot.view[flight.destination];
         let silent = view.answered_at.is_none_or(|at| at <= flight.started);
+
         let (result, word) = match outcome {
             Outcome::Confirmed(_) => (PublishResult::Confirmed, "gets a confirm"),
             Outcome::Unroutable { .. } => (PublishResult::Unroutable, "gets a return"),
@@ -227,6 +242,7 @@ impl World {
             }
             Outcome::Unknown(_) => (PublishResult::Unknown, "loses its channel"),
         };
+
         let answers =
             matches!(result, PublishResult::Confirmed | PublishResult::Unroutable | PublishResult::Rejected);
         if answers || *outcome == broker::queue_full() {
@@ -237,6 +253,7 @@ impl World {
             lease.in_flight = false;
             lease.result = Some(result);
         }
+
         if result == PublishResult::Confirmed {
             self.successes.push(Success { row: flight.row, destination: flight.destination, at: now });
             slot.history.failed_in_a_row[flight.destination].clear();
@@ -256,6 +273,7 @@ impl World {
                 refused: None,
                 forgotten: false,
             };
+
             // Restart the count for a row that an operator has requeued.
             let known = history
                 .failures
@@ -270,6 +288,7 @@ impl World {
             failed_in_a_row.insert(row.aggregate.ok_or(flight.row));
             self.paused[flight.destination] |= failed_in_a_row.len() >= FAILURES_TO_OPEN;
         }
+
         let met = &mut self.log.met;
         met.meet_if(flight.probe && result == PublishResult::Confirmed, Met::ProbeAnswered);
         met.meet_if(flight.probe && !answers, Met::ProbeFailed);
