@@ -31,7 +31,7 @@ mod history;
 mod outbox_names;
 pub(crate) mod routes;
 
-use history::{Change, History, Identity};
+use history::{ChangeHistory, ConsumerIdentity, IdentityChange};
 
 /// A running consumer retries at least once a minute, so messages that are overdue for this long have none.
 const ABANDONED_AFTER: Duration = Duration::from_mins(5);
@@ -44,13 +44,13 @@ pub async fn record_consumers(
     inbox: &Inbox,
     runs_consumers: bool,
 ) -> Result<(), StoreError> {
-    let consumers = Identity::of_consumers(config);
-    let is_recorded = |consumer: &Identity| runs_consumers || consumer.is_external();
+    let consumers = ConsumerIdentity::of_consumers(config);
+    let is_recorded = |consumer: &ConsumerIdentity| runs_consumers || consumer.is_external();
     if !consumers.iter().any(is_recorded) {
         return Ok(());
     }
     loop {
-        let (entry, before) = History::read(inbox.database()).await?;
+        let (entry, before) = ChangeHistory::read(inbox.database()).await?;
         let after = before.updated(inbox, &consumers, is_recorded, entry.now).await?;
         // `replace` returns false if another process has changed the entry since it was read.
         if after == before || entry.replace(inbox.database(), &after.to_json(), None).await? {
@@ -65,7 +65,7 @@ pub async fn record_outboxes(config: &Config, home: &Database) -> Result<(), Sto
         return Ok(());
     }
     loop {
-        let (entry, before) = History::read(home).await?;
+        let (entry, before) = ChangeHistory::read(home).await?;
         let mut after = before.clone();
         after.outboxes.update(config, entry.now);
         if after == before || entry.replace(home, &after.to_json(), None).await? {
@@ -80,9 +80,9 @@ pub(crate) async fn find_predecessor(
     home: &Database,
     consumer: &str,
 ) -> Result<Option<String>, StoreError> {
-    let consumers = Identity::of_consumers(config);
+    let consumers = ConsumerIdentity::of_consumers(config);
     let Some(identity) = consumers.iter().find(|it| it.name == consumer) else { return Ok(None) };
-    let (_, history) = History::read(home).await?;
+    let (_, history) = ChangeHistory::read(home).await?;
     Ok(history.predecessor_of(identity, &consumers).cloned())
 }
 
@@ -94,9 +94,9 @@ pub async fn confirm_changes(
     audit: &Audit,
 ) -> anyhow::Result<Vec<String>> {
     let inbox = store.inbox(config)?;
-    let consumers = Identity::of_consumers(config);
+    let consumers = ConsumerIdentity::of_consumers(config);
     loop {
-        let (entry, mut history) = History::read(&store.home).await?;
+        let (entry, mut history) = ChangeHistory::read(&store.home).await?;
         // Compute, without storing it, the history that a start of the consumer with this config would leave.
         let updated = history.updated(&inbox, &consumers, |it| it.name == consumer, entry.now).await?;
         // Until the restart, the earlier name and key still apply events, so the time of the change is unknown.
@@ -126,7 +126,7 @@ pub async fn consumer_changes(config: &Config, inbox: &Inbox) -> Result<Vec<Find
     if !config.consumes() {
         return Ok(Vec::new());
     }
-    let (history, _) = History::as_configured(config, inbox).await?;
+    let (history, _) = ChangeHistory::as_configured(config, inbox).await?;
     let open = history.changes.iter().filter(|it| !it.is_confirmed && it.after.find_in(config).is_some());
     let mut findings: Vec<Finding> = open.map(change_finding).collect();
     // A consumer has one change for each queue that it has read with the earlier key.
@@ -136,8 +136,8 @@ pub async fn consumer_changes(config: &Config, inbox: &Inbox) -> Result<Vec<Find
     Ok(findings)
 }
 
-fn change_finding(change: &Change) -> Finding {
-    let Change { before, after, .. } = change;
+fn change_finding(change: &IdentityChange) -> Finding {
+    let IdentityChange { before, after, .. } = change;
     let undo = if before.name == after.name {
         "restore the earlier key".to_owned()
     } else {
@@ -156,9 +156,9 @@ fn change_finding(change: &Change) -> Finding {
 
 /// Reports a consumer's earlier queues for which the broker shows messages and no reader. Such a queue is usually deleted,
 /// so a failed lookup is no finding.
-async fn left_queue_findings(config: &Config, history: &History) -> Vec<Finding> {
+async fn left_queue_findings(config: &Config, history: &ChangeHistory) -> Vec<Finding> {
     let mut findings = Vec::new();
-    for identity in Identity::of_consumers(config) {
+    for identity in ConsumerIdentity::of_consumers(config) {
         let Some(consumer) = identity.find_in(config) else { continue };
         for queue in history.earlier_queues(&identity) {
             let earlier = ConsumerConfig { queue, ..consumer.clone() };
@@ -181,7 +181,7 @@ async fn left_queue_findings(config: &Config, history: &History) -> Vec<Finding>
 async fn find_abandoned(
     config: &Config,
     inbox: &Inbox,
-    history: &History,
+    history: &ChangeHistory,
 ) -> Result<Vec<ParkedBacklog>, StoreError> {
     let own: Vec<String> = config
         .own_consumers()

@@ -22,7 +22,7 @@ pub use crate::pause::places::StoredPauses;
 use crate::places::QueryError;
 pub use crate::problems::causes::{ProblemGroup, group_by_cause};
 pub use crate::problems::consumers::verification_problems;
-pub use crate::problems::{Assessment, PROBLEMS_SHOWN, RuntimeProblem, Subject, Verdict};
+pub use crate::problems::{Assessment, HealthVerdict, PROBLEMS_SHOWN, RuntimeProblem, Subject};
 pub use crate::push_replay::{PushReplay, push_replay_commands};
 pub use crate::readiness::{LOGIN_PART, UnreadyPart, broker_part, consumer_part, queue_part, unready_line};
 pub use crate::reconcile::continuous::Verifier;

@@ -3,7 +3,7 @@
 //!
 //! - A `Sender` is an outbox.
 //! - A `Receiver` is a consumer of a queue, with its inbox.
-//! - A `Handler` is the user's HTTP handler behind a consumer with `push_to`.
+//! - A `HandlerInbox` is the HTTP handler behind a consumer with `push_to`, with the inbox of its markers.
 //!
 //! Each holds its connection as an [`Answer`], so a place that cannot be opened fails only the lookups that need
 //! it.
@@ -51,7 +51,7 @@ pub struct Places {
     pub(crate) config: Arc<Config>,
     pub(crate) senders: Vec<Sender>,
     pub(crate) receivers: Vec<Receiver>,
-    pub(crate) handlers: Vec<Handler>,
+    pub(crate) handlers: Vec<HandlerInbox>,
     /// The config of each neighbour that has one.
     pub(crate) neighbours: BTreeMap<String, Answer<Arc<Config>>>,
 }
@@ -80,7 +80,7 @@ pub(crate) struct Receiver<I = Answer<Inbox>> {
 
 /// The handler of a consumer with `push_to`. A client package writes its markers to the same table as consign.
 #[derive(Clone)]
-pub(crate) struct Handler {
+pub(crate) struct HandlerInbox {
     /// The consumer's name, qualified like [`Receiver::name`].
     pub name: String,
     /// The consumer's name in its own config.
@@ -100,7 +100,7 @@ impl Sender {
     }
 }
 
-impl Handler {
+impl HandlerInbox {
     pub async fn key(&self, key: &str) -> Answer<KeyRecords> {
         query(read_key(&self.inbox.clone()?, &self.marker_name, key)).await
     }
@@ -167,7 +167,7 @@ impl Places {
                 let of_queues = config.push_consumers().map(|consumer| (consumer.consumer.name(), false));
                 let pushing =
                     of_queues.chain(config.direct_consumers().map(|(consumer, _)| (consumer, true)));
-                let handlers = pushing.map(|(consumer, is_direct)| Handler {
+                let handlers = pushing.map(|(consumer, is_direct)| HandlerInbox {
                     name: name(neighbour, consumer),
                     consumer: consumer.to_owned(),
                     marker_name: format!("{consumer}:pushed"),
@@ -191,7 +191,7 @@ impl Places {
     }
 
     /// Returns the handler of the consumer with this qualified name, if it has `push_to`.
-    pub(crate) fn handler(&self, name: &str) -> Option<&Handler> {
+    pub(crate) fn handler(&self, name: &str) -> Option<&HandlerInbox> {
         self.handlers.iter().find(|handler| handler.name == name)
     }
 

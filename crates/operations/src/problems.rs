@@ -65,7 +65,7 @@ pub enum Subject {
 /// The answer to "is everything all right?".
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Verdict {
+pub enum HealthVerdict {
     Ok,
     /// There is no problem yet, but work waits, and nothing shows that a process takes it.
     Waiting,
@@ -77,7 +77,7 @@ pub enum Verdict {
 /// The verdict, and the problems behind it.
 #[derive(Clone, Debug, Serialize)]
 pub struct Assessment {
-    pub verdict: Verdict,
+    pub verdict: HealthVerdict,
     /// Errors come first.
     #[serde(rename = "runtime_problems")]
     pub problems: Vec<RuntimeProblem>,
@@ -123,13 +123,13 @@ impl Assessment {
         problems.sort_by_key(|problem| Reverse((problem.severity, problem.is_failed_lookup())));
         problems.dedup();
         let verdict = if problems.iter().any(RuntimeProblem::is_failed_lookup) {
-            Verdict::Unknown
+            HealthVerdict::Unknown
         } else if !problems.is_empty() {
-            Verdict::Problems
+            HealthVerdict::Problems
         } else if has_unattended_work {
-            Verdict::Waiting
+            HealthVerdict::Waiting
         } else {
-            Verdict::Ok
+            HealthVerdict::Ok
         };
         Self { verdict, problems }
     }

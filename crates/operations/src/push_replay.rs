@@ -48,7 +48,7 @@ pub struct PushReplay {
 struct PushConsumer {
     /// The consumer's name, config and inbox.
     receiver: Receiver<InboxAccess>,
-    skipped: Skipped,
+    skipped: SkippedPushes,
 }
 
 /// Where a consumer's *inbox* is, the tables with its markers.
@@ -93,9 +93,9 @@ enum Obstacle {
 
 /// The number of one consumer's pushes that are not replayed, by reason.
 #[derive(Default)]
-struct Skipped(BTreeMap<Obstacle, u64>);
+struct SkippedPushes(BTreeMap<Obstacle, u64>);
 
-impl Skipped {
+impl SkippedPushes {
     fn add(&mut self, obstacle: Obstacle, pushes: usize) {
         if pushes > 0 {
             *self.0.entry(obstacle).or_default() += pushes as u64;
@@ -192,7 +192,7 @@ impl PushOutbox {
         &self,
         config: &Config,
         pushes: &ExpectedPushes,
-        skipped: &mut Skipped,
+        skipped: &mut SkippedPushes,
     ) -> anyhow::Result<Vec<EventId>> {
         let filter = ReplayFilter {
             ids: pushes.keys().map(|id| EventId::stored(id.as_str())).collect(),
@@ -214,7 +214,7 @@ impl PushOutbox {
         inbox: &Inbox,
         config: &ConsumerConfig,
         pushes: ExpectedPushes,
-        skipped: &mut Skipped,
+        skipped: &mut SkippedPushes,
     ) -> anyhow::Result<()> {
         let ids: Vec<String> = pushes.keys().cloned().collect();
         let mut missing = pushes;
@@ -237,7 +237,7 @@ impl PushOutbox {
 impl PushConsumer {
     fn new(name: String, service: &Arc<Config>, consumer: &ConsumerConfig, inbox: InboxAccess) -> Self {
         let receiver = Receiver { name, config: Arc::clone(service), consumer: consumer.clone(), inbox };
-        Self { receiver, skipped: Skipped::default() }
+        Self { receiver, skipped: SkippedPushes::default() }
     }
 
     fn notes(&self) -> Vec<String> {

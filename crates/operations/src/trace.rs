@@ -46,10 +46,10 @@ pub mod report;
 mod search;
 pub(crate) mod verdict;
 
-use applied::AppliedTable;
-use judge::{Addressee, ConsumerState, Copies, Destination, Journey};
+use applied::TracedTable;
+use judge::{Addressee, BrokerCopies, ConsumerState, Journey, TracedDestination};
 use marker_age::EventAge;
-use report::{Evidence, Handoff, Lines, Reason, Report};
+use report::{Evidence, Handoff, Reason, Report, TraceLines};
 
 /// Maximum number of recent attempts reported per event.
 const ATTEMPTS_MAX: u32 = 10;
@@ -79,7 +79,7 @@ impl Contents {
 }
 
 /// An event's row and its outbox.
-struct Found<'p> {
+struct LocatedEvent<'p> {
     sender: &'p Sender,
     store: &'p Outbox,
     traced: TracedEvent,
@@ -87,7 +87,7 @@ struct Found<'p> {
     read_at: Instant,
 }
 
-impl Found<'_> {
+impl LocatedEvent<'_> {
     /// Returns `None` if the row does not show when the producer wrote the event.
     fn age(&self) -> Option<EventAge> {
         let TracedEvent { created_at, age, .. } = &self.traced;
@@ -114,11 +114,11 @@ impl Tracer<'_> {
     }
 
     /// Reports one event's whole path: its row, its publish attempts, and then its HTTP call or each consumer.
-    async fn follow(self, report: &mut Report, found: &Found<'_>) {
-        let Found { sender, store, traced, .. } = found;
+    async fn follow(self, report: &mut Report, found: &LocatedEvent<'_>) {
+        let LocatedEvent { sender, store, traced, .. } = found;
         let config = &sender.config;
         let event_id = traced.event_id.as_str();
-        let mut lines = Lines::of(event_id, report);
+        let mut lines = TraceLines::of(event_id, report);
         judge::intent(&mut lines, &sender.name, traced);
 
         let attempts = query(store.attempts(&EventId::stored(event_id), ATTEMPTS_MAX)).await;
@@ -126,9 +126,9 @@ impl Tracer<'_> {
             traced.event.as_ref().ok().map(|event| config.routes.resolve_from(&sender.outbox.name, event));
         let is_named = traced.event.as_ref().is_ok_and(|event| event.destination.is_some());
         let destination = match &route {
-            Some(Ok(route)) if is_named => Destination::Recorded(route.destination.as_str()),
-            Some(Ok(route)) => Destination::Inferred(route.destination.as_str()),
-            Some(Err(_)) | None => Destination::Unnamed,
+            Some(Ok(route)) if is_named => TracedDestination::Recorded(route.destination.as_str()),
+            Some(Ok(route)) => TracedDestination::Inferred(route.destination.as_str()),
+            Some(Err(_)) | None => TracedDestination::Unnamed,
         };
 
         // `copies` says whether the event has reached the broker: certainly, perhaps, or not at all.
@@ -142,12 +142,12 @@ impl Tracer<'_> {
         if config.has_leader(&sender.outbox) && traced.status == "NEW" {
             let why = "in exclusive mode, the leader updates a row only after the publish has ended";
             lines.gap("whether the event is being published", Reason::NotQueryable, why);
-            copies = if copies == Copies::None { Copies::Perhaps } else { copies };
+            copies = if copies == BrokerCopies::None { BrokerCopies::Perhaps } else { copies };
         }
 
         let (Ok(event), Some(route)) = (&traced.event, &route) else { return };
         // Report a missing route, unless a stored error has already named it.
-        if let (Err(no_route), Copies::None, true) = (route, copies, config.produces())
+        if let (Err(no_route), BrokerCopies::None, true) = (route, copies, config.produces())
             && !lines.mention(&no_route.to_string())
         {
             lines.fact((Handoff::Broker, destination), Evidence::Missing, None, no_route.to_string());
@@ -176,7 +176,7 @@ impl Tracer<'_> {
         }
 
         let position = match route {
-            Ok(route) if copies != Copies::None => {
+            Ok(route) if copies != BrokerCopies::None => {
                 locate(&mut lines, config, route, event_id, judge::since_sent(traced, &attempts)).await
             }
             Ok(_) | Err(_) => None,
@@ -204,7 +204,7 @@ impl Tracer<'_> {
         }
         let effects = join_all(consumer_traces).await;
 
-        if let (Ok(route), Copies::Out | Copies::Perhaps) = (route, copies) {
+        if let (Ok(route), BrokerCopies::Out | BrokerCopies::Perhaps) = (route, copies) {
             self.report_unconsumed_queues(config, &mut lines, event, route);
             if effects.is_empty() {
                 let why = "no consumer in this config receives the event";
@@ -224,7 +224,13 @@ impl Tracer<'_> {
     }
 
     /// Reports the queues that receive the event but have no known consumer.
-    fn report_unconsumed_queues(self, config: &Config, lines: &mut Lines<'_>, event: &Event, route: &Route) {
+    fn report_unconsumed_queues(
+        self,
+        config: &Config,
+        lines: &mut TraceLines<'_>,
+        event: &Event,
+        route: &Route,
+    ) {
         let is_read = |queue: &String| {
             let mut receivers = self.places.receivers.iter();
             receivers.any(|receiver| {
@@ -239,7 +245,7 @@ impl Tracer<'_> {
     }
 
     /// Reports the neighbours whose config cannot be read.
-    fn report_unreadable_configs(self, lines: &mut Lines<'_>) {
+    fn report_unreadable_configs(self, lines: &mut TraceLines<'_>) {
         for (name, config) in &self.places.neighbours {
             if let Err(failure) = config {
                 lines.failure((Handoff::Effect, name), failure);
@@ -250,7 +256,7 @@ impl Tracer<'_> {
 
 /// Reports and returns the position of an event's record, if its broker has positions.
 async fn locate(
-    lines: &mut Lines<'_>,
+    lines: &mut TraceLines<'_>,
     config: &Config,
     route: &Route,
     event_id: &str,
@@ -298,17 +304,17 @@ async fn trace_consumer(
     };
 
     let mut report = Report::default();
-    let mut lines = Lines::of(journey.event_id, &mut report);
+    let mut lines = TraceLines::of(journey.event_id, &mut report);
     if receiver.consumer.is_external()
         && !keeps_records(&receiver.config, receiver.consumer.consumer.name())
-        && journey.copies != Copies::None
+        && journey.copies != BrokerCopies::None
     {
         lines.fact((Handoff::Effect, to.name), Evidence::Unknown, None, KEEPS_NO_RECORDS);
         return (report, None);
     }
 
     // The consumer records events in a table of its own, and writes no markers.
-    if let Some(table) = AppliedTable::of(places, receiver).filter(|_| journey.copies != Copies::None) {
+    if let Some(table) = TracedTable::of(places, receiver).filter(|_| journey.copies != BrokerCopies::None) {
         if table.report(&mut lines, sender, event).await {
             let queue_info = look_in_queue(receiver, journey.event_id, position).await;
             judge::whereabouts(&mut lines, to, &queue_info);

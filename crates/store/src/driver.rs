@@ -34,7 +34,7 @@ use crate::driver::dialect::Dialect;
 use crate::driver::row::Row;
 use crate::driver::server_pool::{LoginKey, Servers};
 use crate::driver::session::{Dedicated, Live, Session};
-use crate::driver::unit::Work;
+use crate::driver::unit::ErasedWork;
 use crate::driver::value::Bind;
 use crate::findings::Checks;
 use crate::inbox::handlers::Handlers;
@@ -163,10 +163,10 @@ pub(crate) trait Driver: Send + Sync {
     fn dialect(&self) -> Dialect;
 
     /// Runs `work` in one transaction, and rolls back on error.
-    fn transact(&self, purpose: Purpose, work: Work) -> BoxFuture<'_, Result<(), StoreError>>;
+    fn transact(&self, purpose: Purpose, work: ErasedWork) -> BoxFuture<'_, Result<(), StoreError>>;
 
     /// Runs read-only queries. They never wait for a writer, and a failed query does not affect the next.
-    fn read(&self, work: Work) -> BoxFuture<'_, Result<(), StoreError>>;
+    fn read(&self, work: ErasedWork) -> BoxFuture<'_, Result<(), StoreError>>;
 
     /// Begins a multi-step transaction, and returns whether its guard savepoint is already set.
     fn begin(&self) -> BoxFuture<'_, Result<(Live, bool), StoreError>>;

@@ -27,7 +27,7 @@ use futures_util::future::BoxFuture;
 use crate::driver::database::{Backend, Database, Purpose};
 use crate::findings;
 use crate::inbox::cutoff::Cutoffs;
-use crate::inbox::marker::Prepared;
+use crate::inbox::marker::PreparedInbox;
 use crate::operators::record::draft::{ConflictDraft, DeadDraft};
 use crate::operators::status::{InboxStatus, OpenDeliveries};
 use crate::outbox::status::Totals;
@@ -64,13 +64,13 @@ pub use transaction::Transaction;
 #[derive(Clone, Debug)]
 pub struct Inbox<D = Database> {
     backend: D,
-    shared: Arc<Shared>,
+    shared: Arc<InboxState>,
     /// The consumer names whose markers a purge deletes; `None` means all.
     purge_scope: Option<Arc<BTreeSet<String>>>,
 }
 
 #[derive(Debug)]
-pub(crate) struct Shared {
+pub(crate) struct InboxState {
     database: Database,
     mapping: MarkerMapping,
     /// The outbox from which a conflict record reads the payload of the applied event.
@@ -78,16 +78,17 @@ pub(crate) struct Shared {
     /// The outbox that stores the messages of `push_to` consumers, which the relay delivers over HTTP.
     pushes: Option<Outbox>,
     /// The marker table's definition and statements, read on first use.
-    prepared: Cached<Prepared>,
+    prepared: Cached<PreparedInbox>,
     /// For each consumer, the time before which its markers may have been purged.
     cutoffs: Cutoffs,
 }
 
-impl Shared {
-    fn read_definition(&self) -> BoxFuture<'_, Result<Prepared, StoreError>> {
+impl InboxState {
+    fn read_definition(&self) -> BoxFuture<'_, Result<PreparedInbox, StoreError>> {
         let mapping = self.mapping.clone();
         Box::pin(
-            self.database.read(move |session| async move { Prepared::read(session, mapping).await }.boxed()),
+            self.database
+                .read(move |session| async move { PreparedInbox::read(session, mapping).await }.boxed()),
         )
     }
 }
@@ -122,7 +123,7 @@ impl<D: Backend> Inbox<D> {
         outbox: Option<OutboxMapping>,
         pushes: Option<Outbox>,
     ) -> Self {
-        let shared = Shared {
+        let shared = InboxState {
             database: backend.clone().into(),
             mapping,
             outbox,
@@ -168,7 +169,7 @@ impl<D: Backend> Inbox<D> {
         &self.shared.database
     }
 
-    async fn prepared(&self) -> Result<Arc<Prepared>, StoreError> {
+    async fn prepared(&self) -> Result<Arc<PreparedInbox>, StoreError> {
         self.shared.prepared.get(async { self.shared.read_definition().await }).await
     }
 }

@@ -74,12 +74,12 @@ impl Default for OnceSettings {
 /// Runs each request at most once per token. Clones share the same connections.
 #[derive(Clone, Debug)]
 pub struct Once<D = Database> {
-    requests: Arc<Requests>,
+    requests: Arc<OnceState>,
     backend: PhantomData<fn() -> D>,
 }
 
 #[derive(Debug)]
-struct Requests {
+struct OnceState {
     database: Database,
     settings: OnceSettings,
     select: Sql,
@@ -122,7 +122,7 @@ impl<D: Backend> Once<D> {
         let [select, insert, answer] = [REQUEST_SELECT, REQUEST_INSERT, REQUEST_ANSWER]
             .map(|file| Sql::own(Database::dialect(&database), file));
         Self {
-            requests: Requests { database, settings, select, insert, answer }.into(),
+            requests: OnceState { database, settings, select, insert, answer }.into(),
             backend: PhantomData,
         }
     }
@@ -162,7 +162,7 @@ impl<D: Backend> Once<D> {
 
     /// Counts the responses and markers that are older than their retention periods.
     pub async fn old(&self) -> Result<Forgotten, StoreError> {
-        let Requests { database, settings, .. } = &*self.requests;
+        let OnceState { database, settings, .. } = &*self.requests;
         let select = query(&Sql::own(database.dialect(), REQUEST_COUNT))
             .set("answer_age", micros(settings.answers_kept))
             .set("marker_age", micros(settings.markers_kept));
@@ -174,7 +174,7 @@ impl<D: Backend> Once<D> {
 
     /// Purges up to `rows` expired responses and up to `rows` expired markers in one short transaction.
     pub async fn forget(&self, rows: u32) -> Result<Forgotten, StoreError> {
-        let Requests { database, settings, .. } = &*self.requests;
+        let OnceState { database, settings, .. } = &*self.requests;
         check_clocks(database).await?;
         let [answers, markers] =
             [(REQUEST_EXPIRE, settings.answers_kept), (REQUEST_FORGET, settings.markers_kept)].map(
@@ -193,7 +193,7 @@ impl<D: Backend> Once<D> {
     }
 }
 
-impl Requests {
+impl OnceState {
     /// Inserts the marker. Returns `None` if the request may run. Otherwise returns the stored response of
     /// the original request, or the reason for a refusal.
     async fn insert_marker(

@@ -70,7 +70,7 @@ mod walk;
 /// After this many empty claims in a row, a cheap poll runs before each claim. One is too few: a busy relay
 /// also has an empty claim now and then, and the poll would add latency.
 const EMPTY_CLAIMS_UNTIL_IDLE: u8 = 2;
-/// The value of `Shared::empty_claims` that means that a poll has found no due row.
+/// The value of `OutboxState::empty_claims` that means that a poll has found no due row.
 const IDLE: u8 = u8::MAX;
 /// A poll that takes longer counts as a full scan. A faster one may have spent its time on the network.
 const SLOW_POLL: Duration = Duration::from_millis(20);
@@ -80,16 +80,16 @@ const SLOW_POLL: Duration = Duration::from_millis(20);
 /// The table definition is read on first use, and again after a schema error.
 #[derive(Clone, Debug)]
 pub struct Outbox<D = Database> {
-    /// The same database as `Shared::database`, with the type that the caller gave.
+    /// The same database as `OutboxState::database`, with the type that the caller gave.
     backend: D,
-    shared: Arc<Shared>,
+    shared: Arc<OutboxState>,
     /// Set if this is the retry table of a source table that keeps its sent rows. The queries of operators
     /// then include those rows.
     source_rows: Option<Arc<KeptRows>>,
 }
 
 #[derive(Debug)]
-struct Shared {
+struct OutboxState {
     database: Database,
     mapping: OutboxMapping,
     /// The name of this process in the attempt log.
@@ -117,7 +117,7 @@ struct Shared {
     view_of: Option<Intake>,
 }
 
-impl Shared {
+impl OutboxState {
     fn read_definition(self: &Arc<Self>) -> BoxFuture<'_, Result<Prepared, StoreError>> {
         if let Some(source) = &self.view_of {
             return source.read_view_definition();
@@ -164,7 +164,7 @@ impl<D: Backend> Outbox<D> {
         keeping: Keeping,
         view_of: Option<Intake>,
     ) -> Self {
-        let shared = Shared {
+        let shared = OutboxState {
             database: database.clone().into(),
             mapping,
             relay,
@@ -295,7 +295,7 @@ impl<D: Backend> Outbox<D> {
         poll: &Sql,
         claim: impl Future<Output = Result<Claimed, StoreError>>,
     ) -> Result<Claimed, StoreError> {
-        let Shared { empty_claims, bookmark, .. } = &*self.shared;
+        let OutboxState { empty_claims, bookmark, .. } = &*self.shared;
         // After an error the count stays at zero, so that the outbox does not count as idle.
         let mut empty = empty_claims.swap(0, Ordering::Relaxed);
         let began = Instant::now();

@@ -77,13 +77,13 @@ pub enum PayloadColumn {
 #[derive(Clone, Debug)]
 pub struct Schema<D = Database> {
     database: D,
-    tables: Tables,
+    tables: SelectedTables,
 }
 
 /// What the `with_` methods of [`Schema`] have selected.
 #[derive(Clone, Debug, Default)]
 #[expect(clippy::struct_excessive_bools, reason = "each flag selects independent tables")]
-struct Tables {
+struct SelectedTables {
     outbox: Option<OutboxMapping>,
     ordered: bool,
     exclusive: bool,
@@ -116,7 +116,7 @@ impl Schema<Database> {
 impl<D: Backend> Schema<D> {
     /// Creates an empty schema. Add tables with the `with_` methods.
     pub fn new(database: D) -> Self {
-        Self { database, tables: Tables::default() }
+        Self { database, tables: SelectedTables::default() }
     }
 
     /// Implements `with_outbox`, whose arguments differ between the drivers.
@@ -252,7 +252,7 @@ impl<D: Backend> Schema<D> {
     }
 }
 
-impl Tables {
+impl SelectedTables {
     async fn plan(self, database: &Database) -> Result<Migration, StoreError> {
         database.read(move |session| async move { self.migration(session).await }.boxed()).await
     }

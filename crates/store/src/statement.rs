@@ -20,7 +20,7 @@
 //! stands for the application's own outbox table.
 //!
 //! Rendering has two stages. [`Rendering`] first resolves all that is fixed for a table: names, macros and
-//! optional lines. The result is a `Draft`. `driver/query.rs` then fills in the placeholders for each call, when
+//! optional lines. The result is a `ParsedTemplate`. `driver/query.rs` then fills in the placeholders for each call, when
 //! the lengths of the lists are known.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -71,10 +71,10 @@ pub struct Rendering<'a> {
 
 /// A parsed template that lacks only its parameters, so that it can be sized many times.
 #[derive(Debug, Default)]
-pub(crate) struct Draft(pub(crate) Vec<Part>);
+pub(crate) struct ParsedTemplate(pub(crate) Vec<TemplatePart>);
 
 #[derive(Debug)]
-pub(crate) enum Part {
+pub(crate) enum TemplatePart {
     Sql(String),
     /// `:name`.
     Value(String),
@@ -82,30 +82,34 @@ pub(crate) enum Part {
     List(String),
     /// The lines between `-- @row` and `-- @end`, which are repeated with `joiner` between them.
     Row {
-        section: Draft,
+        section: ParsedTemplate,
         joiner: String,
     },
 }
 
-impl Draft {
+impl ParsedTemplate {
     /// Returns the statement with `rows` rows, and `placeholders` placeholders in each `IN (?)`.
     pub(crate) fn sized(&self, rows: usize, placeholders: usize) -> String {
-        let part = |part: &Part| match part {
-            Part::Sql(sql) => sql.clone(),
-            Part::Value(name) => format!(":{name}"),
-            Part::List(name) if name.is_empty() => format!("IN ({})", repeat_joined("?", ", ", placeholders)),
-            Part::List(name) => format!("IN (:{name})"),
-            Part::Row { section, joiner } => repeat_joined(&section.sized(rows, placeholders), joiner, rows),
+        let part = |part: &TemplatePart| match part {
+            TemplatePart::Sql(sql) => sql.clone(),
+            TemplatePart::Value(name) => format!(":{name}"),
+            TemplatePart::List(name) if name.is_empty() => {
+                format!("IN ({})", repeat_joined("?", ", ", placeholders))
+            }
+            TemplatePart::List(name) => format!("IN (:{name})"),
+            TemplatePart::Row { section, joiner } => {
+                repeat_joined(&section.sized(rows, placeholders), joiner, rows)
+            }
         };
         self.0.iter().map(part).collect()
     }
 
     /// Returns the last run of plain SQL, for appending.
     fn sql(&mut self) -> &mut String {
-        if !matches!(self.0.last(), Some(Part::Sql(_))) {
-            self.0.push(Part::Sql(String::new()));
+        if !matches!(self.0.last(), Some(TemplatePart::Sql(_))) {
+            self.0.push(TemplatePart::Sql(String::new()));
         }
-        let Some(Part::Sql(sql)) = self.0.last_mut() else { unreachable!("the last part is SQL") };
+        let Some(TemplatePart::Sql(sql)) = self.0.last_mut() else { unreachable!("the last part is SQL") };
         sql
     }
 }
@@ -182,8 +186,8 @@ impl<'a> Rendering<'a> {
     }
 
     /// Renders everything except the list lengths.
-    pub(crate) fn draft(&self, text: &str) -> Draft {
-        let mut out = Draft::default();
+    pub(crate) fn draft(&self, text: &str) -> ParsedTemplate {
+        let mut out = ParsedTemplate::default();
         self.render_lines(text, None, &mut out);
         let end = out.sql();
         end.truncate(end.trim_end().trim_end_matches(';').len());
@@ -192,21 +196,21 @@ impl<'a> Rendering<'a> {
 
     /// Renders `text` into `out`. Here and below, `item` is set within a `-- *` line: it has the list's name
     /// and the current name from that list.
-    fn render_lines(&self, text: &str, item: Option<(&str, &Identifier)>, out: &mut Draft) {
+    fn render_lines(&self, text: &str, item: Option<(&str, &Identifier)>, out: &mut ParsedTemplate) {
         // The row section that is open, and its joiner.
-        let mut row: Option<(Draft, String)> = None;
+        let mut row: Option<(ParsedTemplate, String)> = None;
         for line in text.lines() {
             let trimmed = line.trim();
             if let Some(joiner) = trimmed.strip_prefix("-- @row") {
                 row = Some((
-                    Draft::default(),
+                    ParsedTemplate::default(),
                     if joiner.is_empty() { ",".into() } else { format!("{joiner} ") },
                 ));
             } else if trimmed == "-- @end" {
                 let (section, joiner) = row.take().unwrap_or_default();
                 // Skip a row section whose lines are all excluded by their conditions.
                 if !section.0.is_empty() {
-                    out.0.push(Part::Row { section, joiner });
+                    out.0.push(TemplatePart::Row { section, joiner });
                 }
             } else {
                 self.render_line(line, item, row.as_mut().map_or(&mut *out, |(section, _)| section));
@@ -215,7 +219,7 @@ impl<'a> Rendering<'a> {
     }
 
     /// Renders one line as its directive says: not at all, once, or once for each name of a list.
-    fn render_line(&self, line: &str, item: Option<(&str, &Identifier)>, out: &mut Draft) {
+    fn render_line(&self, line: &str, item: Option<(&str, &Identifier)>, out: &mut ParsedTemplate) {
         let trimmed = line.trim_start();
         if let Some((condition, rest)) = directive(trimmed, "-- ?") {
             if self.condition_holds(condition) {
@@ -246,7 +250,7 @@ impl<'a> Rendering<'a> {
 
     /// Copies one line up to its `--` comment, and replaces parameters, macros, names and statuses. No
     /// string, comment or macro call in a template spans lines.
-    fn render_tokens(&self, line: &str, item: Option<(&str, &Identifier)>, out: &mut Draft) {
+    fn render_tokens(&self, line: &str, item: Option<(&str, &Identifier)>, out: &mut ParsedTemplate) {
         let is_quote = |next: char| next == self.quote || next == '"' && self.macros.is_some();
         let mut rest = line;
         while let Some(next) = rest.chars().next().filter(|_| !rest.starts_with("--")) {
@@ -288,7 +292,7 @@ impl<'a> Rendering<'a> {
         &self,
         text: &'t str,
         item: Option<(&str, &Identifier)>,
-        out: &mut Draft,
+        out: &mut ParsedTemplate,
     ) -> Option<&'t str> {
         if let Some((number, rest)) = text.strip_prefix("@verbatim(").and_then(|call| call.split_once(')')) {
             out.sql().push_str(self.names?.verbatim(number.parse().ok()?)?);
@@ -306,14 +310,14 @@ impl<'a> Rendering<'a> {
         }
 
         let (part, rest) = if let Some(rest) = text.strip_prefix("IN (?)") {
-            (Part::List(String::new()), rest)
+            (TemplatePart::List(String::new()), rest)
         } else if let Some((name, rest)) = text.strip_prefix("IN (:").map(split_name) {
-            (Part::List(name.into()), rest.strip_prefix(')')?)
+            (TemplatePart::List(name.into()), rest.strip_prefix(')')?)
         } else {
             let (name, rest) = text.strip_prefix(':').map(split_name).filter(|(name, _)| !name.is_empty())?;
             // In the line of a `-- *` list, each name has its own parameter.
             let own = item.filter(|(list, _)| *list == name).map(|(_, item)| format!("{name}.{item}"));
-            (Part::Value(own.unwrap_or_else(|| name.into())), rest)
+            (TemplatePart::Value(own.unwrap_or_else(|| name.into())), rest)
         };
         out.0.push(part);
         Some(rest)

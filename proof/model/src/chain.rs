@@ -17,7 +17,7 @@
 //! | `Settle`, `SettleToken` | `settle_*.sql`, one row at a time; `Settled::Fenced` cuts the chain |
 //! | `Sweep` | `sweep_return.sql` and `sweep_dead.sql`, one row at a time |
 //! | `Take`, `Give`, `PartitionLease` | `partition_lock.sql`, `partition_take.sql`, `partition_give.sql` (`store/src/outbox/order/share.rs`) |
-//! | `PartitionFence` | `partition_held.sql` and the token comparison in `Fence::held` |
+//! | `PartitionFence` | `partition_held.sql` and the token comparison in `PartitionFence::lock_held_partitions` |
 //! | `PartitionLock` | `LOCK IN SHARE MODE` in `partition_held.sql`: no partition changes owner during a claim |
 //! | `SettleSlowly`, `ReceiveReply` | the relay claims again while the reply to a settle is in transit |
 //!

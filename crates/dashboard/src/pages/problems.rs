@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use consign_core::finding::Severity;
-use consign_operations::internal::{Assessment, PROBLEMS_SHOWN, RuntimeProblem, Subject, Verdict};
+use consign_operations::internal::{Assessment, HealthVerdict, PROBLEMS_SHOWN, RuntimeProblem, Subject};
 use consign_operations::output::printable;
 use maud::{Markup, html};
 use tokio::time::{Instant, timeout};
@@ -77,10 +77,10 @@ pub fn render_all(visit: &Visit<'_>) -> Markup {
     let has_outage = !lock(&visit.site.dashboard.outages).is_empty();
     let hidden = assessment.problems.len().saturating_sub(PROBLEMS_SHOWN);
     html! {
-        @if assessment.verdict == Verdict::Ok && !has_outage {
+        @if assessment.verdict == HealthVerdict::Ok && !has_outage {
             (Level::Good.notice(visit.live_value("quiet", visit.say("Nothing needs attention.", "一切正常，没有需要处理的事项。"))))
         }
-        @if assessment.verdict == Verdict::Waiting {
+        @if assessment.verdict == HealthVerdict::Waiting {
             (Level::Warning.notice(visit.live_value("unattended", visit.say(
                 "Work waits. If it stays, check that the relays and consumers are running.",
                 "有消息在等待。如果一直如此，请检查 relay 和消费者是否在运行。",

@@ -16,7 +16,7 @@ use consign_socket::internal::lookup;
 use consign_store::{Inbox, Outbox};
 
 use super::handler_moves::HandlerMoves;
-use super::history::{Change, History, Queue};
+use super::history::{ChangeHistory, IdentityChange, QueueIdentity};
 use super::may_predate;
 use crate::places::{self, Receiver, load_other_services, query_within};
 use crate::reach::{reaches_consumer, tag_of};
@@ -34,7 +34,7 @@ pub struct ConsumerChanges {
 }
 
 struct KnownChange {
-    change: Change,
+    change: IdentityChange,
     /// The time since the change.
     age: Duration,
     /// `None` if the consumer belongs to another config that uses this service's database.
@@ -69,10 +69,10 @@ impl ConsumerChanges {
         config: &Arc<Config>,
         inbox: Inbox,
     ) -> anyhow::Result<()> {
-        let (history, now) = match History::as_configured(config, &inbox).await {
+        let (history, now) = match ChangeHistory::as_configured(config, &inbox).await {
             Err(error @ (StoreError::Schema(_) | StoreError::Unavailable(_))) => {
                 self.note_unchecked(neighbour.map_or("[store]", String::as_str), &error);
-                (History::default(), Duration::ZERO)
+                (ChangeHistory::default(), Duration::ZERO)
             }
             read => read.context("cannot check whether a consumer has changed its name or key")?,
         };
@@ -164,10 +164,10 @@ impl ConsumerChanges {
 
 /// Returns whether the event's route may lead to `queue`. Only the producer's config is used, because that of the
 /// queue's consumer is unknown.
-fn may_reach_queue(producer: &Config, outbox: &str, event: &Event, queue: &Queue) -> bool {
+fn may_reach_queue(producer: &Config, outbox: &str, event: &Event, queue: &QueueIdentity) -> bool {
     let Ok(route) = producer.routes.resolve_from(outbox, event) else { return false };
     producer.destinations.get(&route.destination).is_some_and(|destination| {
-        Queue::new(destination, &queue.name) == *queue
+        QueueIdentity::new(destination, &queue.name) == *queue
             && destination.reach(&route.key, tag_of(event), &queue.name) != Reach::Misses
     })
 }

@@ -20,7 +20,7 @@ use consign_core::ports::StoreError;
 use consign_core::route::DestinationName;
 use consign_store::Outbox;
 
-use super::history::History;
+use super::history::ChangeHistory;
 use super::outbox_names::Rename;
 use super::{may_predate, unless_missing};
 use crate::places::Receiver;
@@ -38,7 +38,7 @@ pub struct HandlerMoves {
 }
 
 impl HandlerMoves {
-    pub fn new(config: &Arc<Config>, history: &History) -> Self {
+    pub fn new(config: &Arc<Config>, history: &ChangeHistory) -> Self {
         let receiver = |consumer: &ConsumerConfig| Receiver {
             name: consumer.consumer.name().to_owned(),
             config: Arc::clone(config),

@@ -1,8 +1,8 @@
 //! The name and the key that each queue's consumers last ran with, and their changes.
 //!
 //! A consumer finds its markers by its name and key, so after a change to either it could apply an old event again.
-//! When a consumer starts, its [`Identity`] is compared with the stored ones. If it replaces an identity that has
-//! markers, the history gains a [`Change`]. The parent module warns of that change until an operator confirms it,
+//! When a consumer starts, its [`ConsumerIdentity`] is compared with the stored ones. If it replaces an identity that has
+//! markers, the history gains an [`IdentityChange`]. The parent module warns of that change until an operator confirms it,
 //! and [`super::crossing`] checks replays against it, also after the confirmation.
 //!
 //! All services of a database share one history, which is an entry of `consign_process`.
@@ -24,10 +24,10 @@ use super::unless_missing;
 /// Stored as JSON.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct History {
+pub struct ChangeHistory {
     /// The identities that have started and were not replaced. A consumer has one for each queue that it has read.
-    consumers: BTreeSet<Identity>,
-    pub changes: Vec<Change>,
+    consumers: BTreeSet<ConsumerIdentity>,
+    pub changes: Vec<IdentityChange>,
     /// The consumers whose queue another one has taken over, with or without markers.
     pub replaced_names: BTreeSet<String>,
     /// The previous name of each consumer that has taken over a queue.
@@ -39,10 +39,10 @@ pub struct History {
 /// The settings that decide which marker a consumer looks up for a message.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Identity {
+pub struct ConsumerIdentity {
     pub name: String,
     marker_table: String,
-    pub queue: Queue,
+    pub queue: QueueIdentity,
     /// Empty means all types.
     events: Vec<String>,
     /// See [`describe_key`]. `None` for an external consumer, whose service builds the key.
@@ -52,7 +52,7 @@ pub struct Identity {
 /// A queue or a consumer group. The destination's name and address are left out, because they differ between configs.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Queue {
+pub struct QueueIdentity {
     broker: String,
     /// The exchange, topic or file.
     scope: Option<String>,
@@ -62,17 +62,17 @@ pub struct Queue {
 /// The replacement of an identity that has markers by one with another name or key.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Change {
-    pub before: Identity,
+pub struct IdentityChange {
+    pub before: ConsumerIdentity,
     /// The consumer as it is now, after any later changes.
-    pub after: Identity,
+    pub after: ConsumerIdentity,
     /// When `before` was replaced, since the Unix epoch.
     pub at: Duration,
     /// Whether an operator has run `consign confirm` for the change.
     pub is_confirmed: bool,
 }
 
-impl History {
+impl ChangeHistory {
     /// An entry that cannot be parsed counts as absent, so the history begins again.
     pub async fn read(database: &Database) -> Result<(VersionedEntry, Self), StoreError> {
         let entry = VersionedEntry::read(database, EntrySubject::Consumers).await?;
@@ -85,7 +85,7 @@ impl History {
         let stored = Self::read(inbox.database()).await.map(|(entry, history)| (history, entry.now));
         let (mut history, now) = unless_missing(stored)?;
         history.outboxes.update(config, now);
-        Ok((history.updated(inbox, &Identity::of_consumers(config), |_| true, now).await?, now))
+        Ok((history.updated(inbox, &ConsumerIdentity::of_consumers(config), |_| true, now).await?, now))
     }
 
     pub fn to_json(&self) -> String {
@@ -97,18 +97,18 @@ impl History {
     pub async fn updated(
         &self,
         inbox: &Inbox,
-        consumers: &[Identity],
-        starts: impl Fn(&Identity) -> bool,
+        consumers: &[ConsumerIdentity],
+        starts: impl Fn(&ConsumerIdentity) -> bool,
         now: Duration,
     ) -> Result<Self, StoreError> {
         let mut next = self.clone();
-        let starting: Vec<&Identity> = consumers.iter().filter(|it| starts(it)).collect();
+        let starting: Vec<&ConsumerIdentity> = consumers.iter().filter(|it| starts(it)).collect();
         for consumer in starting {
             for before in self.find_replaced(consumer, consumers) {
                 next.retire(before, consumer);
                 // A consumer that has applied nothing, for example because its key was wrong, can change freely.
                 if !unless_missing(sample_markers(inbox, &before.name, 1).await)?.is_empty() {
-                    next.changes.push(Change {
+                    next.changes.push(IdentityChange {
                         before: before.clone(),
                         after: consumer.clone(),
                         at: now,
@@ -122,9 +122,13 @@ impl History {
     }
 
     /// Returns the identities that have handled messages which `consumer` now handles under another name or key.
-    fn find_replaced(&self, consumer: &Identity, configured: &[Identity]) -> Vec<&Identity> {
+    fn find_replaced(
+        &self,
+        consumer: &ConsumerIdentity,
+        configured: &[ConsumerIdentity],
+    ) -> Vec<&ConsumerIdentity> {
         let earlier_self = self.consumers.iter().find(|it| it.has_name_and_queue_of(consumer));
-        let is_replaced = |known: &&Identity| {
+        let is_replaced = |known: &&ConsumerIdentity| {
             if known.has_name_of(consumer) {
                 // A new Kafka group, for example, reads the same events again.
                 let gets_same_events = known.shares_queue(consumer) || known.shares_types(consumer);
@@ -142,7 +146,11 @@ impl History {
     }
 
     /// Returns the consumer's previous name, whether or not it has started under its new one.
-    pub fn predecessor_of(&self, consumer: &Identity, configured: &[Identity]) -> Option<&String> {
+    pub fn predecessor_of(
+        &self,
+        consumer: &ConsumerIdentity,
+        configured: &[ConsumerIdentity],
+    ) -> Option<&String> {
         let replaced =
             self.find_replaced(consumer, configured).into_iter().find(|it| it.name != consumer.name);
         replaced.map(|it| &it.name).or_else(|| self.predecessors.get(&consumer.name))
@@ -154,8 +162,8 @@ impl History {
     }
 
     /// Returns the other queues that only this consumer has read, on its present kind of broker.
-    pub fn earlier_queues(&self, consumer: &Identity) -> Vec<String> {
-        let is_earlier = |known: &&Identity| {
+    pub fn earlier_queues(&self, consumer: &ConsumerIdentity) -> Vec<String> {
+        let is_earlier = |known: &&ConsumerIdentity| {
             known.has_name_of(consumer)
                 && known.queue.broker == consumer.queue.broker
                 && self.consumers.iter().all(|it| it.queue != known.queue || it.has_name_of(consumer))
@@ -165,7 +173,7 @@ impl History {
     }
 
     /// Removes `before` from the current identities, and makes its earlier changes lead to `successor`.
-    fn retire(&mut self, before: &Identity, successor: &Identity) {
+    fn retire(&mut self, before: &ConsumerIdentity, successor: &ConsumerIdentity) {
         self.consumers.remove(before);
         self.replaced_names.insert(before.name.clone());
         if before.name != successor.name {
@@ -176,25 +184,25 @@ impl History {
         }
     }
 
-    fn insert(&mut self, consumer: &Identity) {
+    fn insert(&mut self, consumer: &ConsumerIdentity) {
         self.consumers.retain(|known| !known.has_name_and_queue_of(consumer));
         self.consumers.insert(consumer.clone());
         self.replaced_names.remove(&consumer.name);
         // A consumer that returns to an earlier name and key finds their markers again.
-        self.changes.retain(|Change { before, after, .. }| {
+        self.changes.retain(|IdentityChange { before, after, .. }| {
             let is_back = before.has_name_of(consumer) && !before.has_other_key(consumer);
             !(is_back && (after.has_name_of(consumer) || before.shares_queue(consumer)))
         });
     }
 }
 
-impl Identity {
+impl ConsumerIdentity {
     pub fn of_consumers(config: &Config) -> Vec<Self> {
         let identity = |it: &ConsumerConfig| {
             Some(Self {
                 name: it.consumer.name().to_owned(),
                 marker_table: config.inbox.table.clone(),
-                queue: Queue::new(config.destinations.get(&it.source)?, &it.queue),
+                queue: QueueIdentity::new(config.destinations.get(&it.source)?, &it.queue),
                 events: it.events.clone(),
                 key: (!it.is_external()).then(|| describe_key(&it.consumer)),
             })
@@ -240,14 +248,14 @@ impl Identity {
     }
 }
 
-impl Queue {
+impl QueueIdentity {
     pub fn new(destination: &DestinationConfig, name: &str) -> Self {
         let scope = destination.identity().or_else(|| destination.topic_of(name).map(str::to_owned));
         Self { broker: destination.kind().to_owned(), scope, name: name.to_owned() }
     }
 }
 
-impl fmt::Display for Change {
+impl fmt::Display for IdentityChange {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { before, after, .. } = self;
         write!(formatter, "consumer {:?} ", after.name)?;

@@ -25,7 +25,7 @@ pub const COUNTED_MAX: u32 = 100_000;
 pub struct Filters {
     /// Only dead letters of the outbox, or only those of consumers.
     #[arg(long, value_enum)]
-    side: Option<Side>,
+    side: Option<LetterSide>,
     /// Only events of this outbox.
     #[arg(long, value_name = "NAME", conflicts_with = "consumer")]
     outbox: Option<String>,
@@ -52,7 +52,7 @@ pub const fn filtered_consumer(filters: &mut Filters) -> Option<&mut String> {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
-enum Side {
+enum LetterSide {
     /// Events that a relay could not publish.
     Outbox,
     /// Messages that a consumer could not process.
@@ -111,16 +111,16 @@ impl Filters {
     /// Returns an error message if the filters contradict each other.
     pub fn usage_error(&self) -> Option<String> {
         match (&self.destination, &self.consumer, self.side) {
-            (None, None, Some(Side::Inbox)) if self.outbox.is_some() => {
+            (None, None, Some(LetterSide::Inbox)) if self.outbox.is_some() => {
                 Some("--outbox is for events, and --side inbox has none: remove one of them".into())
             }
             (Some(_), Some(_), _) => {
                 Some("--destination is for events and --consumer is for deliveries: give one of them".into())
             }
-            (Some(_), None, Some(Side::Inbox)) => {
+            (Some(_), None, Some(LetterSide::Inbox)) => {
                 Some("--destination is for events, and --side inbox has none: remove one of them".into())
             }
-            (None, Some(_), Some(Side::Outbox)) => {
+            (None, Some(_), Some(LetterSide::Outbox)) => {
                 Some("--consumer is for deliveries, and --side outbox has none: remove one of them".into())
             }
             _ => None,
@@ -149,11 +149,11 @@ impl Filters {
             // config uses it.
             let is_selected = self.only_side().is_some();
             let letters = match side {
-                Side::Outbox => of_half(
+                LetterSide::Outbox => of_half(
                     is_selected || config.produces(),
                     self.list_events(store, config, limit, &mut outbox_errors).await,
                 ),
-                Side::Inbox => of_half(
+                LetterSide::Inbox => of_half(
                     is_selected || config.consumes(),
                     self.list_deliveries(store, config, limit, &mut outbox_errors).await,
                 ),
@@ -180,7 +180,7 @@ impl Filters {
         if let (Some(error), false) = (side_error, has_listed_a_side) {
             return Err(error);
         }
-        if self.only_side() != Some(Side::Outbox) {
+        if self.only_side() != Some(LetterSide::Outbox) {
             listing.notes.extend(elsewhere::notes(config, self.consumer.as_deref()));
         }
 
@@ -284,7 +284,7 @@ impl Filters {
 
     /// Returns whether the filters admit the dead letters of this consumer.
     fn includes(&self, consumer: &str) -> bool {
-        self.only_side() != Some(Side::Outbox)
+        self.only_side() != Some(LetterSide::Outbox)
             && self.consumer.as_ref().is_none_or(|wanted| wanted == consumer)
     }
 
@@ -299,20 +299,23 @@ impl Filters {
         }
     }
 
-    fn sides(&self) -> impl Iterator<Item = Side> {
+    fn sides(&self) -> impl Iterator<Item = LetterSide> {
         let only = self.only_side();
-        [Side::Outbox, Side::Inbox].into_iter().filter(move |side| only.is_none_or(|only| only == *side))
+        [LetterSide::Outbox, LetterSide::Inbox]
+            .into_iter()
+            .filter(move |side| only.is_none_or(|only| only == *side))
     }
 
     /// Returns the side that `--side`, `--outbox`, `--destination` or `--consumer` selects.
-    fn only_side(&self) -> Option<Side> {
-        let by_destination = (self.destination.is_some() || self.outbox.is_some()).then_some(Side::Outbox);
-        let by_consumer = self.consumer.is_some().then_some(Side::Inbox);
+    fn only_side(&self) -> Option<LetterSide> {
+        let by_destination =
+            (self.destination.is_some() || self.outbox.is_some()).then_some(LetterSide::Outbox);
+        let by_consumer = self.consumer.is_some().then_some(LetterSide::Inbox);
         self.side.or(by_destination).or(by_consumer)
     }
 }
 
-impl Side {
+impl LetterSide {
     const fn words(self) -> &'static str {
         match self {
             Self::Outbox => "the outbox",
@@ -330,13 +333,13 @@ mod tests {
         let name = || Some("x".to_owned());
         let contradictory = [
             Filters { destination: name(), consumer: name(), ..Filters::default() },
-            Filters { destination: name(), side: Some(Side::Inbox), ..Filters::default() },
-            Filters { consumer: name(), side: Some(Side::Outbox), ..Filters::default() },
+            Filters { destination: name(), side: Some(LetterSide::Inbox), ..Filters::default() },
+            Filters { consumer: name(), side: Some(LetterSide::Outbox), ..Filters::default() },
         ];
 
         assert!(contradictory.iter().all(|filters| filters.usage_error().is_some()));
         assert_eq!(
-            Filters { consumer: name(), side: Some(Side::Inbox), ..Filters::default() }.usage_error(),
+            Filters { consumer: name(), side: Some(LetterSide::Inbox), ..Filters::default() }.usage_error(),
             None
         );
     }
@@ -346,8 +349,8 @@ mod tests {
         let destination = Filters { destination: Some("main".into()), ..Filters::default() };
         let consumer = Filters { consumer: Some("sms".into()), ..Filters::default() };
 
-        assert_eq!(destination.sides().collect::<Vec<_>>(), [Side::Outbox]);
-        assert_eq!(consumer.sides().collect::<Vec<_>>(), [Side::Inbox]);
+        assert_eq!(destination.sides().collect::<Vec<_>>(), [LetterSide::Outbox]);
+        assert_eq!(consumer.sides().collect::<Vec<_>>(), [LetterSide::Inbox]);
         assert_eq!(Filters::default().sides().count(), 2);
     }
 }

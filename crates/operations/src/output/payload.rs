@@ -10,13 +10,13 @@ const SHOWN_BYTES_MAX: usize = 64 * 1024;
 
 #[derive(Clone, Copy, Debug)]
 pub struct Payload<'a> {
-    shown: Shown<'a>,
+    shown: PayloadView<'a>,
     bytes: u64,
     cut: bool,
 }
 
 #[derive(Clone, Copy, Debug)]
-enum Shown<'a> {
+enum PayloadView<'a> {
     Text(&'a str),
     Binary(&'a [u8]),
 }
@@ -27,12 +27,12 @@ impl<'a> Payload<'a> {
         let part = &kept[..kept.len().min(SHOWN_BYTES_MAX)];
         let cut = u64::try_from(part.len()).unwrap_or(u64::MAX) < bytes;
         let shown = match std::str::from_utf8(part) {
-            Ok(text) => Shown::Text(text),
+            Ok(text) => PayloadView::Text(text),
             // Truncation may have split the last character.
             Err(error) if cut && error.error_len().is_none() => {
-                Shown::Text(std::str::from_utf8(&part[..error.valid_up_to()]).unwrap_or_default())
+                PayloadView::Text(std::str::from_utf8(&part[..error.valid_up_to()]).unwrap_or_default())
             }
-            Err(_) => Shown::Binary(part),
+            Err(_) => PayloadView::Binary(part),
         };
         Self { shown, bytes, cut }
     }
@@ -40,8 +40,8 @@ impl<'a> Payload<'a> {
     /// Returns a JSON object in which `encoding` is `utf-8` or `hex`, and `bytes` is the full length.
     pub fn json(self) -> Value {
         let (encoding, content) = match self.shown {
-            Shown::Text(text) => ("utf-8", text.to_owned()),
-            Shown::Binary(bytes) => ("hex", hex::encode(bytes)),
+            PayloadView::Text(text) => ("utf-8", text.to_owned()),
+            PayloadView::Binary(bytes) => ("hex", hex::encode(bytes)),
         };
         json!({ "encoding": encoding, "content": content, "bytes": self.bytes, "truncated": self.cut })
     }
@@ -53,9 +53,9 @@ impl<'a> Payload<'a> {
             let _ = writeln!(lines, "    {}", printable(text));
         };
         match self.shown {
-            Shown::Text("") => line("(empty)"),
-            Shown::Text(text) => text.lines().for_each(line),
-            Shown::Binary(bytes) => bytes.chunks(32).for_each(|chunk| line(&hex::encode(chunk))),
+            PayloadView::Text("") => line("(empty)"),
+            PayloadView::Text(text) => text.lines().for_each(line),
+            PayloadView::Binary(bytes) => bytes.chunks(32).for_each(|chunk| line(&hex::encode(chunk))),
         }
         if self.cut {
             let _ = writeln!(lines, "    ... truncated: the payload has {} bytes", self.bytes);

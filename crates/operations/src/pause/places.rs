@@ -12,10 +12,10 @@ use consign_store::internal::is_missing;
 use super::{Pausable, Pause};
 
 /// The pauses of destinations in each available database, at one time.
-pub struct StoredPauses<'s>(Vec<Place<'s>>);
+pub struct StoredPauses<'s>(Vec<PauseDatabase<'s>>);
 
 /// One database, named by an outbox in it.
-struct Place<'s> {
+struct PauseDatabase<'s> {
     outbox: &'s str,
     database: &'s Database,
     /// `None` if the table is missing.
@@ -40,7 +40,7 @@ impl<'s> StoredPauses<'s> {
                 (database, Err(error)) if is_missing(&error) => (database, None),
                 (_, Err(_)) => return None,
             };
-            Some(Place { outbox: &outbox.name, database, pauses })
+            Some(PauseDatabase { outbox: &outbox.name, database, pauses })
         });
         Self(places.collect())
     }
@@ -58,7 +58,7 @@ impl<'s> StoredPauses<'s> {
     /// errors of the databases that were not changed.
     pub async fn copy_to_new_databases(&self) -> Vec<anyhow::Error> {
         let mut failures = Vec::new();
-        for Place { outbox, database, .. } in self.0.iter().filter(|place| place.pauses.is_none()) {
+        for PauseDatabase { outbox, database, .. } in self.0.iter().filter(|place| place.pauses.is_none()) {
             for Pause { kind, name, by, .. } in self.all() {
                 if let Err(error) = database.set_paused(*kind, name, true, by).await {
                     let text =
@@ -73,8 +73,9 @@ impl<'s> StoredPauses<'s> {
     /// Reports the destinations that are paused for only some outboxes.
     pub(crate) fn findings(&self) -> Vec<Finding> {
         let finding = |Pause { kind, name, .. }: &Pause| {
-            let lacks =
-                |place: &&Place<'_>| !place.pauses.iter().flatten().any(|pause| pause.is(*kind, name));
+            let lacks = |place: &&PauseDatabase<'_>| {
+                !place.pauses.iter().flatten().any(|pause| pause.is(*kind, name))
+            };
             let running: Vec<&str> = self.0.iter().filter(lacks).map(|place| place.outbox).collect();
             let example = running.first()?;
             let databases = counted(running.len(), "database");

@@ -4,8 +4,8 @@
 //! (`core/src/verification.rs`) keeps the results in one *ledger* per outbox, as *spans* of consecutive events.
 //! [`Verifier::run_round`] takes these steps:
 //!
-//! 1. Take the lease of each consumer, and read its stored state ([`Turn`]).
-//! 2. Open the consumer's records, and ask its broker how far it has read ([`Running`]).
+//! 1. Take the lease of each consumer, and read its stored state ([`RoundTurn`]).
+//! 2. Open the consumer's records, and ask its broker how far it has read ([`RunningRound`]).
 //! 3. Check one outbox after the other, each for all consumers at once.
 //! 4. Look up a few applied events again, to notice a consumer's database that was restored from a backup.
 //! 5. Store the new states.
@@ -61,8 +61,8 @@ pub mod queue;
 pub mod report;
 mod stored;
 
-use outbox::{Clock, ConsumerView, OutboxReader, SharedReads, Unreadable};
-use queue::{QueueError, QueueReader};
+use outbox::{Clock, ConsumerView, SentReader, SharedReads, UnreadableOutbox};
+use queue::{QueueReadError, QueueReader};
 use stored::Stored;
 
 /// While something is not verified, everything is opened again after this many rounds, to notice a new index.
@@ -83,22 +83,22 @@ pub struct Verifier {
     holder: String,
     interval: Duration,
     /// `None` while other processes run the rounds.
-    opened: Option<Opened>,
+    opened: Option<RoundReaders>,
 }
 
 /// The outboxes and consumers, which stay open between rounds.
-struct Opened {
+struct RoundReaders {
     /// The [`routing_digest`] of the configs that they were opened with.
     routing: u64,
-    outboxes: Vec<OutboxReader>,
-    consumers: Vec<Consumer>,
+    outboxes: Vec<SentReader>,
+    consumers: Vec<VerifiedConsumer>,
     /// Why the config of a neighbour, and so its outboxes, cannot be read.
     neighbour_error: Option<String>,
     /// Counts towards [`ROUNDS_UNTIL_REOPENING`].
     rounds_with_problems: u32,
 }
 
-struct Consumer {
+struct VerifiedConsumer {
     recipient: Recipient,
     /// The [`Recipient::inputs_digest`], a hash of the settings that select this consumer's events and keys.
     inputs: u64,
@@ -109,7 +109,7 @@ struct Consumer {
 }
 
 /// The right to run one consumer's next round.
-struct Turn {
+struct RoundTurn {
     name: String,
     /// The version of the row that `stored` was read from, and the database's time at that moment.
     entry: VersionedEntry,
@@ -118,8 +118,8 @@ struct Turn {
 }
 
 /// A round in progress.
-struct Running<'a> {
-    turn: &'a mut Turn,
+struct RunningRound<'a> {
+    turn: &'a mut RoundTurn,
     recipient: Recipient,
     records: &'a Records,
     round: Round,
@@ -155,10 +155,10 @@ impl Verifier {
 
         let routing = routing_of(&self.config);
         let is_current =
-            |it: &Opened| it.routing == routing && it.rounds_with_problems < ROUNDS_UNTIL_REOPENING;
+            |it: &RoundReaders| it.routing == routing && it.rounds_with_problems < ROUNDS_UNTIL_REOPENING;
         let mut opened = match self.opened.take().filter(is_current) {
             Some(opened) => opened,
-            None => Opened::new(
+            None => RoundReaders::new(
                 &Box::pin(Places::open_with(&self.config, Some(&self.store), lookup::timeout())).await,
                 routing,
             ),
@@ -170,7 +170,7 @@ impl Verifier {
         opened.rounds_with_problems += u32::from(turns.iter().any(|turn| turn.stored.needs_attention()));
         self.opened = Some(opened);
 
-        for (Turn { name, entry, stored, .. }, previous) in turns.into_iter().zip(previous) {
+        for (RoundTurn { name, entry, stored, .. }, previous) in turns.into_iter().zip(previous) {
             let report = stored.report(&name, entry.now);
             // The write returns false if another process has changed the state. This round is then discarded.
             if stored.write(entry, &self.store.home, None).await? {
@@ -186,7 +186,7 @@ impl Verifier {
 
     /// Returns `None` if another process verifies the consumer, or if its next round is not due. The lease keeps a
     /// consumer with one process, so that processes with different configs do not alternate.
-    async fn take_turn(&self, name: String) -> anyhow::Result<Option<Turn>> {
+    async fn take_turn(&self, name: String) -> anyhow::Result<Option<RoundTurn>> {
         // The lease outlasts one interval, so that the next round of this process renews it in time.
         if !hold_lease(&self.store.home, &name, &self.holder, self.interval * 3 / 2).await? {
             return Ok(None);
@@ -204,7 +204,7 @@ impl Verifier {
         let clock = Clock::starting_at(entry.now);
         // The engine counts rounds before it calls an event lost, so restarts and reloads must not add rounds.
         let is_early = entry.now.abs_diff(stored.checked_at) < self.interval * 3 / 4;
-        Ok((!is_early).then_some(Turn { name, entry, stored, clock }))
+        Ok((!is_early).then_some(RoundTurn { name, entry, stored, clock }))
     }
 
     /// Returns the state that a renamed consumer had under its earlier name.
@@ -223,9 +223,9 @@ impl Verifier {
     }
 
     /// Runs the round of each turn, and leaves its results and problems in the turn's `stored`.
-    async fn run_turns(&self, opened: &mut Opened, turns: &mut [Turn], deadline: Instant) {
-        let Opened { routing, outboxes, consumers, neighbour_error, .. } = opened;
-        // `Consumer::begin` replaces `processing_time` and `is_foreign` with the values of its consumer.
+    async fn run_turns(&self, opened: &mut RoundReaders, turns: &mut [RoundTurn], deadline: Instant) {
+        let RoundReaders { routing, outboxes, consumers, neighbour_error, .. } = opened;
+        // `VerifiedConsumer::begin` replaces `processing_time` and `is_foreign` with the values of its consumer.
         let settings = Settings {
             interval: self.interval,
             grace: self.config.reconcile.grace,
@@ -233,7 +233,7 @@ impl Verifier {
             is_foreign: false,
             spans_max: spans_per_outbox(outboxes.len()),
         };
-        let mut consumers: Vec<&mut Consumer> = consumers.iter_mut().collect();
+        let mut consumers: Vec<&mut VerifiedConsumer> = consumers.iter_mut().collect();
         let mut consumer_starts = Vec::new();
         for turn in turns {
             let index = consumers.iter().position(|it| it.recipient.name == turn.name);
@@ -249,7 +249,8 @@ impl Verifier {
                 consumer_starts.push(consumers.swap_remove(index).begin(turn, settings));
             }
         }
-        let mut running: Vec<Running<'_>> = join_all(consumer_starts).await.into_iter().flatten().collect();
+        let mut running: Vec<RunningRound<'_>> =
+            join_all(consumer_starts).await.into_iter().flatten().collect();
 
         let mut outbox_starts = Vec::new();
         for outbox in
@@ -300,9 +301,9 @@ fn routing_of(config: &Config) -> u64 {
     routing_digest(std::iter::once(config).chain(neighbours.values().flatten().map(Arc::as_ref)))
 }
 
-impl Opened {
+impl RoundReaders {
     fn new(places: &Places, routing: u64) -> Self {
-        let consumer = |recipient: Recipient| Consumer {
+        let consumer = |recipient: Recipient| VerifiedConsumer {
             inputs: recipient.inputs_digest(&places.senders),
             inputs_without_events: recipient.without_events().inputs_digest(&places.senders),
             recipient,
@@ -311,7 +312,7 @@ impl Opened {
         };
         Self {
             routing,
-            outboxes: places.senders.iter().map(OutboxReader::new).collect(),
+            outboxes: places.senders.iter().map(SentReader::new).collect(),
             consumers: Recipient::all(places).into_iter().map(consumer).collect(),
             neighbour_error: places
                 .neighbours
@@ -322,10 +323,10 @@ impl Opened {
     }
 }
 
-impl Consumer {
+impl VerifiedConsumer {
     /// Keeps the verification from restarting if the only config change is that an external consumer has gained
     /// `events`. The routes and the key are the same, so the earlier events can still be judged.
-    fn adopt_declared_types(&self, Turn { stored, entry, .. }: &mut Turn) {
+    fn adopt_declared_types(&self, RoundTurn { stored, entry, .. }: &mut RoundTurn) {
         if stored.inputs == Some(self.inputs_without_events)
             && let Some(receiver) = self.recipient.receiver()
             && receiver.consumer.is_external()
@@ -337,7 +338,11 @@ impl Consumer {
     }
 
     /// Begins the consumer's round, or else records why it cannot run.
-    async fn begin<'a>(&'a mut self, turn: &'a mut Turn, settings: Settings) -> Option<Running<'a>> {
+    async fn begin<'a>(
+        &'a mut self,
+        turn: &'a mut RoundTurn,
+        settings: Settings,
+    ) -> Option<RunningRound<'a>> {
         let stored = &mut turn.stored;
         stored.is_foreign = self.recipient.is_foreign();
         stored.processing_time = self.recipient.processing_time();
@@ -372,7 +377,7 @@ impl Consumer {
             Settings { is_foreign: stored.is_foreign, processing_time: stored.processing_time, ..settings };
         let round =
             Round::begin(std::mem::take(&mut stored.verification), settings, turn.entry.now, progress);
-        Some(Running { turn, recipient: self.recipient.clone(), records, round, awaits_first_record })
+        Some(RunningRound { turn, recipient: self.recipient.clone(), records, round, awaits_first_record })
     }
 
     async fn open_records(&mut self) -> Result<Records, String> {
@@ -425,13 +430,13 @@ async fn read_progress(
             stored.has_seen_queue |= !stored.is_paused;
             Some(progress)
         }
-        Err(QueueError::Missing(name)) if stored.has_seen_queue || has_results(&stored.verification) => {
+        Err(QueueReadError::Missing(name)) if stored.has_seen_queue || has_results(&stored.verification) => {
             stored.missing_queue = Some(name);
             // The messages have vanished with their queue.
             Some(Progress::Queue { is_empty: true, may_have_consumers: false, in_order: true })
         }
         // The consumer has not been set up yet, so it cannot have missed anything.
-        Err(error @ QueueError::Missing(_)) => {
+        Err(error @ QueueReadError::Missing(_)) => {
             stored.verification = Verification::default();
             stored.baselines.clear();
             stored.awaits_queue = true;
@@ -439,15 +444,15 @@ async fn read_progress(
             None
         }
         Err(error) => {
-            stored.has_failed = matches!(error, QueueError::Failed(..));
+            stored.has_failed = matches!(error, QueueReadError::Failed(..));
             stored.advice = Some(error.to_string());
             Some(Progress::Unknown)
         }
     }
 }
 
-impl Running<'_> {
-    fn record_unreadable(&mut self, Unreadable { sender, why }: &Unreadable<'_>) {
+impl RunningRound<'_> {
+    fn record_unreadable(&mut self, UnreadableOutbox { sender, why }: &UnreadableOutbox<'_>) {
         if self.recipient.reads_from(sender) {
             self.turn.stored.record_problem(why.reason.clone());
             self.turn.stored.has_failed |= why.is_failure;
@@ -492,7 +497,7 @@ impl Running<'_> {
     }
 
     /// Puts the round's results into the turn's state, and drops the ledgers of outboxes that are no longer read.
-    fn finish(self, outboxes: &[OutboxReader]) {
+    fn finish(self, outboxes: &[SentReader]) {
         let stored = &mut self.turn.stored;
         stored.verification = self.round.finish(self.turn.clock.at(Instant::now()));
         let is_known =

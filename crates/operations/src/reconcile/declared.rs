@@ -3,7 +3,7 @@
 //! A check has a left and a right *side*. Each is a table, or the outbox events of one type, and gives a key
 //! and optionally a value for every row. One pass works like a merge join:
 //!
-//! 1. Scan each side, turn its rows into [`Entry`] values, and sort them by key on disk.
+//! 1. Scan each side, turn its rows into [`KeyEntry`] values, and sort them by key on disk.
 //! 2. Read both sides in key order, and summarize each side's rows for a key in a [`KeySummary`].
 //! 3. If the two summaries disagree, write the key to a file of candidate discrepancies.
 //!
@@ -23,8 +23,8 @@ use consign_store::walk::{Cell, OutboxRow, Rows, TypedRow, WalkedEvent, plain_nu
 use super::equality::{are_equal, are_same_key, contrasted};
 use super::folder::Folder;
 use super::outcome::{Basis, Discrepancy, Kind, Origin, Outcome};
-use super::sorted::{Entry, Sorted, Weight};
-use super::walk::{Segment, Window, events_kept};
+use super::sorted::{KeyEntry, Sorted, Weight};
+use super::walk::{AgeWindow, Segment, events_kept};
 use super::{Reconciler, key};
 use crate::places::Sender;
 
@@ -122,7 +122,7 @@ async fn segments(
 ) -> anyhow::Result<Vec<Segment>> {
     // A row is not expected to have a counterpart if it is very recent, or if the other side may already have
     // purged its event.
-    let window = Window { grace: run.options.grace, kept: events_kept(&outboxes_of(run, other)) };
+    let window = AgeWindow { grace: run.options.grace, kept: events_kept(&outboxes_of(run, other)) };
     // The config of the other service whose database this side reads, if any.
     let neighbour =
         side.database.as_ref().and_then(|name| run.places.neighbours.get(name)).cloned().transpose()?;
@@ -183,7 +183,7 @@ async fn segments(
             let identity = (&(label, outbox_index, id), || format!("the event {id}"));
             let entry = build_entry(&side, cells.collect(), window.weigh(age), identity);
             let origin = Origin::Event(outbox_index, id.to_owned());
-            Some(Entry { value: flaw.map_or(entry.value, Err), origin, ..entry })
+            Some(KeyEntry { value: flaw.map_or(entry.value, Err), origin, ..entry })
         };
         segments.push(Segment::Events(sender.store.clone()?, Arc::new(to_entry)));
     }
@@ -223,7 +223,7 @@ fn build_entry(
     mut cells: Vec<Cell>,
     weight: Weight,
     (identity, name): (&impl std::fmt::Debug, impl FnOnce() -> String),
-) -> Entry {
+) -> KeyEntry {
     let value = side.measure.field().and_then(|_| cells.pop()).unwrap_or(Cell::Null);
     let text = side.key.fill(cells.iter().map(key::text));
     let (key, value) = match key::flaw(&cells) {
@@ -232,7 +232,7 @@ fn build_entry(
     };
     // Different values can give the same text only in a key of several fields, or in a local time.
     let is_ambiguous = matches!(cells[..], [_, _, ..] | [Cell::Timestamp(..)]);
-    Entry {
+    KeyEntry {
         key,
         parts: if is_ambiguous { cells } else { Vec::new() },
         value,
@@ -329,7 +329,7 @@ fn disagreement(
 async fn summarize(entries: &mut Sorted, key: &str, side: &Side) -> anyhow::Result<KeySummary> {
     let mut summary = KeySummary::default();
     let mut sum = None::<BigDecimal>;
-    while let Some(Entry { parts, value, weight, origin, .. }) = entries.next_of(key).await? {
+    while let Some(KeyEntry { parts, value, weight, origin, .. }) = entries.next_of(key).await? {
         if summary.rows == 0 {
             summary.parts = parts;
         } else if !are_same_key(&summary.parts, &parts) {

@@ -32,9 +32,9 @@ use super::folder::Folder;
 use super::outcome::{Basis, Discrepancy, Kind, Origin, Outcome, Place, Unverified};
 use super::recipient::{Expectation, expects_by_time};
 use super::records::Recipient;
-use super::sorted::{Entry, Sorted, Weight};
+use super::sorted::{KeyEntry, Sorted, Weight};
 use super::superseded::SupersededFilter;
-use super::walk::{Segment, Window, events_kept};
+use super::walk::{AgeWindow, Segment, events_kept};
 use super::{Reconciler, key};
 use crate::external::DeadQueue;
 use crate::places::outbox_header;
@@ -76,8 +76,8 @@ pub async fn check(
     let grace = run.options.grace;
     // A retention of zero excuses every marker without an event.
     let kept = if has_other_producers { Some(Duration::ZERO) } else { events_kept(&senders) };
-    let markers = [marker_scan(receiver, Window { grace, kept }, scope.since).await?];
-    let window = Window { grace, kept: receiver.config.inbox.retention };
+    let markers = [marker_scan(receiver, AgeWindow { grace, kept }, scope.since).await?];
+    let window = AgeWindow { grace, kept: receiver.config.inbox.retention };
     let events: Vec<Segment> = senders
         .iter()
         .map(|&sender| event_scan(sender, receiver, window, scope.since))
@@ -106,7 +106,7 @@ fn marker_rows(receiver: &Receiver, columns: Vec<String>) -> Rows {
 /// Returns the scan of the consumer's markers. Its columns are the consumer name, the business key, the event
 /// id and the fingerprint if the table has them, and then the compared values. Markers from before `since` need no
 /// event, because they may have an earlier key.
-async fn marker_scan(receiver: &Receiver, window: Window, since: Option<i64>) -> anyhow::Result<Segment> {
+async fn marker_scan(receiver: &Receiver, window: AgeWindow, since: Option<i64>) -> anyhow::Result<Segment> {
     let inbox = receiver.inbox.clone()?;
     let age_max = match since.and_then(|micros| u64::try_from(micros).ok()) {
         Some(micros) => database_time(inbox.database()).await?.saturating_sub(Duration::from_micros(micros)),
@@ -166,7 +166,7 @@ async fn marker_scan(receiver: &Receiver, window: Window, since: Option<i64>) ->
 
         let origin = event_id.map_or(Origin::Unknown, |id| Origin::Marker(id.to_owned()));
         let weight = if needs_no_event && value.is_ok() { Weight::Excused } else { window.weigh(age) };
-        Some(Entry { key, parts: Vec::new(), value, weight, origin })
+        Some(KeyEntry { key, parts: Vec::new(), value, weight, origin })
     };
     Ok(Segment::Rows(table, Box::new(entry)))
 }
@@ -176,7 +176,7 @@ async fn marker_scan(receiver: &Receiver, window: Window, since: Option<i64>) ->
 fn event_scan(
     (outbox_index, sender): (usize, &Sender),
     receiver: &Receiver,
-    window: Window,
+    window: AgeWindow,
     since: Option<i64>,
 ) -> anyhow::Result<Segment> {
     let outbox = sender.store.clone().with_context(|| format!("outbox {}", sender.name))?;
@@ -207,7 +207,7 @@ fn event_scan(
             Err(_) => (key::unmatched(format!("(unreadable event {})", event.id), &outbox_index), Cell::Null),
         };
         let origin = Origin::Event(outbox_index, event.id.as_str().to_owned());
-        Some(Entry { key, parts: Vec::new(), value: Ok(value), weight, origin })
+        Some(KeyEntry { key, parts: Vec::new(), value: Ok(value), weight, origin })
     };
     Ok(Segment::Events(outbox, Arc::new(entry)))
 }
@@ -249,7 +249,7 @@ async fn compare(
         outcome.counts.right += u64::from(marker.is_some());
 
         let mut is_undecided = false;
-        let mut candidate = |kind, Entry { key, value, weight, origin, .. }| {
+        let mut candidate = |kind, KeyEntry { key, value, weight, origin, .. }| {
             is_undecided |= matches!(weight, Weight::Undecided | Weight::Undated);
             if weight == Weight::Undated {
                 unverified.add_undated();
@@ -272,7 +272,7 @@ async fn compare(
         while let Some(second) = markers.next_of(&key).await? {
             candidate(
                 Kind::Extra,
-                Entry { value: Err("the key has more than one marker".into()), ..second },
+                KeyEntry { value: Err("the key has more than one marker".into()), ..second },
             )?;
         }
 
@@ -347,14 +347,14 @@ async fn recheck(
 }
 
 /// The kind of discrepancy, the event's location and a description.
-type Verdict = (Kind, Option<Place>, String);
+type Diagnosis = (Kind, Option<Place>, String);
 
 /// Returns a verdict for each candidate event that is still SENT and still not applied.
 async fn verdicts_of(
     run: &Reconciler<'_>,
     receiver: &Receiver,
     candidates: &[Discrepancy],
-) -> anyhow::Result<HashMap<Origin, Verdict>> {
+) -> anyhow::Result<HashMap<Origin, Diagnosis>> {
     let mut verdicts = HashMap::new();
     for (outbox_index, sender) in run.places.senders.iter().enumerate() {
         let own = candidates
@@ -442,7 +442,7 @@ fn verdict(
     event_id: &str,
     operation: &Result<Operation, String>,
     found: &TracedDelivery,
-) -> Option<Verdict> {
+) -> Option<Diagnosis> {
     let is_decided = |record: &TracedRecord| {
         matches!(record.resolution.as_deref(), Some("kept" | "reprocessed" | "discarded"))
     };

@@ -33,9 +33,9 @@ use super::folder::Folder;
 use super::outcome::{Basis, Discrepancy, Kind, Origin, Outcome, Place, Unverified};
 use super::recipient::expects_by_time;
 use super::records::{EVENTS_MAX, Expectation, Recipient, Record, Records};
-use super::sorted::{Entry, Sorted, Weight};
+use super::sorted::{KeyEntry, Sorted, Weight};
 use super::superseded::SupersededFilter;
-use super::walk::{Segment, Window};
+use super::walk::{AgeWindow, Segment};
 use super::{Reconciler, effects, key};
 use crate::places::Sender;
 
@@ -43,7 +43,7 @@ use crate::places::Sender;
 const TYPES_MAX: usize = 10_000;
 
 #[derive(Default)]
-pub struct Compared {
+pub struct ForeignOutcome {
     /// The left side is the expected events, and the right side those with a record.
     pub outcome: Outcome,
     /// Whether the config's key seems to be the service's only one, so that a marker with another key has no event.
@@ -78,21 +78,21 @@ pub async fn check(
     reported: &Arc<Reported>,
     folder: &Folder,
     unverified: &mut Unverified,
-) -> anyhow::Result<Compared> {
+) -> anyhow::Result<ForeignOutcome> {
     let records = match recipient.open().await {
         Ok(records) => Arc::new(records),
         Err(why) if why.is_failure => return Err(why.into()),
         Err(why) => {
             unverified.add_reason(why.reason);
-            return Ok(Compared::default());
+            return Ok(ForeignOutcome::default());
         }
     };
 
     let folder = folder.inner("records")?;
     let mut outcome = Outcome::default();
     let mut coverage = scan_events(run, &records, reported, &folder, &mut outcome).await?;
-    if folder.read::<Candidate>("suspects")?.is_none() {
-        return Ok(Compared { outcome, derives_all_keys: coverage.types_by_id.is_empty() });
+    if folder.read::<UnrecordedEvent>("suspects")?.is_none() {
+        return Ok(ForeignOutcome { outcome, derives_all_keys: coverage.types_by_id.is_empty() });
     }
 
     drop_found_by_id(run, &records, &folder, &mut coverage, &mut outcome).await?;
@@ -103,7 +103,7 @@ pub async fn check(
     let mut unmatched = 0;
     let mut batch = Vec::new();
 
-    while let Some(Candidate { weight, event, .. }) = candidates.next()? {
+    while let Some(UnrecordedEvent { weight, event, .. }) = candidates.next()? {
         let is_absent = event.record == Record::Absent;
         let type_has_records = is_absent && coverage.types_by_key.contains(&event.event_type);
         let is_declared = is_absent && coverage.is_declared(&records, &event.event_type);
@@ -141,7 +141,7 @@ pub async fn check(
     if outcome.counts.right == 0 && (unmatched + outcome.counts.missing > 0 || coverage.shows_clean_up()) {
         unverified.add_reason(records.explain_no_match(records.is_empty().await?).reason);
     }
-    Ok(Compared { outcome, derives_all_keys })
+    Ok(ForeignOutcome { outcome, derives_all_keys })
 }
 
 /// Copies the candidates from the file `suspects` to the file `unmarked`, except for those whose id is in a marker.
@@ -155,7 +155,7 @@ async fn drop_found_by_id(
     let mut marked_ids = scan_event_ids(run, records, folder).await?;
     let mut candidates = folder.lines("suspects")?;
     let mut unmarked = folder.draft("unmarked")?;
-    while let Some(candidate) = candidates.next::<Candidate>()? {
+    while let Some(candidate) = candidates.next::<UnrecordedEvent>()? {
         if marked_ids.skip_to(&candidate.message_id).await? {
             remember(&mut coverage.types_by_id, &candidate.event.event_type);
             outcome.counts.right += 1;
@@ -168,7 +168,7 @@ async fn drop_found_by_id(
 
 /// An event for which the scan found no record.
 #[derive(Serialize, Deserialize)]
-struct Candidate {
+struct UnrecordedEvent {
     message_id: String,
     /// Whether the absence may be reported (`Due`), is only counted (`Undecided`, `Undated`), or is ignored.
     weight: Weight,
@@ -270,7 +270,7 @@ async fn scan_events(
 ) -> anyhow::Result<Coverage> {
     let recipient = records.recipient();
     let kept = recipient.config().inbox.retention.filter(|_| recipient.has_markers());
-    let window = Window { grace: run.options.grace, kept };
+    let window = AgeWindow { grace: run.options.grace, kept };
     let mut segments = Vec::new();
     for (outbox_index, sender) in run.senders_of(recipient) {
         let scan = LookupScan {
@@ -288,14 +288,14 @@ async fn scan_events(
 
     let mut coverage = Coverage::default();
     let mut candidates = folder.draft("suspects")?;
-    while let Some(Entry { key, weight, origin, .. }) = events.next().await? {
+    while let Some(KeyEntry { key, weight, origin, .. }) = events.next().await? {
         let Origin::Lookup(event) = origin else { continue };
         coverage.add(&event);
         outcome.counts.left += 1;
         if event.record.is_found() {
             outcome.counts.right += 1;
         } else {
-            candidates.add(&Candidate { message_id: key, weight, event: *event })?;
+            candidates.add(&UnrecordedEvent { message_id: key, weight, event: *event })?;
         }
     }
     candidates.finish()?;
@@ -308,11 +308,11 @@ pub struct LookupScan {
     reported: Arc<Reported>,
     outbox_index: usize,
     sender: Sender,
-    window: Window,
+    window: AgeWindow,
 }
 
 impl LookupScan {
-    pub async fn page(&self, after: &Position, rows: u32) -> anyhow::Result<Page<Entry>> {
+    pub async fn page(&self, after: &Position, rows: u32) -> anyhow::Result<Page<KeyEntry>> {
         let Self { records, reported, outbox_index, sender, window } = self;
         let recipient = records.recipient();
         let outbox = sender.store.clone().with_context(|| format!("outbox {}", sender.name))?;
@@ -330,7 +330,7 @@ impl LookupScan {
                 }
                 Expectation::No | Expectation::Unknown => Weight::Undecided,
             };
-            Entry {
+            KeyEntry {
                 key: recipient.comparable_id(&recipient.message_id(sender, &event)),
                 parts: Vec::new(),
                 value: Ok(Cell::Null),
@@ -356,7 +356,7 @@ async fn scan_event_ids(run: &Reconciler<'_>, records: &Records, folder: &Folder
     let recipient = records.recipient().clone();
     let entry = move |TypedRow { cells, .. }| {
         let key = recipient.comparable_id(cells[0].text()?);
-        Some(Entry {
+        Some(KeyEntry {
             key,
             parts: Vec::new(),
             value: Ok(Cell::Null),

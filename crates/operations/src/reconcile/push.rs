@@ -21,8 +21,8 @@ use super::continuous::losses::Reported;
 use super::folder::Folder;
 use super::outcome::{Basis, Discrepancy, Kind, Origin, Outcome, Place, Unverified};
 use super::records::{Expectation, Recipient};
-use super::sorted::{Entry, Weight};
-use super::walk::{Segment, Window};
+use super::sorted::{KeyEntry, Weight};
+use super::walk::{AgeWindow, Segment};
 use super::{Reconciler, foreign, key};
 use crate::dead::LetterId;
 use crate::trace::judge::PARTLY_APPLIED;
@@ -66,10 +66,10 @@ fn segment(
 ) -> anyhow::Result<Segment> {
     let sender = &run.places.senders[outbox_index];
     let outbox = sender.store.clone().with_context(|| format!("outbox {}", sender.name))?;
-    let window = Window { grace: run.options.grace, kept: None };
+    let window = AgeWindow { grace: run.options.grace, kept: None };
     let entry = move |OutboxRow { walked, .. }| {
         let event = walked.event;
-        is_push(&event).then(|| Entry {
+        is_push(&event).then(|| KeyEntry {
             key: key::plain(event.business_key.unwrap_or_else(|| event.id.to_string())),
             parts: Vec::new(),
             value: Ok(Cell::Null),
@@ -91,7 +91,7 @@ async fn add_unaccepted(
     let mut pushes = run.walk(&format!("{name}, pushes"), segments, folder.inner("pushes")?).await?;
     // There is only one side here, so the reader is passed as its own counterpart.
     while let Some(key) = pushes.next_key(&pushes) {
-        while let Some(Entry { key, weight, origin, .. }) = pushes.next_of(&key).await? {
+        while let Some(KeyEntry { key, weight, origin, .. }) = pushes.next_of(&key).await? {
             outcome.counts.left += 1;
             outcome.counts.unjudged += u64::from(weight == Weight::Undecided);
             let (Weight::Due, Origin::Event(outbox_index, id)) = (weight, &origin) else { continue };
@@ -154,10 +154,10 @@ async fn add_partly_applied(
         ..Rows::default()
     };
 
-    let window = Window { grace: run.options.grace, kept: None };
+    let window = AgeWindow { grace: run.options.grace, kept: None };
     let entry = move |TypedRow { cells, age, .. }| {
         // The cells follow `columns`: the business key, the fingerprint and, if the table has it, the push's id.
-        is_provisional(cells[1].text()).then(|| Entry {
+        is_provisional(cells[1].text()).then(|| KeyEntry {
             key: key::plain(key::text(&cells[0]).to_owned()),
             parts: Vec::new(),
             value: Ok(Cell::Null),
@@ -173,7 +173,7 @@ async fn add_partly_applied(
     let subject = format!("{name}, markers of the handler");
     let mut markers = run.walk(&subject, &segment, folder.inner("handler")?).await?;
     while let Some(key) = markers.next_key(&markers) {
-        while let Some(Entry { key, weight, origin, .. }) = markers.next_of(&key).await? {
+        while let Some(KeyEntry { key, weight, origin, .. }) = markers.next_of(&key).await? {
             if weight == Weight::Due {
                 let detail = format!("the key was {PARTLY_APPLIED}");
                 outcome.add(Discrepancy {

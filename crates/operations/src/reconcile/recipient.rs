@@ -20,7 +20,7 @@ use consign_core::event::Event;
 use consign_core::internal::{OUTBOX_HEADER, push_id};
 use consign_store::Inbox;
 
-use crate::places::{Answer, Handler, Places, Receiver, Sender, outbox_header};
+use crate::places::{Answer, HandlerInbox, Places, Receiver, Sender, outbox_header};
 use crate::reach::{self, Reach};
 
 mod inputs;
@@ -32,16 +32,16 @@ pub(crate) struct Recipient {
     pub name: String,
     /// The name of the check that covers this recipient, which is the consumer's.
     pub check: String,
-    role: Role,
+    role: RecipientRole,
     /// Events that were created earlier, in Unix microseconds, need no record.
     pub since: Option<i64>,
 }
 
 #[derive(Clone)]
-enum Role {
+enum RecipientRole {
     /// The second field is the result of [`key_bindings`]. It computes the key without building the whole message.
     Consumer(Box<Receiver>, Option<Bindings>),
-    Handler(Box<Handler>),
+    Handler(Box<HandlerInbox>),
 }
 
 /// Whether a recipient should have a record of an event, once the event is sent.
@@ -73,12 +73,12 @@ impl Recipient {
             since: places.config.reconcile.since.get(check).copied(),
         };
         let consumers = places.receivers.iter().map(|receiver| {
-            let role = Role::Consumer(Box::new(receiver.clone()), key_bindings(receiver));
+            let role = RecipientRole::Consumer(Box::new(receiver.clone()), key_bindings(receiver));
             recipient(receiver.name.clone(), &receiver.name, role)
         });
         let handlers = places.handlers.iter().map(|handler| {
             let name = [handler.name.as_str(), if handler.is_direct { "" } else { ":pushed" }].concat();
-            recipient(name, &handler.name, Role::Handler(Box::new(handler.clone())))
+            recipient(name, &handler.name, RecipientRole::Handler(Box::new(handler.clone())))
         });
         consumers.chain(handlers).collect()
     }
@@ -86,8 +86,8 @@ impl Recipient {
     /// Returns `None` for a handler.
     pub fn receiver(&self) -> Option<&Receiver> {
         match &self.role {
-            Role::Consumer(receiver, _) => Some(receiver),
-            Role::Handler(_) => None,
+            RecipientRole::Consumer(receiver, _) => Some(receiver),
+            RecipientRole::Handler(_) => None,
         }
     }
 
@@ -104,9 +104,9 @@ impl Recipient {
     /// Returns whether the consumer's `events` names this type.
     pub fn declares(&self, event_type: &str) -> bool {
         let is_listed = |events: &[String]| events.iter().any(|listed| listed == event_type);
-        let Handler { config, consumer, .. } = match &self.role {
-            Role::Consumer(receiver, _) => return is_listed(&receiver.consumer.events),
-            Role::Handler(handler) => handler.as_ref(),
+        let HandlerInbox { config, consumer, .. } = match &self.role {
+            RecipientRole::Consumer(receiver, _) => return is_listed(&receiver.consumer.events),
+            RecipientRole::Handler(handler) => handler.as_ref(),
         };
         match config.direct_destination(consumer) {
             Some(own) => {
@@ -119,7 +119,7 @@ impl Recipient {
     /// Returns the recipient as it would be without the consumer's `events`.
     pub fn without_events(&self) -> Self {
         let mut recipient = self.clone();
-        if let Role::Consumer(receiver, _) = &mut recipient.role {
+        if let RecipientRole::Consumer(receiver, _) = &mut recipient.role {
             receiver.consumer.events.clear();
         }
         recipient
@@ -143,16 +143,16 @@ impl Recipient {
     /// Returns the config that declares the recipient.
     pub fn config(&self) -> &Arc<Config> {
         match &self.role {
-            Role::Consumer(receiver, _) => &receiver.config,
-            Role::Handler(handler) => &handler.config,
+            RecipientRole::Consumer(receiver, _) => &receiver.config,
+            RecipientRole::Handler(handler) => &handler.config,
         }
     }
 
     /// Returns whether the outbox can hold events for this recipient.
     pub fn reads_from(&self, sender: &Sender) -> bool {
         match &self.role {
-            Role::Consumer(..) => sender.config.publishes(),
-            Role::Handler(handler) => {
+            RecipientRole::Consumer(..) => sender.config.publishes(),
+            RecipientRole::Handler(handler) => {
                 let stores_pushes =
                     || handler.config.push_outbox().is_some_and(|it| it.name == sender.outbox.name);
                 Arc::ptr_eq(&sender.config, &handler.config) && (handler.is_direct || stores_pushes())
@@ -172,8 +172,8 @@ impl Recipient {
     fn expects_by_route(&self, sender: &Sender, event: &Event) -> Expectation {
         let is_expected = match &self.role {
             // A stored push goes to an HTTP handler, and never to a queue.
-            Role::Consumer(..) if event.pushed_by().is_some() => false,
-            Role::Consumer(receiver, _) => {
+            RecipientRole::Consumer(..) if event.pushed_by().is_some() => false,
+            RecipientRole::Consumer(receiver, _) => {
                 match reach::reaches_consumer(&sender.config, &sender.outbox.name, event, receiver) {
                     Reach::Gets => true,
                     // The consumer lists this type, and its group may read more topics than the config can name.
@@ -197,7 +197,7 @@ impl Recipient {
                     Reach::Unknown | Reach::Shares => return Expectation::Unknown,
                 }
             }
-            Role::Handler(handler) => match handler.config.direct_destination(&handler.consumer) {
+            RecipientRole::Handler(handler) => match handler.config.direct_destination(&handler.consumer) {
                 Some(own) => sender.config.routes.resolve(event).is_ok_and(|route| route.destination == *own),
                 None => event.pushed_by() == Some(&handler.consumer),
             },
@@ -208,16 +208,16 @@ impl Recipient {
     /// Returns the marker table, and the consumer name in the recipient's markers.
     pub(super) fn markers(&self) -> (&Answer<Inbox>, &str) {
         match &self.role {
-            Role::Consumer(receiver, _) => (&receiver.inbox, receiver.consumer.consumer.name()),
-            Role::Handler(handler) => (&handler.inbox, &handler.marker_name),
+            RecipientRole::Consumer(receiver, _) => (&receiver.inbox, receiver.consumer.consumer.name()),
+            RecipientRole::Handler(handler) => (&handler.inbox, &handler.marker_name),
         }
     }
 
     /// Returns the consumer's name in its own config.
     fn consumer(&self) -> &str {
         match &self.role {
-            Role::Consumer(receiver, _) => receiver.consumer.consumer.name(),
-            Role::Handler(handler) => &handler.consumer,
+            RecipientRole::Consumer(receiver, _) => receiver.consumer.consumer.name(),
+            RecipientRole::Handler(handler) => &handler.consumer,
         }
     }
 
@@ -244,8 +244,8 @@ impl Recipient {
     /// Returns the id under which the recipient gets the event. For a handler, that is the header `webhook-id`.
     pub(super) fn message_id(&self, sender: &Sender, event: &Event) -> String {
         match &self.role {
-            Role::Consumer(..) => event.id.to_string(),
-            Role::Handler(_) => self.webhook_id(sender, key_of(&event.id)),
+            RecipientRole::Consumer(..) => event.id.to_string(),
+            RecipientRole::Handler(_) => self.webhook_id(sender, key_of(&event.id)),
         }
     }
 
@@ -262,21 +262,23 @@ impl Recipient {
     /// Returns the header `webhook-id` of a push. For a direct handler, it also depends on the outbox's name.
     pub(super) fn webhook_id(&self, sender: &Sender, idempotency_key: String) -> String {
         match &self.role {
-            Role::Handler(handler) if handler.is_direct => push_id(&sender.outbox.name, &idempotency_key),
-            Role::Handler(_) | Role::Consumer(..) => idempotency_key,
+            RecipientRole::Handler(handler) if handler.is_direct => {
+                push_id(&sender.outbox.name, &idempotency_key)
+            }
+            RecipientRole::Handler(_) | RecipientRole::Consumer(..) => idempotency_key,
         }
     }
 
     /// Returns the consumer's business key, or `None` if the event has none.
     pub(super) fn key(&self, sender: &Sender, event: &Event) -> Option<String> {
         let (receiver, bindings) = match &self.role {
-            Role::Consumer(receiver, bindings) => (receiver, bindings),
+            RecipientRole::Consumer(receiver, bindings) => (receiver, bindings),
             // The client package that writes markers never sees the event's own id. A handler with `applied.table`
             // may copy that id from the payload.
-            Role::Handler(handler) if handler.is_direct => {
+            RecipientRole::Handler(handler) if handler.is_direct => {
                 return (!self.has_markers()).then(|| event.id.to_string());
             }
-            Role::Handler(_) => return event.business_key.clone(),
+            RecipientRole::Handler(_) => return event.business_key.clone(),
         };
 
         let outbox = outbox_header(&sender.config, &sender.outbox.name);

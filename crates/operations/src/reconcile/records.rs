@@ -275,8 +275,8 @@ impl Records {
     /// Returns the record of each of at most [`EVENTS_MAX`] events of one outbox, in order.
     pub async fn look_up(&self, sender: &Sender, events: &[&Event]) -> anyhow::Result<Vec<Record>> {
         let recipient = &self.recipient;
-        let mut searches: Vec<Search<'_>> = (events.iter())
-            .map(|event| Search {
+        let mut searches: Vec<RecordSearch<'_>> = (events.iter())
+            .map(|event| RecordSearch {
                 event,
                 message_id: recipient.message_id(sender, event),
                 record: Record::Unmatchable,
@@ -284,12 +284,12 @@ impl Records {
             })
             .collect();
 
-        let business_key = |search: &Search<'_>| recipient.key(sender, search.event);
+        let business_key = |search: &RecordSearch<'_>| recipient.key(sender, search.event);
         if let Some(receiver) = recipient.receiver() {
             self.find_keys(not_found_yet(&mut searches), business_key).await?;
             // A listener on RocketMQ may have built its key from the message id that is derived from the event's
             // id.
-            let derived_key = |search: &Search<'_>| {
+            let derived_key = |search: &RecordSearch<'_>| {
                 let id = EventId::stored(recipient.derived_id(&search.message_id)?);
                 let key = recipient.key(sender, &Event { id, ..search.event.clone() });
                 if key == business_key(search) { None } else { key }
@@ -303,12 +303,12 @@ impl Records {
             }
         } else {
             // A handler deduplicates by the id of the push, or by the consumer's key.
-            let message_id = |search: &Search<'_>| Some(search.message_id.clone());
+            let message_id = |search: &RecordSearch<'_>| Some(search.message_id.clone());
             self.find_keys(not_found_yet(&mut searches), message_id).await?;
             self.find_keys(self.update_renewed_ids(sender, not_found_yet(&mut searches)).await?, message_id)
                 .await?;
             let other_key =
-                |search: &Search<'_>| business_key(search).filter(|key| *key != search.message_id);
+                |search: &RecordSearch<'_>| business_key(search).filter(|key| *key != search.message_id);
             self.find_keys(not_found_yet(&mut searches), other_key).await?;
         }
 
@@ -320,8 +320,8 @@ impl Records {
     /// Sets the record of each search for which `key_of` returns a key.
     async fn find_keys(
         &self,
-        searches: Vec<&mut Search<'_>>,
-        key_of: impl Fn(&Search<'_>) -> Option<String>,
+        searches: Vec<&mut RecordSearch<'_>>,
+        key_of: impl Fn(&RecordSearch<'_>) -> Option<String>,
     ) -> anyhow::Result<()> {
         let keyed: Vec<_> =
             searches.into_iter().filter_map(|search| Some((key_of(search)?, search))).collect();
@@ -349,8 +349,8 @@ impl Records {
     async fn update_renewed_ids<'s, 'e>(
         &self,
         sender: &Sender,
-        mut searches: Vec<&'s mut Search<'e>>,
-    ) -> anyhow::Result<Vec<&'s mut Search<'e>>> {
+        mut searches: Vec<&'s mut RecordSearch<'e>>,
+    ) -> anyhow::Result<Vec<&'s mut RecordSearch<'e>>> {
         if !searches.is_empty() {
             let ids: Vec<EventId> = searches.iter().map(|search| search.event.id.clone()).collect();
             let calls = sender.store.clone()?.effects(&ids).await?;
@@ -368,7 +368,7 @@ impl Records {
     /// for.
     async fn find_event_ids(
         &self,
-        searches: Vec<&mut Search<'_>>,
+        searches: Vec<&mut RecordSearch<'_>>,
         stored_as: impl Fn(&str) -> Option<String>,
     ) -> anyhow::Result<()> {
         let (ids, searches): (Vec<_>, Vec<_>) =
@@ -406,7 +406,7 @@ fn with_event_id_first(markers: &Rows) -> Rows {
 }
 
 /// The state of one event during a lookup.
-struct Search<'e> {
+struct RecordSearch<'e> {
     event: &'e Event,
     /// The id under which the recipient gets the event. For a handler, that is the header `webhook-id`.
     message_id: String,
@@ -417,7 +417,7 @@ struct Search<'e> {
     has_marker_without_id: bool,
 }
 
-fn not_found_yet<'s, 'e>(searches: &'s mut [Search<'e>]) -> Vec<&'s mut Search<'e>> {
+fn not_found_yet<'s, 'e>(searches: &'s mut [RecordSearch<'e>]) -> Vec<&'s mut RecordSearch<'e>> {
     searches.iter_mut().filter(|search| !search.record.is_found()).collect()
 }
 
@@ -435,7 +435,7 @@ async fn read_all_ids(table: &TableWalk) -> Result<Option<KeysByEventId>, StoreE
 async fn find_conflicts(
     receiver: &Receiver,
     sender: &Sender,
-    searches: &mut [Search<'_>],
+    searches: &mut [RecordSearch<'_>],
 ) -> anyhow::Result<()> {
     let outbox = outbox_header(&sender.config, &sender.outbox.name);
     let declared = &receiver.consumer.consumer;
@@ -474,7 +474,7 @@ async fn find_conflicts(
 async fn find_deliveries(
     receiver: &Receiver,
     sender: &Sender,
-    searches: Vec<&mut Search<'_>>,
+    searches: Vec<&mut RecordSearch<'_>>,
 ) -> anyhow::Result<()> {
     if searches.is_empty() {
         return Ok(());

@@ -30,7 +30,7 @@ pub(super) mod order;
 mod resend;
 pub(crate) mod review;
 
-use review::{Hold, Review, review_repairs};
+use review::{Hold, RepairReview, review_repairs};
 
 /// Maximum number of repairs of one check in one run.
 pub const REPAIRS_MAX: usize = 50_000;
@@ -48,14 +48,14 @@ pub(super) const SCAN_ROWS: u32 = 500;
 pub struct Repair<'r> {
     pub check: &'r str,
     pub key: &'r str,
-    step: Step<'r>,
+    step: RepairStep<'r>,
     /// Set by [`review_repairs`]. The command runs that first, with the risks that the operator allows. Otherwise
     /// [`Reconciler::repair`] does, and allows none.
-    review: Option<Review>,
+    review: Option<RepairReview>,
 }
 
 #[derive(Clone, Copy)]
-enum Step<'r> {
+enum RepairStep<'r> {
     /// Publish an event of the outbox `from` again, because the consumer `to` has no trace of it.
     Replay { event_id: &'r str, from: &'r Sender, to: &'r Recipient, basis: Basis },
     /// Append the event that `check` expects for a business row.
@@ -65,14 +65,14 @@ enum Step<'r> {
 impl Repair<'_> {
     pub const fn action(&self) -> &'static str {
         match self.step {
-            Step::Replay { .. } => "replay",
-            Step::Append { .. } => "append",
+            RepairStep::Replay { .. } => "replay",
+            RepairStep::Append { .. } => "append",
         }
     }
 }
 
 /// The events of one outbox that one recipient has lost.
-struct Group<'r> {
+struct LostGroup<'r> {
     from: &'r Sender,
     to: &'r Recipient,
     events: Vec<Lost<'r>>,
@@ -86,12 +86,12 @@ struct Lost<'r> {
 }
 
 /// Returns the lost events of a plan. The groups of a recipient are adjacent.
-fn groups<'r>(plan: &[Repair<'r>]) -> Vec<Group<'r>> {
+fn groups<'r>(plan: &[Repair<'r>]) -> Vec<LostGroup<'r>> {
     let mut groups = BTreeMap::new();
     for (index, repair) in plan.iter().enumerate() {
-        if let Step::Replay { event_id, from, to, basis } = repair.step {
+        if let RepairStep::Replay { event_id, from, to, basis } = repair.step {
             let group =
-                groups.entry((&to.name, &from.name)).or_insert(Group { from, to, events: Vec::new() });
+                groups.entry((&to.name, &from.name)).or_insert(LostGroup { from, to, events: Vec::new() });
             group.events.push(Lost { index, id: event_id, basis });
         }
     }
@@ -112,8 +112,10 @@ pub fn refusal(all: &[Checked], plan: &[Repair<'_>]) -> Option<String> {
         let keys = left.max(right);
         // A few lost events are plausible unless the setup looks wrong. With the wrong database, the right side is
         // empty. With the wrong key, it has extra records.
-        let is_small_loss =
-            matches!(repair.step, Step::Replay { .. }) && found <= SMALL_LOSS_MAX && right > 0 && extra == 0;
+        let is_small_loss = matches!(repair.step, RepairStep::Replay { .. })
+            && found <= SMALL_LOSS_MAX
+            && right > 0
+            && extra == 0;
         let is_implausible = found > PLAUSIBLE_DISCREPANCIES_MAX || found * KEYS_PER_DISCREPANCY_MIN > keys;
         (is_implausible && !is_small_loss).then(|| {
             let keys = counted(keys, "key");
@@ -147,7 +149,7 @@ impl Reconciler<'_> {
     }
 
     /// Returns the repair for a discrepancy, if it has one. The review holds back the events of another service.
-    fn step<'r>(&'r self, check: &str, found: &'r Discrepancy) -> Option<Step<'r>> {
+    fn step<'r>(&'r self, check: &str, found: &'r Discrepancy) -> Option<RepairStep<'r>> {
         match (self.check(check).ok()?, found.kind, &found.origin) {
             (
                 Check::Consumer,
@@ -160,9 +162,11 @@ impl Reconciler<'_> {
                     .iter()
                     .find(|it| it.check == check && it.receiver().is_none() == is_push)?;
                 let from = self.places.senders.get(*outbox_index)?;
-                Some(Step::Replay { event_id, from, to, basis: found.basis })
+                Some(RepairStep::Replay { event_id, from, to, basis: found.basis })
             }
-            (Check::Declared(check), Kind::Missing, Origin::Row(row)) => Some(Step::Append { check, row }),
+            (Check::Declared(check), Kind::Missing, Origin::Row(row)) => {
+                Some(RepairStep::Append { check, row })
+            }
             _ => None,
         }
     }
@@ -176,7 +180,7 @@ impl Reconciler<'_> {
         audit: &Audit,
     ) -> Vec<anyhow::Result<EventId>> {
         let mut plan = plan.to_vec();
-        let mut resent = resend::Results::new();
+        let mut resent = resend::ResendResults::new();
         let resending = Box::pin(async {
             if plan.iter().any(|repair| repair.review.is_none()) {
                 review_repairs(self, store, &mut plan, &[]).await?;
@@ -190,10 +194,10 @@ impl Reconciler<'_> {
         for (index, repair) in plan.iter().enumerate() {
             results.push(match (repair.step, Hold::of(repair)) {
                 (_, Some(hold)) => Err(hold.clone().into()),
-                (Step::Replay { .. }, None) => {
+                (RepairStep::Replay { .. }, None) => {
                     resent.remove(&index).unwrap_or_else(|| Err(anyhow!(failure.clone())))
                 }
-                (Step::Append { check, row }, None) => {
+                (RepairStep::Append { check, row }, None) => {
                     self.append(store, check, (repair.key, row), &audit_of(repair.check, audit)).await
                 }
             });

@@ -25,7 +25,7 @@ pub const FORMAT: u32 = 5;
 
 /// The key and value of one row.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
-pub struct Entry {
+pub struct KeyEntry {
     /// See [`super::key`].
     pub key: String,
     /// The values that the key was built from, if its text is ambiguous.
@@ -53,7 +53,7 @@ pub enum Weight {
     Due,
 }
 
-impl Entry {
+impl KeyEntry {
     /// Estimates the entry's memory use, including allocator and vector overhead.
     pub fn bytes(&self) -> usize {
         let value = self.value.as_ref().map_or_else(String::len, |cell| cell.text().map_or(0, str::len));
@@ -67,7 +67,7 @@ impl Entry {
 }
 
 /// Sorts the entries, and writes them as the piece with the number `piece`.
-pub fn write(folder: &Folder, piece: u32, mut entries: Vec<Entry>) -> anyhow::Result<()> {
+pub fn write(folder: &Folder, piece: u32, mut entries: Vec<KeyEntry>) -> anyhow::Result<()> {
     entries.sort_unstable();
     let mut draft = folder.draft(&piece.to_string())?;
     entries.iter().try_for_each(|entry| entry.write(&mut draft))?;
@@ -88,7 +88,7 @@ pub async fn join(folder: &Folder, pieces: Range<u32>, into: u32) -> anyhow::Res
 pub struct Sorted {
     pieces: Vec<Lines>,
     /// The next entry of each piece.
-    heads: BinaryHeap<Reverse<(Entry, usize)>>,
+    heads: BinaryHeap<Reverse<(KeyEntry, usize)>>,
 }
 
 impl Sorted {
@@ -105,7 +105,7 @@ impl Sorted {
     }
 
     /// Returns the next entry if it has this key.
-    pub async fn next_of(&mut self, key: &str) -> io::Result<Option<Entry>> {
+    pub async fn next_of(&mut self, key: &str) -> io::Result<Option<KeyEntry>> {
         if self.key() == Some(key) { self.next().await } else { Ok(None) }
     }
 
@@ -122,7 +122,7 @@ impl Sorted {
         self.heads.peek().map(|Reverse((entry, _))| entry.key.as_str())
     }
 
-    pub async fn next(&mut self) -> io::Result<Option<Entry>> {
+    pub async fn next(&mut self) -> io::Result<Option<KeyEntry>> {
         // Yield, so that a relay on the same thread and the Ctrl-C handler can run.
         consume_budget().await;
         let Some(Reverse((entry, piece))) = self.heads.pop() else { return Ok(None) };

@@ -2,7 +2,7 @@
 //!
 //! A compacted topic need only keep the last message of each key. An event that the consumer has not applied is
 //! therefore *superseded*, and no loss, if the consumer has applied a later event with the same message key.
-//! [`Rank`] decides which event is later.
+//! [`EventRank`] decides which event is later.
 //!
 //! Most outboxes have no index on that key, so the search reads the whole outbox, once for a large batch of events.
 
@@ -17,7 +17,7 @@ use super::Reconciler;
 use super::outcome::{Discrepancy, Origin, Outcome};
 use super::records::{EVENTS_MAX, Expectation, Recipient};
 use super::repair::SCAN_ROWS;
-use super::repair::order::Rank;
+use super::repair::order::EventRank;
 use crate::places::Sender;
 
 /// Maximum number of discrepancies that wait in memory for one search.
@@ -33,12 +33,12 @@ pub struct SupersededFilter<'r> {
 /// A sent event on a compacted topic.
 struct KeyedEvent {
     key: String,
-    rank: Rank,
+    rank: EventRank,
     event: Event,
 }
 
 /// The rank and the id of lost events, by their message key.
-type LostByKey = HashMap<String, Vec<(Rank, String)>>;
+type LostByKey = HashMap<String, Vec<(EventRank, String)>>;
 
 impl<'r> SupersededFilter<'r> {
     pub const fn new(run: &'r Reconciler<'r>, recipient: &'r Recipient) -> Self {
@@ -134,7 +134,7 @@ impl<'r> SupersededFilter<'r> {
         let sequences = read_sequences(&sender.store.clone()?, &ids).await?;
         Ok(keyed
             .into_iter()
-            .map(|(key, event)| KeyedEvent { key, rank: Rank::of(sender, &event, &sequences), event })
+            .map(|(key, event)| KeyedEvent { key, rank: EventRank::of(sender, &event, &sequences), event })
             .collect())
     }
 }

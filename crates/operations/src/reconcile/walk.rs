@@ -19,7 +19,7 @@ use super::Reconciler;
 use super::folder::Folder;
 use super::foreign::LookupScan;
 use super::records::EVENTS_MAX;
-use super::sorted::{self, Entry, PIECES_MAX, Sorted, Weight};
+use super::sorted::{self, KeyEntry, PIECES_MAX, Sorted, Weight};
 use crate::places::Sender;
 
 /// Bounds of the page size. Row sizes are unknown, so pages start small and grow while queries stay fast.
@@ -34,22 +34,22 @@ const RETRY_DELAY: Duration = Duration::from_secs(1);
 
 /// One table of a side, with the function that converts its rows to entries.
 pub enum Segment {
-    Events(Outbox, Arc<dyn Fn(OutboxRow) -> Option<Entry> + Send + Sync>),
-    Rows(Box<TableWalk>, Box<dyn Fn(TypedRow) -> Option<Entry> + Send + Sync>),
+    Events(Outbox, Arc<dyn Fn(OutboxRow) -> Option<KeyEntry> + Send + Sync>),
+    Rows(Box<TableWalk>, Box<dyn Fn(TypedRow) -> Option<KeyEntry> + Send + Sync>),
     /// An outbox whose events are looked up in a consumer's records, page by page.
     Lookups(Box<LookupScan>),
 }
 
 /// The range of ages in which a missing counterpart is a discrepancy.
 #[derive(Clone, Copy, Debug)]
-pub struct Window {
+pub struct AgeWindow {
     /// A row younger than this may still get its counterpart.
     pub grace: Duration,
     /// The other side's retention, or `None` if it keeps rows forever.
     pub kept: Option<Duration>,
 }
 
-impl Window {
+impl AgeWindow {
     /// Decides what a missing counterpart means for a row of this age: nothing if it may have been purged,
     /// undecided within the grace period, and otherwise a discrepancy.
     ///
@@ -105,7 +105,7 @@ impl Reconciler<'_> {
             rows = if started.elapsed() < FAST_QUERY { rows * 2 } else { rows / 2 }
                 .clamp(PAGE_ROWS.start, PAGE_ROWS.end);
 
-            bytes += page.kept.iter().map(Entry::bytes).sum::<usize>();
+            bytes += page.kept.iter().map(KeyEntry::bytes).sum::<usize>();
             entries.extend(page.kept);
             checkpoint.rows += u64::from(page.rows);
             (checkpoint.segment, checkpoint.behind) = if is_last {
@@ -158,7 +158,7 @@ async fn merge_pieces(folder: &Folder, mut checkpoint: Checkpoint) -> anyhow::Re
 
 impl Segment {
     /// Reads a page with retries. Each retry reduces `rows`, because the page may have been too large.
-    async fn page_with_retries(&self, behind: &Position, rows: &mut u32) -> anyhow::Result<Page<Entry>> {
+    async fn page_with_retries(&self, behind: &Position, rows: &mut u32) -> anyhow::Result<Page<KeyEntry>> {
         if matches!(self, Self::Lookups(_)) {
             *rows = (*rows).min(EVENTS_MAX.try_into()?);
         }
@@ -175,7 +175,7 @@ impl Segment {
         self.page(behind, *rows).await
     }
 
-    async fn page(&self, behind: &Position, rows: u32) -> anyhow::Result<Page<Entry>> {
+    async fn page(&self, behind: &Position, rows: u32) -> anyhow::Result<Page<KeyEntry>> {
         match self {
             Self::Events(outbox, entry) => {
                 let entry = Arc::clone(entry);
@@ -201,7 +201,7 @@ mod tests {
     async fn more_pieces_than_can_be_open_give_every_entry_in_order() {
         let place = tempfile::tempdir().unwrap();
         let folder = Folder(place.path().into());
-        let entry = |number: u32| Entry {
+        let entry = |number: u32| KeyEntry {
             key: format!("\"{}\n", number * 7919 % 401),
             parts: Vec::new(),
             value: Ok(Cell::Number(number.to_string())),
@@ -212,7 +212,7 @@ mod tests {
         for piece in pieces.clone() {
             sorted::write(&folder, piece, (3 * piece..3 * piece + 3).map(entry).collect()).unwrap();
         }
-        let mut expected: Vec<Entry> = (0..3 * pieces.end).map(entry).collect();
+        let mut expected: Vec<KeyEntry> = (0..3 * pieces.end).map(entry).collect();
         expected.sort();
 
         let mut sorted = merge_pieces(&folder, Checkpoint { pieces, ..Checkpoint::default() }).await.unwrap();
@@ -228,7 +228,7 @@ mod tests {
     #[test]
     fn recent_rows_and_rows_near_a_purge_are_not_discrepancies() {
         let weigh = |kept: Option<u64>, age: Option<u64>| {
-            Window { grace: Duration::from_secs(10), kept: kept.map(Duration::from_secs) }
+            AgeWindow { grace: Duration::from_secs(10), kept: kept.map(Duration::from_secs) }
                 .weigh(age.map(Duration::from_secs))
         };
 

@@ -53,10 +53,10 @@ pub struct BacklogRow {
 }
 
 /// Selects one count of a row.
-type Count<Row> = fn(&mut Row) -> &mut Option<u64>;
+type CountSelector<Row> = fn(&mut Row) -> &mut Option<u64>;
 
 /// Each status, with its count for the outbox and its count for a consumer's pushes.
-const STATUSES: [(&str, Count<OutboxCounts>, Count<PushRow>); 5] = [
+const STATUSES: [(&str, CountSelector<OutboxCounts>, CountSelector<PushRow>); 5] = [
     ("NEW", |outbox| &mut outbox.new, |pushes| &mut pushes.waiting),
     ("SENDING", |outbox| &mut outbox.sending, |pushes| &mut pushes.sending),
     ("SENT", |outbox| &mut outbox.sent, |pushes| &mut pushes.applied),

@@ -24,7 +24,7 @@ use consign_store::status::{Stuck, UntakenRows};
 use serde::Serialize;
 
 use super::notes::Notes;
-use super::waiting::{self, WaitingEvents};
+use super::waiting::{self, WaitingEventsRow};
 use super::workloads::oldest_dead;
 use crate::effects::Open;
 use crate::internal::is_unavailable;
@@ -34,15 +34,15 @@ use crate::push;
 #[derive(Debug, Default, Serialize)]
 pub struct OutboxesStatus {
     #[serde(rename = "outbox")]
-    pub rows: Vec<OutboxRow>,
+    pub rows: Vec<OutboxStatusRow>,
     pub order: Vec<OrderRow>,
     pub stuck: Vec<FailingRoute>,
     pub effects: Vec<OpenCalls>,
-    pub waiting_events: Vec<WaitingEvents>,
+    pub waiting_events: Vec<WaitingEventsRow>,
 }
 
 #[derive(Debug, Serialize)]
-pub struct OutboxRow {
+pub struct OutboxStatusRow {
     pub name: String,
     /// `None` if the outbox cannot be read.
     #[serde(flatten)]
@@ -207,7 +207,7 @@ pub(super) async fn read(
                 let mut own_notes = Notes::default();
                 own_notes.fail(format!("{}: {problem}: {error:#}", subject(outbox)));
                 notes.append_for_outbox(&outbox.name, own_notes);
-                all.rows.push(OutboxRow { name: outbox.name.clone(), counts: None });
+                all.rows.push(OutboxStatusRow { name: outbox.name.clone(), counts: None });
             }
             Err(error) => return Err(error.context(subject(outbox))),
         }
@@ -287,7 +287,7 @@ async fn read_one(
     };
 
     let mut found = OutboxesStatus {
-        rows: vec![OutboxRow { name: outbox.name.clone(), counts: Some(counts) }],
+        rows: vec![OutboxStatusRow { name: outbox.name.clone(), counts: Some(counts) }],
         order: Vec::new(),
         stuck: status.stuck.into_iter().map(|stuck| failing_route(&outbox.name, stuck)).collect(),
         effects: read_open_calls(config, store, outbox, &mut notes).await?,

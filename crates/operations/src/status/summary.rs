@@ -6,11 +6,11 @@ use std::time::Duration;
 use consign_config::internal::MANY_OUTBOXES;
 
 use super::Status;
-use super::outboxes::{OutboxCounts, OutboxRow, OutboxesStatus};
+use super::outboxes::{OutboxCounts, OutboxStatusRow, OutboxesStatus};
 
 /// Orders outboxes by how urgently they need attention. The default is that of a healthy, idle outbox.
 #[derive(Default, PartialEq, Eq, PartialOrd, Ord)]
-struct Rank {
+struct Urgency {
     is_unreadable: bool,
     /// The number of failing routes, errors of waiting events, and other things that do not go away by themselves.
     problems: usize,
@@ -30,7 +30,7 @@ impl Status {
         let total = total(&self.outboxes.rows);
         let all = std::mem::replace(&mut self.outboxes.rows, vec![total]);
         let mut ranked: Vec<_> = all.into_iter().map(|row| (self.rank(&row), row)).collect();
-        ranked.retain(|(rank, _)| *rank != Rank::default());
+        ranked.retain(|(rank, _)| *rank != Urgency::default());
         ranked.sort_by(|(one, _), (other, _)| other.cmp(one));
         let troubled = ranked.len();
         let unreadable = ranked.iter().filter(|(rank, _)| rank.is_unreadable).count();
@@ -52,12 +52,12 @@ impl Status {
         Some(note)
     }
 
-    fn rank(&self, OutboxRow { name, counts }: &OutboxRow) -> Rank {
-        let Some(counts) = counts else { return Rank { is_unreadable: true, ..Rank::default() } };
+    fn rank(&self, OutboxStatusRow { name, counts }: &OutboxStatusRow) -> Urgency {
+        let Some(counts) = counts else { return Urgency { is_unreadable: true, ..Urgency::default() } };
         let OutboxesStatus { stuck, effects, waiting_events, .. } = &self.outboxes;
         let oldest = Duration::try_from_secs_f64(counts.oldest_pending_seconds.unwrap_or(0.0));
         let in_source = counts.source.as_ref().map(|source| source.waiting);
-        Rank {
+        Urgency {
             is_unreadable: false,
             problems: stuck.iter().filter(|it| it.outbox == *name).count()
                 + waiting_events.iter().filter(|it| it.outbox == *name).count()
@@ -71,7 +71,7 @@ impl Status {
     }
 }
 
-fn total(rows: &[OutboxRow]) -> OutboxRow {
+fn total(rows: &[OutboxStatusRow]) -> OutboxStatusRow {
     let readable = || rows.iter().filter_map(|row| row.counts.as_ref());
     let sum = |count: fn(&OutboxCounts) -> Option<u64>| Some(readable().filter_map(count).sum::<u64>());
     let counts = OutboxCounts {
@@ -86,5 +86,5 @@ fn total(rows: &[OutboxRow]) -> OutboxRow {
         only_in_source: readable().map(|it| it.only_in_source).sum(),
         ..OutboxCounts::default()
     };
-    OutboxRow { name: format!("(all {})", rows.len()), counts: Some(counts) }
+    OutboxStatusRow { name: format!("(all {})", rows.len()), counts: Some(counts) }
 }

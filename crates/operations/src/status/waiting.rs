@@ -25,7 +25,7 @@ use crate::stuck::{self, Cause, Group, Groups, SAMPLED_MAX};
 
 /// Events of one outbox and destination that wait for the same reason. The field names are the keys of `--json`.
 #[derive(Debug, Serialize)]
-pub struct WaitingEvents {
+pub struct WaitingEventsRow {
     pub outbox: String,
     /// `None` for events without a route.
     pub destination: Option<String>,
@@ -77,7 +77,7 @@ pub(super) async fn events(
     outbox: &OutboxConfig,
     explanations: &Explanations,
     notes: &mut Notes,
-) -> anyhow::Result<Vec<WaitingEvents>> {
+) -> anyhow::Result<Vec<WaitingEventsRow>> {
     let subject = outboxes::subject(outbox);
     let mut sample = match stuck::events(config, &store.outbox(outbox)?, SAMPLED_MAX).await {
         Ok(sample) => sample,
@@ -104,7 +104,7 @@ pub(super) async fn events(
         .filter(|it| it.cause == Cause::NoRoute || config.produces() && it.cause != Cause::Paused);
     notes.problems.extend(own.map(|group| stuck_events(config, &outbox.name, group, sample.truncated)));
 
-    let rows = sample.shown().iter().map(|group| WaitingEvents {
+    let rows = sample.shown().iter().map(|group| WaitingEventsRow {
         outbox: outbox.name.clone(),
         destination: group.target.clone(),
         group: GroupRow::new(group, sample.truncated),

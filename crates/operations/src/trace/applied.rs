@@ -6,18 +6,18 @@
 use consign_config::internal::applied;
 use consign_core::event::Event;
 
-use super::report::{Evidence, Handoff, Lines, Reason};
+use super::report::{Evidence, Handoff, Reason, TraceLines};
 use crate::places::{Places, Receiver, Sender, query};
 use crate::reconcile::records::{Expectation, Recipient, Record};
 
-pub struct AppliedTable {
+pub struct TracedTable {
     /// The table's name.
     name: String,
     /// The consumer as the verification sees it.
     recipient: Recipient,
 }
 
-impl AppliedTable {
+impl TracedTable {
     /// Returns `None` if the consumer's records are markers.
     pub fn of(places: &Places, receiver: &Receiver) -> Option<Self> {
         let applied = applied(&receiver.config, receiver.consumer.consumer.name())?;
@@ -28,7 +28,7 @@ impl AppliedTable {
     }
 
     /// Reports the event's record. Returns whether it is missing, so that the message may still be in the queue.
-    pub async fn report(&self, lines: &mut Lines<'_>, sender: &Sender, event: &Event) -> bool {
+    pub async fn report(&self, lines: &mut TraceLines<'_>, sender: &Sender, event: &Event) -> bool {
         let Self { name: table, recipient } = self;
         let here = (Handoff::Effect, recipient.name.as_str());
         let lookup = Box::pin(async {

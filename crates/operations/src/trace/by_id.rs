@@ -19,13 +19,13 @@ use consign_store::internal::has_ignored_row;
 use consign_store::retention::OnSent;
 use futures_util::future::join_all;
 
-use super::report::{Evidence, Handoff, Lines, Reason, Report};
-use super::{ATTEMPTS_MAX, Found, Tracer, judge};
+use super::report::{Evidence, Handoff, Reason, Report, TraceLines};
+use super::{ATTEMPTS_MAX, LocatedEvent, Tracer, judge};
 use crate::places::{Answer, QueryError, Sender, query};
 
 /// The result of looking for an event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Lookup {
+pub enum EventLookup {
     Traced,
     /// The row was deleted. The report has the event's attempts, but not its effects, which only a key can find.
     RowGone,
@@ -37,9 +37,9 @@ pub enum Lookup {
 
 /// The lookups in outboxes that failed, each with the name of its outbox.
 #[derive(Default)]
-pub struct Failures(Vec<(String, QueryError)>);
+pub struct FailedLookups(Vec<(String, QueryError)>);
 
-impl Failures {
+impl FailedLookups {
     pub fn add(&mut self, sender: &Sender, failure: QueryError) {
         // A database that only consumers use has no outbox.
         if failure.reason != Reason::BadSchema || sender.config.produces() {
@@ -51,7 +51,7 @@ impl Failures {
         self.0.is_empty()
     }
 
-    pub fn report(&self, lines: &mut Lines<'_>) {
+    pub fn report(&self, lines: &mut TraceLines<'_>) {
         for (outbox, failure) in &self.0 {
             lines.failure((Handoff::Intent, outbox), failure);
         }
@@ -60,28 +60,28 @@ impl Failures {
 
 /// Traces the event that pushes a message.
 pub async fn trace_push(tracer: Tracer<'_>, report: &mut Report, id: &str) {
-    if Box::pin(trace_without_key(tracer, report, id)).await == Lookup::Absent {
+    if Box::pin(trace_without_key(tracer, report, id)).await == EventLookup::Absent {
         let why = "the row was deleted, or the table gave it a number as its id";
-        Lines::of(id, report).unknown((Handoff::Intent, "outbox"), Reason::RowGone, why);
+        TraceLines::of(id, report).unknown((Handoff::Intent, "outbox"), Reason::RowGone, why);
     }
 }
 
 /// Like [`trace_event`], for a caller that has no business key. If the row is gone, it also reports that the
 /// consumers cannot be checked.
-pub async fn trace_without_key(tracer: Tracer<'_>, report: &mut Report, text: &str) -> Lookup {
+pub async fn trace_without_key(tracer: Tracer<'_>, report: &mut Report, text: &str) -> EventLookup {
     let lookup = trace_event(tracer, report, text).await;
-    if lookup == Lookup::RowGone {
+    if lookup == EventLookup::RowGone {
         let why = "the payload was deleted with the row, so the consumers' business keys cannot be computed";
-        Lines::of(text, report).unknown((Handoff::Effect, "consumers"), Reason::RowGone, why);
+        TraceLines::of(text, report).unknown((Handoff::Effect, "consumers"), Reason::RowGone, why);
     }
     lookup
 }
 
 /// Traces the event with this id, and reports each lookup that fails.
-pub async fn trace_event(tracer: Tracer<'_>, report: &mut Report, text: &str) -> Lookup {
+pub async fn trace_event(tracer: Tracer<'_>, report: &mut Report, text: &str) -> EventLookup {
     // A search can find a pushed event both directly and through its original.
     if report.facts.iter().any(|fact| fact.event == text && fact.evidence == Evidence::Recorded) {
-        return Lookup::Traced;
+        return EventLookup::Traced;
     }
 
     let id = &EventId::stored(text);
@@ -89,11 +89,11 @@ pub async fn trace_event(tracer: Tracer<'_>, report: &mut Report, text: &str) ->
         let store = sender.store.as_ref().map_err(Clone::clone)?;
         let read_at = Instant::now();
         let traced = query(store.trace(id)).await?;
-        Ok(traced.map(|traced| Found { sender, store, traced, read_at }))
+        Ok(traced.map(|traced| LocatedEvent { sender, store, traced, read_at }))
     });
-    let answers: Vec<Answer<Option<Found<'_>>>> = join_all(queries).await;
+    let answers: Vec<Answer<Option<LocatedEvent<'_>>>> = join_all(queries).await;
 
-    let mut failures = Failures::default();
+    let mut failures = FailedLookups::default();
     let mut is_traced = false;
     for (sender, answer) in tracer.places.senders.iter().zip(answers) {
         match answer {
@@ -107,24 +107,29 @@ pub async fn trace_event(tracer: Tracer<'_>, report: &mut Report, text: &str) ->
     }
 
     let found = if is_traced || by_waiting_row(tracer, report, &mut failures, text).await {
-        Some(Lookup::Traced)
+        Some(EventLookup::Traced)
     } else if failures.is_empty() {
         // Remaining records show that a row was deleted only if every table has answered that it lacks the row.
         by_remaining_records(tracer, report, &mut failures, id).await
     } else {
         None
     };
-    failures.report(&mut Lines::of(text, report));
-    found.unwrap_or(if failures.is_empty() { Lookup::Absent } else { Lookup::Failed })
+    failures.report(&mut TraceLines::of(text, report));
+    found.unwrap_or(if failures.is_empty() { EventLookup::Absent } else { EventLookup::Failed })
 }
 
 /// Traces an event that is in a source table whose sent rows are deleted. Returns whether one has it.
-async fn by_waiting_row(tracer: Tracer<'_>, report: &mut Report, failures: &mut Failures, id: &str) -> bool {
+async fn by_waiting_row(
+    tracer: Tracer<'_>,
+    report: &mut Report,
+    failures: &mut FailedLookups,
+    id: &str,
+) -> bool {
     for sender @ Sender { name, outbox, store, .. } in &tracer.places.senders {
         let (Ok(store), Some(table)) = (store, outbox.deleting_source()) else { continue };
         let source = store.intake(table.clone());
         let table = &table.table;
-        let mut lines = Lines::of(id, report);
+        let mut lines = TraceLines::of(id, report);
         let why = query(async {
             if !source.is_waiting(id).await? {
                 let why = "the row is not pending, so relays ignore it: give it a value of `pending` in [outbox.source]";
@@ -167,9 +172,9 @@ async fn by_waiting_row(tracer: Tracer<'_>, report: &mut Report, failures: &mut 
 async fn by_remaining_records(
     tracer: Tracer<'_>,
     report: &mut Report,
-    failures: &mut Failures,
+    failures: &mut FailedLookups,
     id: &EventId,
-) -> Option<Lookup> {
+) -> Option<EventLookup> {
     for sender @ Sender { name, outbox, store, config, .. } in &tracer.places.senders {
         let Ok(store) = store else { continue };
         let reading = async {
@@ -195,10 +200,10 @@ async fn by_remaining_records(
             continue;
         }
 
-        let mut lines = Lines::of(id.as_str(), report);
+        let mut lines = TraceLines::of(id.as_str(), report);
         let why = format!("the event's row was deleted: {}", deletion(outbox));
         lines.unknown((Handoff::Intent, name), Reason::RowGone, &why);
-        judge::attempts(&mut lines, judge::Destination::Unnamed, &attempts);
+        judge::attempts(&mut lines, judge::TracedDestination::Unnamed, &attempts);
         if let Some((destination, records)) = provider {
             let records = Ok(records);
             super::provider::report(
@@ -212,9 +217,9 @@ async fn by_remaining_records(
             if let Some(result) = records.iter().find_map(|records| records.done(id.as_str())) {
                 super::push::report_direct(&mut lines, tracer.places, sender, result, None).await;
             }
-            return Some(Lookup::Traced);
+            return Some(EventLookup::Traced);
         }
-        return Some(Lookup::RowGone);
+        return Some(EventLookup::RowGone);
     }
     None
 }

@@ -6,7 +6,7 @@
 use consign_store::internal::KeyRecords;
 
 use super::report::Reason;
-use crate::places::{Answer, Handler, Places, QueryError, query};
+use crate::places::{Answer, HandlerInbox, Places, QueryError, query};
 use crate::reconcile::records::{KEEPS_NO_RECORDS, Recipient, Records};
 
 pub enum HandlerRecord {
@@ -19,7 +19,12 @@ pub enum HandlerRecord {
 }
 
 /// `id` is the push's `webhook-id`. `key` is the consumer's business key, or the event's id if it has no queue.
-pub async fn find_record(places: &Places, handler: &Handler, id: &str, key: &str) -> Answer<HandlerRecord> {
+pub async fn find_record(
+    places: &Places,
+    handler: &HandlerInbox,
+    id: &str,
+    key: &str,
+) -> Answer<HandlerRecord> {
     let is_handler = |it: &Recipient| it.check == handler.name && it.receiver().is_none();
     let Some(recipient) =
         Recipient::all(places).into_iter().find(is_handler).filter(Recipient::keeps_records)
@@ -53,7 +58,7 @@ pub async fn find_record(places: &Places, handler: &Handler, id: &str, key: &str
 }
 
 /// Searches the markers by their event id, which is the id of the push.
-async fn find_under_own_key(handler: &Handler, records: Records, id: &str) -> Answer<HandlerRecord> {
+async fn find_under_own_key(handler: &HandlerInbox, records: Records, id: &str) -> Answer<HandlerRecord> {
     let records = query(records.with_small_table()).await?;
     if let Some(key) = query(records.keys_of_event_ids(&[id])).await?.pop().flatten()
         && let Some(record) = read_marker(handler, id, &key).await?
@@ -69,7 +74,7 @@ async fn find_under_own_key(handler: &Handler, records: Records, id: &str) -> An
 }
 
 /// Returns what the marker of `key` says about the push `id`. The marker of another push proves nothing about it.
-async fn read_marker(handler: &Handler, id: &str, key: &str) -> Answer<Option<HandlerRecord>> {
+async fn read_marker(handler: &HandlerInbox, id: &str, key: &str) -> Answer<Option<HandlerRecord>> {
     let KeyRecords { traced, is_partial } = handler.key(key).await?;
     let at = traced.applied_at;
     if is_partial {

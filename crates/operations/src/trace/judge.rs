@@ -4,7 +4,7 @@
 //! row, [`broker`] the publish attempts, and [`effect`] the state at one consumer. If a consumer has no
 //! record of a sent event, [`whereabouts`] adds what its queue shows.
 //!
-//! Each function adds to [`Lines`]. A *fact* is a statement with the strength of its [`Evidence`]. A *gap* is
+//! Each function adds to [`TraceLines`]. A *fact* is a statement with the strength of its [`Evidence`]. A *gap* is
 //! something that cannot be known, with the [`Reason`].
 
 use std::time::Duration;
@@ -20,7 +20,7 @@ use consign_store::trace::{TracedAttempt, TracedDelivery, TracedEvent, TracedRec
 
 use super::Contents;
 use super::marker_age::EventAge;
-use super::report::{Evidence, Handoff, Lines, Reason};
+use super::report::{Evidence, Handoff, Reason, TraceLines};
 use crate::places::{Answer, QueueInfo};
 use crate::reach::Reach;
 
@@ -36,7 +36,7 @@ pub const ONLY_STATUS: &str = "the status is SENT, which is only set after a con
 
 /// Whether the event has reached the broker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Copies {
+pub enum BrokerCopies {
     /// The broker confirmed a publish.
     Out,
     /// A publish was attempted, and its result is unknown.
@@ -47,7 +47,7 @@ pub enum Copies {
 
 /// The destination of an event's publishes. The attempt log does not store it.
 #[derive(Clone, Copy, Debug)]
-pub enum Destination<'a> {
+pub enum TracedDestination<'a> {
     /// The event's row names the destination.
     Recorded(&'a str),
     /// The current routes select the destination, but they may have changed since the publish.
@@ -56,7 +56,7 @@ pub enum Destination<'a> {
     Unnamed,
 }
 
-impl<'a> Destination<'a> {
+impl<'a> TracedDestination<'a> {
     pub const fn name(self) -> &'a str {
         match self {
             Self::Recorded(name) | Self::Inferred(name) => name,
@@ -77,7 +77,7 @@ impl<'a> Destination<'a> {
 #[derive(Clone, Copy, Debug)]
 pub struct Journey<'a> {
     pub event_id: &'a str,
-    pub copies: Copies,
+    pub copies: BrokerCopies,
     /// The event is old enough for its markers to have been purged.
     pub is_old: bool,
     /// `None` if the row does not show when the event was written.
@@ -121,7 +121,7 @@ pub enum ConsumerState<'a> {
 }
 
 /// Reports the event's outbox row.
-pub fn intent(lines: &mut Lines<'_>, outbox: &str, traced: &TracedEvent) {
+pub fn intent(lines: &mut TraceLines<'_>, outbox: &str, traced: &TracedEvent) {
     let text = match &traced.event {
         Ok(event) => {
             let aggregate = event.aggregate.id.as_ref().map(|id| format!(" of aggregate {id}"));
@@ -137,14 +137,14 @@ pub fn intent(lines: &mut Lines<'_>, outbox: &str, traced: &TracedEvent) {
 /// Reports the event's publish attempts and status, and returns whether it has reached the broker. `answer` lists
 /// the attempts newest first.
 pub fn broker(
-    lines: &mut Lines<'_>,
-    destination: Destination<'_>,
+    lines: &mut TraceLines<'_>,
+    destination: TracedDestination<'_>,
     traced: &TracedEvent,
     answer: &Answer<Option<Vec<TracedAttempt>>>,
-) -> Copies {
+) -> BrokerCopies {
     let known = answer.as_ref().ok().and_then(Option::as_deref).unwrap_or_default();
     let copies = attempts(lines, destination, known);
-    let is_logged = if traced.status == "SENT" { copies == Copies::Out } else { !known.is_empty() };
+    let is_logged = if traced.status == "SENT" { copies == BrokerCopies::Out } else { !known.is_empty() };
     // The last attempt may still be in flight.
     let ended_attempts = traced.attempts.saturating_sub(u32::from(traced.status == "SENDING"));
     let what = "the results of the publish attempts";
@@ -153,19 +153,23 @@ pub fn broker(
     } else if !is_logged && ended_attempts > 0 {
         lines.gap(what, Reason::AttemptsGone, "attempts are not logged, or have been purged");
     }
-    status_line(lines, destination, traced, answer.is_ok().then_some(known), copies == Copies::Out);
+    status_line(lines, destination, traced, answer.is_ok().then_some(known), copies == BrokerCopies::Out);
     match traced.status.as_str() {
-        "SENT" => Copies::Out,
+        "SENT" => BrokerCopies::Out,
         // A replay resets the attempts, so without the log, even a NEW event may have been sent before.
-        _ if answer.is_err() => Copies::Perhaps,
-        "SENDING" if copies == Copies::None => Copies::Perhaps,
-        _ if copies == Copies::None && known.is_empty() && traced.attempts > 0 => Copies::Perhaps,
+        _ if answer.is_err() => BrokerCopies::Perhaps,
+        "SENDING" if copies == BrokerCopies::None => BrokerCopies::Perhaps,
+        _ if copies == BrokerCopies::None && known.is_empty() && traced.attempts > 0 => BrokerCopies::Perhaps,
         _ => copies,
     }
 }
 
 /// Reports the scheduled event for which the traced event waits in ordered mode.
-pub fn scheduled_blocker(lines: &mut Lines<'_>, destination: &str, answer: &Answer<Vec<ScheduledBlocker>>) {
+pub fn scheduled_blocker(
+    lines: &mut TraceLines<'_>,
+    destination: &str,
+    answer: &Answer<Vec<ScheduledBlocker>>,
+) {
     if let Err(failure) = answer {
         lines.gap("whether a scheduled event holds this one back", failure.reason, &failure.text);
     }
@@ -188,9 +192,13 @@ pub fn since_sent(traced: &TracedEvent, attempts: &Answer<Option<Vec<TracedAttem
 
 /// Reports publish attempts, given newest first. Consecutive identical failures share one line, which has the
 /// time of the last.
-pub fn attempts(lines: &mut Lines<'_>, destination: Destination<'_>, attempts: &[TracedAttempt]) -> Copies {
+pub fn attempts(
+    lines: &mut TraceLines<'_>,
+    destination: TracedDestination<'_>,
+    attempts: &[TracedAttempt],
+) -> BrokerCopies {
     let stage = (Handoff::Broker, destination.name());
-    let mut copies = Copies::None;
+    let mut copies = BrokerCopies::None;
     let same_failure = |one: &TracedAttempt, next: &TracedAttempt| {
         one.outcome != "confirmed"
             && (&one.relay, &one.outcome, &one.detail) == (&next.relay, &next.outcome, &next.detail)
@@ -207,14 +215,14 @@ pub fn attempts(lines: &mut Lines<'_>, destination: Destination<'_>, attempts: &
                 format!("the destination confirmed the publish by {relay}{}", after.unwrap_or_default());
             let (evidence, text) = destination.qualify(Evidence::Proved, text);
             lines.fact(stage, evidence, at, text);
-            copies = Copies::Out;
+            copies = BrokerCopies::Out;
         } else if may_have_arrived(attempt) {
             let why = FailureReason::without_unknown(attempt.detail.as_deref().unwrap_or(&attempt.outcome));
             let text = format!("{relay} has no confirmation{times}, so the message may have arrived: {why}");
             lines.fact(stage, Evidence::Inferred, at, text);
             let what = format!("whether the message from {relay} arrived");
             lines.gap(what, Reason::NotQueryable, "a broker cannot be queried for a single message");
-            copies = if copies == Copies::Out { copies } else { Copies::Perhaps };
+            copies = if copies == BrokerCopies::Out { copies } else { BrokerCopies::Perhaps };
         } else {
             let why = attempt.detail.as_deref().unwrap_or("no reason was given");
             lines.fact(stage, Evidence::Recorded, at, format!("{relay}: {}{times}: {why}", attempt.outcome));
@@ -231,8 +239,8 @@ fn may_have_arrived(attempt: &TracedAttempt) -> bool {
 
 /// Reports the row's status, unless the attempts already imply it. `logged` is `None` if they cannot be read.
 fn status_line(
-    lines: &mut Lines<'_>,
-    destination: Destination<'_>,
+    lines: &mut TraceLines<'_>,
+    destination: TracedDestination<'_>,
     traced: &TracedEvent,
     logged: Option<&[TracedAttempt]>,
     confirmed: bool,
@@ -288,7 +296,7 @@ fn status_line(
 /// Returns whether to query the consumer's queue, because its database has no record of a sent event.
 pub fn should_query_queue(journey: Journey<'_>, to: Addressee<'_>, answer: &Answer<TracedDelivery>) -> bool {
     let operation = to.operation.as_ref().ok();
-    journey.copies != Copies::None
+    journey.copies != BrokerCopies::None
         && to.reach == Reach::Gets
         && answer
             .as_ref()
@@ -297,7 +305,7 @@ pub fn should_query_queue(journey: Journey<'_>, to: Addressee<'_>, answer: &Answ
 
 /// Reports the event's state at one consumer.
 pub fn effect(
-    lines: &mut Lines<'_>,
+    lines: &mut TraceLines<'_>,
     journey: Journey<'_>,
     to: Addressee<'_>,
     answer: &Answer<TracedDelivery>,
@@ -376,7 +384,7 @@ pub fn effect(
             };
             lines.fact(stage, Evidence::Recorded, None, text);
         }
-        ConsumerState::Nowhere if journey.copies == Copies::None => {
+        ConsumerState::Nowhere if journey.copies == BrokerCopies::None => {
             lines.fact(stage, Evidence::Missing, None, "not received, because the event has not been sent");
         }
         ConsumerState::Nowhere if matches!(to.reach, Reach::Unknown | Reach::Shares) => {
@@ -454,7 +462,7 @@ fn resolution_of(found: &TracedDelivery) -> Option<&str> {
 
 /// Reports a conflict or dead letter, with its resolution or the command that shows it.
 fn report_with_resolution(
-    lines: &mut Lines<'_>,
+    lines: &mut TraceLines<'_>,
     stage: (Handoff, &str),
     record: Option<&TracedRecord>,
     text: &str,
@@ -476,7 +484,7 @@ fn report_with_resolution(
 }
 
 /// Reports what the queue shows about a message of which the consumer has no record.
-pub fn whereabouts(lines: &mut Lines<'_>, to: Addressee<'_>, queue_info: &Answer<QueueInfo>) {
+pub fn whereabouts(lines: &mut TraceLines<'_>, to: Addressee<'_>, queue_info: &Answer<QueueInfo>) {
     let place = format!("queue {}", to.queue);
     let stage = (Handoff::Effect, place.as_str());
     let describe_consumers = |consumers: u32| match consumers {

@@ -12,11 +12,11 @@ use consign_store::internal::KeyRecords;
 use futures_util::future::{join, join_all};
 
 use super::judge::PARTLY_APPLIED;
-use super::report::{Evidence, Handoff, Lines};
+use super::report::{Evidence, Handoff, TraceLines};
 use crate::places::{Answer, Places};
 
 /// The records of one key under one consumer name.
-pub struct Keyed<'p> {
+pub struct RecordsOfKey<'p> {
     pub name: &'p str,
     pub config: &'p Config,
     /// Whether these are the records of the consumer's handler, whose name ends in `:pushed`.
@@ -28,9 +28,9 @@ pub struct Keyed<'p> {
     pub answer: Answer<KeyRecords>,
 }
 
-pub async fn look_up<'p>(places: &'p Places, key: &str) -> Vec<Keyed<'p>> {
+pub async fn look_up<'p>(places: &'p Places, key: &str) -> Vec<RecordsOfKey<'p>> {
     let of_consumers = places.receivers.iter().map(|receiver| async move {
-        Keyed {
+        RecordsOfKey {
             name: &receiver.name,
             config: &receiver.config,
             is_of_handler: false,
@@ -40,7 +40,7 @@ pub async fn look_up<'p>(places: &'p Places, key: &str) -> Vec<Keyed<'p>> {
         }
     });
     let of_handlers = places.handlers.iter().map(|handler| async move {
-        Keyed {
+        RecordsOfKey {
             name: &handler.name,
             config: &handler.config,
             is_of_handler: true,
@@ -53,7 +53,7 @@ pub async fn look_up<'p>(places: &'p Places, key: &str) -> Vec<Keyed<'p>> {
     of_consumers.into_iter().chain(of_handlers).collect()
 }
 
-impl Keyed<'_> {
+impl RecordsOfKey<'_> {
     /// Returns the records if they include a marker.
     pub fn marker(&self) -> Option<&KeyRecords> {
         self.answer.as_ref().ok().filter(|records| records.traced.applied || records.is_partial)
@@ -67,7 +67,7 @@ impl Keyed<'_> {
     }
 
     /// Reports the marker, if there is one. `suffix` ends the sentence about a key that was applied.
-    pub fn report_marker(&self, lines: &mut Lines<'_>, key: &str, suffix: &str) {
+    pub fn report_marker(&self, lines: &mut TraceLines<'_>, key: &str, suffix: &str) {
         let Some(KeyRecords { traced, is_partial }) = self.marker() else { return };
         let (evidence, text) = if *is_partial {
             (Evidence::Missing, format!("{key} was {PARTLY_APPLIED}"))

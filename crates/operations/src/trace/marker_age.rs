@@ -11,7 +11,7 @@ use consign_core::value::Timestamp;
 use consign_store::mapping::OutboxMapping;
 use consign_store::{Inbox, Outbox};
 
-use super::report::{Evidence, Handoff, Lines};
+use super::report::{Evidence, Handoff, TraceLines};
 use crate::places::{Answer, query};
 
 /// Allows for columns without fractions of a second, and for a producer that dates events by its own clock.
@@ -26,7 +26,7 @@ pub struct EventAge {
 
 /// Reports a marker that is clearly older than its event, or whose age cannot be read. Returns whether it did.
 pub async fn report_if_older(
-    lines: &mut Lines<'_>,
+    lines: &mut TraceLines<'_>,
     consumer: &str,
     inbox: &Answer<Inbox>,
     applied_at: Option<&String>,

@@ -9,7 +9,7 @@ use consign_core::internal::push_id;
 use consign_store::effect::EffectRecords;
 
 use super::Contents;
-use super::report::{Evidence, Handoff, Lines, Reason};
+use super::report::{Evidence, Handoff, Reason, TraceLines};
 use crate::effects::Open;
 use crate::places::{self, Answer, Sender};
 use crate::push;
@@ -19,7 +19,7 @@ const BODY_SHOWN: usize = 200;
 
 /// Adds the lines about the call. `status` is the event's status, or `None` if its row was deleted.
 pub fn report(
-    lines: &mut Lines<'_>,
+    lines: &mut TraceLines<'_>,
     sender: &Sender,
     (id, destination): (&str, &str),
     status: Option<&str>,

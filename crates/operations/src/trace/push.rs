@@ -16,12 +16,12 @@ use consign_store::trace::TracedDelivery;
 use super::handler::{HandlerRecord, find_record};
 use super::judge::{ConsumerState, Journey, PARTLY_APPLIED, state_of};
 use super::marker_age::{self, EventAge};
-use super::report::{Evidence, Handoff, Lines, Reason};
+use super::report::{Evidence, Handoff, Reason, TraceLines};
 use crate::places::{self, Places, Receiver, Sender, query};
 
 /// Reports the push `id`. Returns false, and reports nothing, if the consumer has not stored the message.
 pub async fn report(
-    lines: &mut Lines<'_>,
+    lines: &mut TraceLines<'_>,
     places: &Places,
     receiver: &Receiver,
     journey: Journey<'_>,
@@ -93,7 +93,7 @@ pub async fn report(
 
 /// Reports the handler's marker of an accepted call, if that call was the push of a consumer without a queue.
 pub async fn report_direct(
-    lines: &mut Lines<'_>,
+    lines: &mut TraceLines<'_>,
     places: &Places,
     sender: &Sender,
     call: &ResultRecord,

@@ -282,12 +282,12 @@ fn format_steps(facts: &[Fact]) -> String {
 
 /// Appends the lines about one event to a report.
 #[derive(Debug)]
-pub(crate) struct Lines<'r> {
+pub(crate) struct TraceLines<'r> {
     event: String,
     report: &'r mut Report,
 }
 
-impl<'r> Lines<'r> {
+impl<'r> TraceLines<'r> {
     pub fn of(event: impl Into<String>, report: &'r mut Report) -> Self {
         Self { event: event.into(), report }
     }
@@ -354,7 +354,7 @@ mod tests {
     fn only_what_is_missing_or_unknown_leaves_an_event_unfinished() {
         let done = |evidence| {
             let mut report = Report::default();
-            let mut lines = Lines::of("e-1", &mut report);
+            let mut lines = TraceLines::of("e-1", &mut report);
             lines.fact(HERE, Evidence::Proved, None, "");
             lines.fact(HERE, evidence, None, "");
             lines.gap("when", Reason::Undated, "");
@@ -370,7 +370,7 @@ mod tests {
     fn stored_texts_can_neither_forge_lines_nor_drive_a_terminal() {
         let mut report = Report::default();
         let forged = "e\nintent  proved\u{1b}[2J";
-        let mut lines = Lines::of(forged, &mut report);
+        let mut lines = TraceLines::of(forged, &mut report);
         lines.unknown(HERE, Reason::Unavailable, forged);
 
         let text = report.text();

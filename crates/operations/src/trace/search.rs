@@ -1,6 +1,6 @@
 //! Finds the events for `consign trace` by business key or aggregate, and passes each id to [`super::by_id`].
 //!
-//! A key is searched both in the outboxes and in the consumers' markers and conflicts ([`Keyed`]), because either
+//! A key is searched both in the outboxes and in the consumers' markers and conflicts ([`RecordsOfKey`]), because either
 //! may have been purged. If nothing is found, the report says where it searched, and when those rows are deleted.
 //!
 //! Each line of the report belongs to a [`Handoff`], a step on the event's path: `Intent` is the outbox row, and
@@ -11,9 +11,9 @@ use consign_store::internal::KeyRecords;
 use consign_store::trace::{Searched, Sought};
 use futures_util::future::join_all;
 
-use super::by_id::{Failures, Lookup, days, deletion, trace_event, trace_without_key};
-use super::keys::{self, Keyed};
-use super::report::{Evidence, Handoff, Lines, Reason, Report};
+use super::by_id::{EventLookup, FailedLookups, days, deletion, trace_event, trace_without_key};
+use super::keys::{self, RecordsOfKey};
+use super::report::{Evidence, Handoff, Reason, Report, TraceLines};
 use super::{Tracer, markers_kept};
 use crate::places::{Answer, Sender, query};
 
@@ -26,11 +26,11 @@ pub const DUE_BEFORE: &str = "events due before ";
 /// Traces the newest events of an aggregate.
 pub async fn by_aggregate(tracer: Tracer<'_>, report: &mut Report, aggregate: &str) {
     let search = OutboxSearch::run(tracer, Sought::Aggregate(aggregate)).await;
-    search.report_limits(&mut Lines::of(aggregate, report));
-    search.failures.report(&mut Lines::of(aggregate, report));
+    search.report_limits(&mut TraceLines::of(aggregate, report));
+    search.failures.report(&mut TraceLines::of(aggregate, report));
     for event_id in search.events() {
         let lookup = trace_without_key(tracer, report, event_id).await;
-        if lookup != Lookup::Traced {
+        if lookup != EventLookup::Traced {
             report_without_row(report, event_id, lookup, aggregate, &[]);
         }
     }
@@ -45,9 +45,9 @@ pub async fn by_id_or_key(tracer: Tracer<'_>, report: &mut Report, text: &str) {
     for event_id in [Some(text), letter.map(|(_, event_id)| event_id)].into_iter().flatten() {
         match trace_without_key(tracer, report, event_id).await {
             // `text` is an event id. If its row was deleted, the report still has its attempts.
-            Lookup::Traced | Lookup::RowGone => return,
-            Lookup::Absent => {}
-            Lookup::Failed => is_id_absent = false,
+            EventLookup::Traced | EventLookup::RowGone => return,
+            EventLookup::Absent => {}
+            EventLookup::Failed => is_id_absent = false,
         }
     }
     let key_records = keys::look_up(tracer.places, text).await;
@@ -57,7 +57,7 @@ pub async fn by_id_or_key(tracer: Tracer<'_>, report: &mut Report, text: &str) {
         trace_with_key(tracer, report, event_id, text, &key_records).await;
     }
 
-    let lines = &mut Lines::of(text, report);
+    let lines = &mut TraceLines::of(text, report);
     report_markers_without_event(lines, text, &key_records);
     search.failures.report(lines);
     for keyed in &key_records {
@@ -77,11 +77,11 @@ pub async fn by_id_or_key(tracer: Tracer<'_>, report: &mut Report, text: &str) {
 }
 
 /// Returns the events that markers and conflicts name, and then the others that the outboxes have.
-fn distinct_events(key_records: &[Keyed<'_>], in_outboxes: &[&str]) -> Vec<String> {
+fn distinct_events(key_records: &[RecordsOfKey<'_>], in_outboxes: &[&str]) -> Vec<String> {
     // A listener's marker may name an event of an outbox by its RocketMQ message id.
     let is_alias =
         |id: &str| !in_outboxes.contains(&id) && in_outboxes.iter().any(|own| derive_message_id(own) == id);
-    let named = key_records.iter().flat_map(Keyed::events).map(String::as_str);
+    let named = key_records.iter().flat_map(RecordsOfKey::events).map(String::as_str);
     let mut events: Vec<String> = Vec::new();
     for event_id in named.chain(in_outboxes.iter().copied()) {
         if !is_alias(event_id) && events.iter().all(|listed| listed != event_id) {
@@ -97,15 +97,15 @@ async fn trace_with_key(
     report: &mut Report,
     event_id: &str,
     key: &str,
-    key_records: &[Keyed<'_>],
+    key_records: &[RecordsOfKey<'_>],
 ) {
     // A handler without a queue stores the id of the push, which may differ from the event id. If no outbox has
     // that id, this does not show that a row was deleted.
     let may_be_derived =
         key_records.iter().any(|keyed| keyed.is_direct && keyed.events().any(|id| id == event_id));
     match trace_event(tracer, report, event_id).await {
-        Lookup::Traced => {}
-        Lookup::Absent if may_be_derived => {}
+        EventLookup::Traced => {}
+        EventLookup::Absent if may_be_derived => {}
         lookup => report_without_row(report, event_id, lookup, key, key_records),
     }
 }
@@ -114,12 +114,12 @@ async fn trace_with_key(
 fn report_without_row(
     report: &mut Report,
     event_id: &str,
-    lookup: Lookup,
+    lookup: EventLookup,
     key: &str,
-    key_records: &[Keyed<'_>],
+    key_records: &[RecordsOfKey<'_>],
 ) {
-    let mut lines = Lines::of(event_id, report);
-    if lookup == Lookup::Absent {
+    let mut lines = TraceLines::of(event_id, report);
+    if lookup == EventLookup::Absent {
         let why = "no outbox in this config has the event: its row was deleted, or another service sent it";
         lines.unknown((Handoff::Intent, "outbox"), Reason::RowGone, why);
     }
@@ -137,7 +137,7 @@ fn report_without_row(
 }
 
 /// Reports the markers that no event's path includes.
-fn report_markers_without_event(lines: &mut Lines<'_>, key: &str, key_records: &[Keyed<'_>]) {
+fn report_markers_without_event(lines: &mut TraceLines<'_>, key: &str, key_records: &[RecordsOfKey<'_>]) {
     for keyed in key_records {
         let Some(records) = keyed.marker() else { continue };
         match &records.traced.event_id {
@@ -151,7 +151,7 @@ fn report_markers_without_event(lines: &mut Lines<'_>, key: &str, key_records: &
 }
 
 /// Reports that no consumer has the key, and when markers are purged.
-fn report_absent_key(lines: &mut Lines<'_>, key_records: &[Keyed<'_>]) {
+fn report_absent_key(lines: &mut TraceLines<'_>, key_records: &[RecordsOfKey<'_>]) {
     // A handler need not keep its markers in this table.
     for keyed in key_records.iter().filter(|keyed| !keyed.is_of_handler) {
         let text = format!(
@@ -167,7 +167,7 @@ struct OutboxSearch<'a> {
     sought: Sought<'a>,
     depth: u32,
     answers: Vec<(&'a Sender, Searched)>,
-    failures: Failures,
+    failures: FailedLookups,
 }
 
 impl<'a> OutboxSearch<'a> {
@@ -179,7 +179,7 @@ impl<'a> OutboxSearch<'a> {
             };
             (sender, answer)
         });
-        let mut search = Self { sought, depth, answers: Vec::new(), failures: Failures::default() };
+        let mut search = Self { sought, depth, answers: Vec::new(), failures: FailedLookups::default() };
         for (sender, answer) in join_all(queries).await {
             match answer {
                 Ok(found) => search.answers.push((sender, found)),
@@ -194,7 +194,7 @@ impl<'a> OutboxSearch<'a> {
     }
 
     /// Reports the outboxes without a match, and the rows that were not searched.
-    fn report_limits(&self, lines: &mut Lines<'_>) {
+    fn report_limits(&self, lines: &mut TraceLines<'_>) {
         let depth = self.depth;
         let (column, what) = match self.sought {
             Sought::Aggregate(_) => ("aggregate_id", "aggregate_id"),

@@ -74,7 +74,7 @@ impl fmt::Display for TraceVerdict<'_> {
 mod tests {
     use super::Evidence::{Inferred, Missing, Proved, Recorded, Unknown};
     use super::*;
-    use crate::trace::report::Lines;
+    use crate::trace::report::TraceLines;
 
     #[test]
     fn only_proved_effects_are_called_applied_and_the_verdict_agrees_with_the_exit_code() {
@@ -87,7 +87,7 @@ mod tests {
             (Missing, [Missing, Missing], "not found"),
         ] {
             let mut report = Report::default();
-            let mut lines = Lines::of("e-1", &mut report);
+            let mut lines = TraceLines::of("e-1", &mut report);
             lines.fact((Handoff::Intent, "outbox"), intent, None, "");
             for evidence in sms {
                 lines.fact((Handoff::Effect, "sms"), evidence, None, "");

@@ -14,7 +14,7 @@ use sqlx::{ConnectOptions, Connection};
 use tokio::net::lookup_host;
 use tokio::time::timeout;
 
-use crate::driver::server::{Address, Server, SqlxConnection};
+use crate::driver::server::{Server, ServerAddress, SqlxConnection};
 
 /// Time limit for a ROLLBACK or a ping, after which the connection is closed.
 pub(super) const CLEANUP_LIMIT: Duration = Duration::from_secs(5);
@@ -28,7 +28,7 @@ pub(super) const IDLE_MAX: Duration = Duration::from_secs(10);
 pub(super) struct Connector<S: Server> {
     pub(super) server: S,
     /// The configured options. They may be outdated, so connect with [`Self::current_address`].
-    pub(super) address: Address<S>,
+    pub(super) address: ServerAddress<S>,
     /// Overrides the password in `address`. It may come from a file that changes while consign runs.
     password: Option<Arc<Password>>,
     pub(super) connect_timeout: Duration,
@@ -41,7 +41,7 @@ pub(super) struct Connector<S: Server> {
 impl<S: Server> Connector<S> {
     pub(super) fn new(
         server: S,
-        address: Address<S>,
+        address: ServerAddress<S>,
         password: Option<&str>,
         connect_timeout: Duration,
     ) -> Arc<Self> {
@@ -62,7 +62,7 @@ impl<S: Server> Connector<S> {
 
     /// Returns the options with the password and the certificates that are valid now. `ip` selects one address of the
     /// host name.
-    pub(super) fn current_address(&self, ip: Option<IpAddr>) -> Address<S> {
+    pub(super) fn current_address(&self, ip: Option<IpAddr>) -> ServerAddress<S> {
         let mut address = S::without_cached_certificates(self.address.clone());
         if let Some(password) = &self.password {
             address = S::with_password(address, &password.current());

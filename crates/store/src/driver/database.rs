@@ -14,7 +14,7 @@ use crate::driver::dialect::Dialect;
 use crate::driver::failure::{injected_read_error, store_error, with_migration_advice};
 pub(crate) use crate::driver::session::{Dedicated, Live};
 use crate::driver::session::{Query, Row, Session};
-use crate::driver::unit::{self, UnitError, Work, run_uncancelled};
+use crate::driver::unit::{self, ErasedWork, UnitError, run_uncancelled};
 pub(crate) use crate::driver::{Backend, Database};
 
 /// Selects a connection pool on a server. Each purpose has its own permits, so that none can starve another.
@@ -94,7 +94,11 @@ impl Database {
     }
 
     /// The non-generic part of [`Self::transact`], which is compiled only once.
-    fn transact_erased(&self, purpose: Purpose, work: Work) -> BoxFuture<'static, Result<(), StoreError>> {
+    fn transact_erased(
+        &self,
+        purpose: Purpose,
+        work: ErasedWork,
+    ) -> BoxFuture<'static, Result<(), StoreError>> {
         let shutdown_error = || Err(StoreError::CommitUnknown("the async runtime shut down".into()));
         let database = self.clone();
         let task = run_uncancelled(async move { database.driver().transact(purpose, work).await });
@@ -113,7 +117,7 @@ impl Database {
     }
 
     /// The non-generic part of [`Self::read`], which is compiled only once.
-    fn read_erased(&self, work: Work) -> BoxFuture<'static, Result<(), StoreError>> {
+    fn read_erased(&self, work: ErasedWork) -> BoxFuture<'static, Result<(), StoreError>> {
         if let Some(error) = injected_read_error() {
             return Box::pin(std::future::ready(Err(error)));
         }

@@ -4,7 +4,7 @@
 //! connection back only after its transaction has ended, and closes any connection that is just dropped.
 //!
 //! The pool only limits how many connections its own callers borrow. The idle connections are kept by its
-//! [`Login`], which stands for one database and role, and which the other pools share (`server_pool.rs`).
+//! [`ServerLogin`], which stands for one database and role, and which the other pools share (`server_pool.rs`).
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,7 +17,7 @@ use tokio::time::{Instant, timeout};
 use crate::driver::connector::{Connector, close};
 use crate::driver::failure::store_error;
 use crate::driver::server::{Server, SqlxConnection};
-use crate::driver::server_pool::{Login, Pooled, Slot, Supply};
+use crate::driver::server_pool::{ConnectionSlot, Pooled, ServerLogin, Supply};
 
 /// The delay before the next attempt to replace an old connection.
 const RENEWAL_RETRY: Duration = Duration::from_mins(1);
@@ -33,14 +33,14 @@ pub(super) struct FastPool<S: Server> {
     pub(super) connections_max: u32,
     /// One permit for each connection that can still be borrowed.
     permits: Arc<Semaphore>,
-    pub(super) login: Arc<Login<S>>,
+    pub(super) login: Arc<ServerLogin<S>>,
 }
 
 /// A borrowed connection. Dropping it closes the socket, and the server then rolls back.
 pub(super) struct Borrowed<S: Server> {
     pooled: Pooled<S>,
     /// Counts the connection towards the limit of the whole server.
-    slot: Slot<S>,
+    slot: ConnectionSlot<S>,
     /// Released when the connection is returned or dropped.
     _permit: OwnedSemaphorePermit,
 }
@@ -50,7 +50,7 @@ impl<S: Server> FastPool<S> {
         connector: Arc<Connector<S>>,
         manual_commit: bool,
         connections_max: u32,
-        login: Arc<Login<S>>,
+        login: Arc<ServerLogin<S>>,
     ) -> Self {
         let permits = Arc::new(Semaphore::new(connections_max as usize));
         // If the driver has only one commit mode, all pools ask for the same, so that they can reuse any

@@ -1,13 +1,13 @@
 //! Binds values to a statement by name, and runs it within the limits of the database.
 //!
-//! All portable SQL runs this way. `statement.rs` describes the template syntax, and parses it into a [`Draft`].
+//! All portable SQL runs this way. `statement.rs` describes the template syntax, and parses it into a [`ParsedTemplate`].
 //!
 //! ```text
 //! query(&sql).set("token", token).list("ids", ids).execute(session)
 //! ```
 //!
 //! A statement can take a list of any length, but a database limits the size of a statement and the number of
-//! its parameters. So a [`Query`] splits its lists into [`Piece`]s and runs once for each. Pieces are padded
+//! its parameters. So a [`Query`] splits its lists into [`ListPiece`]s and runs once for each. Pieces are padded
 //! to a few standard lengths, so that the server has to prepare only a few variants of the statement.
 
 use std::borrow::Cow;
@@ -21,7 +21,7 @@ use crate::driver::session::Session;
 use crate::driver::value::Bind;
 use crate::driver::{Argument, Bound, Take};
 use crate::statement::rendered::Sql;
-use crate::statement::{Draft, Part, bucket, packet};
+use crate::statement::{ParsedTemplate, TemplatePart, bucket, packet};
 
 /// A statement with its values. It borrows nothing, so it can move to another task. Values that the
 /// statement does not use are ignored.
@@ -59,7 +59,7 @@ pub(crate) enum Insertion {
 }
 
 /// The part of the lists that one run of the statement gets.
-struct Piece {
+struct ListPiece {
     items: Range<usize>,
     /// The number of placeholders. The last item is repeated to fill them.
     padded: usize,
@@ -160,7 +160,7 @@ impl Query {
 
     /// Runs a single-row INSERT, and returns its auto-increment value, if the driver reports one.
     pub(crate) async fn insert(self, session: &mut Session<'_>) -> Result<i128, sqlx::Error> {
-        Ok(session.execute(self.bind_piece(&Piece { items: 0..1, padded: 1 })?).await?.inserted_id)
+        Ok(session.execute(self.bind_piece(&ListPiece { items: 0..1, padded: 1 })?).await?.inserted_id)
     }
 
     /// Runs an INSERT whose keys may be *taken* by existing rows, which leaves the transaction usable. The
@@ -220,25 +220,25 @@ impl Query {
     /// a plain `:name` in `draft` does the latter.
     fn collect_lists<'q>(
         &'q self,
-        draft: &Draft,
+        draft: &ParsedTemplate,
         by_row: bool,
         found: &mut Vec<(&'q [Bind<'static>], bool)>,
     ) {
         for part in &draft.0 {
             match part {
-                Part::Value(name) | Part::List(name) => {
+                TemplatePart::Value(name) | TemplatePart::List(name) => {
                     if let Some(Parameter::List(values)) = self.parameter(name) {
-                        found.push((values, !by_row || matches!(part, Part::List(_))));
+                        found.push((values, !by_row || matches!(part, TemplatePart::List(_))));
                     }
                 }
-                Part::Row { section, .. } => self.collect_lists(section, true, found),
-                Part::Sql(_) => {}
+                TemplatePart::Row { section, .. } => self.collect_lists(section, true, found),
+                TemplatePart::Sql(_) => {}
             }
         }
     }
 
     /// Splits the lists. Lengths are powers of two, because servers limit their prepared statements.
-    fn pieces(&self) -> Vec<Piece> {
+    fn pieces(&self) -> Vec<ListPiece> {
         let mut lists = Vec::new();
         self.collect_lists(self.text.draft(), !self.has_columns, &mut lists);
         let length = lists.first().map_or(1, |(values, _)| values.len());
@@ -246,7 +246,7 @@ impl Query {
         let arrays = self.text.dialect().arrays;
         // A list that is bound as one array needs no splitting.
         if length > 0 && lists.iter().all(|&(_, is_one_operand)| is_one_operand && arrays) {
-            return vec![Piece { items: 0..length, padded: length }];
+            return vec![ListPiece { items: 0..length, padded: length }];
         }
         let weigh = |item: usize| {
             packet::weight(lists.len(), lists.iter().map(|(values, _)| values[item].bytes()).sum())
@@ -258,13 +258,13 @@ impl Query {
         let mut end = 0;
         let piece = |weights: &[usize]| {
             end += weights.len();
-            Piece { items: end - weights.len()..end, padded: bucket(weights.len()) }
+            ListPiece { items: end - weights.len()..end, padded: bucket(weights.len()) }
         };
         packet::pieces(&weights, |rest| items_that_fit(rest, usize::clone)).map(piece).collect()
     }
 
     /// Builds the SQL text and the arguments for one piece.
-    fn bind_piece(&self, piece: &Piece) -> Result<Bound<'_>, sqlx::Error> {
+    fn bind_piece(&self, piece: &ListPiece) -> Result<Bound<'_>, sqlx::Error> {
         let arguments = self.positional.iter().map(Argument::Value).collect();
         let mut bound =
             Bound { sql: String::new(), arguments, persistent: self.persistent, takes_text: self.takes_text };
@@ -273,7 +273,7 @@ impl Query {
     }
 
     /// Returns the values of a parameter for one piece, and the number of placeholders that they fill.
-    fn values(&self, name: &str, piece: &Piece) -> Result<(&[Bind<'static>], usize), sqlx::Error> {
+    fn values(&self, name: &str, piece: &ListPiece) -> Result<(&[Bind<'static>], usize), sqlx::Error> {
         match self.parameter(name) {
             Some(Parameter::Value(value)) => Ok((std::slice::from_ref(value), 1)),
             Some(Parameter::List(values)) => Ok((&values[piece.items.clone()], piece.padded)),
@@ -286,8 +286,8 @@ impl Query {
     /// `None` where lists are columns.
     fn fill<'q>(
         &'q self,
-        draft: &Draft,
-        piece: &Piece,
+        draft: &ParsedTemplate,
+        piece: &ListPiece,
         row: Option<usize>,
         out: &mut Bound<'q>,
     ) -> Result<(), sqlx::Error> {
@@ -297,8 +297,8 @@ impl Query {
 
         for part in &draft.0 {
             match part {
-                Part::Sql(sql) => out.sql.push_str(sql),
-                Part::Value(name) => {
+                TemplatePart::Sql(sql) => out.sql.push_str(sql),
+                TemplatePart::Value(name) => {
                     out.sql.push('?');
                     let values = self.values(name, piece)?.0;
                     let is_column = row.is_none() && matches!(self.parameter(name), Some(Parameter::List(_)));
@@ -308,20 +308,20 @@ impl Query {
                         value_at(values, row.unwrap_or(0))
                     });
                 }
-                Part::List(name) if self.text.dialect().arrays => {
+                TemplatePart::List(name) if self.text.dialect().arrays => {
                     out.sql.push_str("= ANY (?)");
                     out.arguments.push(Argument::Array(self.values(name, piece)?.0));
                 }
-                Part::List(name) => {
+                TemplatePart::List(name) => {
                     let (values, padded) = self.values(name, piece)?;
                     out.sql.extend(["IN (", &"?, ".repeat(padded - 1), "?)"]);
                     out.arguments.extend((0..padded).map(|item| value_at(values, item)));
                 }
-                Part::Row { section, joiner } => {
+                TemplatePart::Row { section, joiner } => {
                     // The section repeats once for each item of its longest parameter.
                     let mut rows = 1;
                     for part in &section.0 {
-                        if let Part::Value(name) = part {
+                        if let TemplatePart::Value(name) = part {
                             rows = rows.max(self.values(name, piece)?.1);
                         }
                     }

@@ -1,7 +1,7 @@
 //! Result rows of any driver, and the types that their columns can be read as.
 //!
 //! A caller writes `row.get::<i64>("attempts")`, or `row.get::<Option<String>>(0)` for a column that may be NULL.
-//! Each driver implements [`Cells`] for its sqlx row, and each readable Rust type implements [`Cell`].
+//! Each driver implements [`Cells`] for its sqlx row, and each readable Rust type implements [`FromColumn`].
 
 /// A result row. Each method returns `None` for NULL.
 pub(crate) trait Cells: Send + Sync {
@@ -45,14 +45,14 @@ impl From<usize> for ColumnKey<'_> {
 }
 
 /// A type that a column can be read as. The `Option` forms accept NULL.
-pub(crate) trait Cell: Sized {
+pub(crate) trait FromColumn: Sized {
     /// Returns `None` for a NULL that the type cannot represent.
     fn read(row: &Row, column: usize) -> Result<Option<Self>, sqlx::Error>;
 }
 
 macro_rules! cells {
     ($($cell:ty => $method:ident,)*) => {$(
-        impl Cell for $cell {
+        impl FromColumn for $cell {
             fn read(row: &Row, column: usize) -> Result<Option<Self>, sqlx::Error> {
                 row.0.$method(column)
             }
@@ -62,20 +62,20 @@ macro_rules! cells {
 
 cells!(String => text, Vec<u8> => bytes, i64 => integer, u64 => unsigned, f64 => float,);
 
-impl Cell for bool {
+impl FromColumn for bool {
     fn read(row: &Row, column: usize) -> Result<Option<Self>, sqlx::Error> {
         Ok(row.0.integer(column)?.map(|number| number != 0))
     }
 }
 
-impl<T: Cell> Cell for Option<T> {
+impl<T: FromColumn> FromColumn for Option<T> {
     fn read(row: &Row, column: usize) -> Result<Option<Self>, sqlx::Error> {
         T::read(row, column).map(Some)
     }
 }
 
 impl Row {
-    pub(crate) fn get<'n, T: Cell>(&self, column: impl Into<ColumnKey<'n>>) -> Result<T, sqlx::Error> {
+    pub(crate) fn get<'n, T: FromColumn>(&self, column: impl Into<ColumnKey<'n>>) -> Result<T, sqlx::Error> {
         let column = column.into();
         let position = match column {
             ColumnKey::Name(name) => self.0.position(name)?,

@@ -1,8 +1,8 @@
 //! Connection pools and cancel-safe transactions, shared by the PostgreSQL and MySQL drivers.
 //!
 //! - [`Server`] is what each driver implements: how to set up a connection, begin and commit.
-//! - [`Pools`] runs a piece of [`Work`] on a pooled connection, with a time limit. Each [`Purpose`] has a
-//!   [`FastPool`] with its own permits, and all of them share the idle connections of one [`Login`].
+//! - [`Pools`] runs a piece of [`ErasedWork`] on a pooled connection, with a time limit. Each [`Purpose`] has a
+//!   [`FastPool`] with its own permits, and all of them share the idle connections of one [`ServerLogin`].
 //! - The transactions of handlers ([`Pools::begin`]) have their own connections, in a [`HandlerPool`].
 //!
 //! A connection must never return to a pool with its transaction open. So callers run transactions in tasks
@@ -23,9 +23,9 @@ use crate::driver::database::Purpose;
 use crate::driver::failure::store_error;
 use crate::driver::fast_pool::{Borrowed, FastPool};
 use crate::driver::handler_pool::HandlerPool;
-use crate::driver::server_pool::Login;
-use crate::driver::session::{Begun, Session};
-use crate::driver::unit::{UnitError, Work};
+use crate::driver::server_pool::ServerLogin;
+use crate::driver::session::{Session, SqlxTransaction};
+use crate::driver::unit::{ErasedWork, UnitError};
 use crate::driver::{SqlxBackend, encryption};
 
 /// The most connections that polls, claims or settles each use at a time.
@@ -35,7 +35,7 @@ const RELAY_PERMITS: u32 = 3;
 pub(super) type SqlxConnection<S> = <<S as Server>::Sqlx as sqlx::Database>::Connection;
 
 /// The sqlx connect options of a server: host, port, credentials and TLS settings.
-pub(super) type Address<S> = <SqlxConnection<S> as Connection>::Options;
+pub(super) type ServerAddress<S> = <SqlxConnection<S> as Connection>::Options;
 
 /// The differences between database servers that matter to the pools.
 pub(super) trait Server: Send + Sync + 'static {
@@ -45,16 +45,16 @@ pub(super) trait Server: Send + Sync + 'static {
     const COMMIT: &str;
 
     /// Returns `address` with another password.
-    fn with_password(address: Address<Self>, password: &str) -> Address<Self>;
+    fn with_password(address: ServerAddress<Self>, password: &str) -> ServerAddress<Self>;
 
     /// Returns `address` without the TLS settings that sqlx has loaded for it, and that its clones share.
-    fn without_cached_certificates(address: Address<Self>) -> Address<Self>;
+    fn without_cached_certificates(address: ServerAddress<Self>) -> ServerAddress<Self>;
 
     /// Returns the host, unless `address` names a Unix socket, or already separates the host from its TLS name.
-    fn host_to_resolve(address: &Address<Self>) -> Option<&str>;
+    fn host_to_resolve(address: &ServerAddress<Self>) -> Option<&str>;
 
     /// Returns options that connect to `ip`. TLS keeps its mode, and still verifies the host name.
-    fn with_ip(address: Address<Self>, ip: IpAddr) -> Address<Self>;
+    fn with_ip(address: ServerAddress<Self>, ip: IpAddr) -> ServerAddress<Self>;
 
     /// Returns whether a login failed because the server, the database or the role has too many connections.
     fn is_full(error: &sqlx::Error) -> bool;
@@ -123,7 +123,7 @@ impl<S: Server> Pools<S> {
     /// `connections` limits the general work, and separately the handlers.
     pub(super) fn new(
         connector: Arc<Connector<S>>,
-        login: &Arc<Login<S>>,
+        login: &Arc<ServerLogin<S>>,
         connections: u32,
         unit_timeout: Duration,
     ) -> Self {
@@ -156,11 +156,11 @@ impl<S: Server> Pools<S> {
 
     /// Returns new pools of the same sizes, with the settings of `server`. They get their connections through
     /// `login`, which enforces the server's bound.
-    pub(super) fn within_bound(&self, server: S, login: &Arc<Login<S>>) -> Self {
+    pub(super) fn within_bound(&self, server: S, login: &Arc<ServerLogin<S>>) -> Self {
         Self::new(self.connector.with_server(server), login, self.general.connections_max, self.unit_timeout)
     }
 
-    pub(super) fn login(&self) -> &Arc<Login<S>> {
+    pub(super) fn login(&self) -> &Arc<ServerLogin<S>> {
         &self.general.login
     }
 
@@ -216,13 +216,13 @@ impl<S: Server> Pools<S> {
         &self,
         database: D,
         script: &str,
-    ) -> Result<Begun<D>, StoreError> {
+    ) -> Result<SqlxTransaction<D>, StoreError> {
         let beginning = async {
             let (connection, permit) = self.handlers.acquire().await?;
             // Unlike the connection's `begin_with`, this gives the connection to the transaction, as the pool's does.
             let transaction =
                 Transaction::begin(connection, Some(AssertSqlSafe(script).into_sql_str())).await?;
-            sqlx::Result::Ok(Begun { database, transaction, permit: Some(permit) })
+            sqlx::Result::Ok(SqlxTransaction { database, transaction, permit: Some(permit) })
         };
         match timeout(self.unit_timeout, beginning).await {
             Ok(begun) => begun.map_err(|error| self.connect_error(&error)),
@@ -231,7 +231,7 @@ impl<S: Server> Pools<S> {
     }
 
     /// Runs read-only `work` on the general pool. If the driver began a transaction for it, rolls that back.
-    pub(super) async fn read(&self, work: Work) -> Result<(), StoreError> {
+    pub(super) async fn read(&self, work: ErasedWork) -> Result<(), StoreError> {
         let connection = self.begin_and_run(None, work).await?;
         if self.server().begin(None).is_some() {
             self.roll_back(connection).await;
@@ -242,7 +242,7 @@ impl<S: Server> Pools<S> {
     }
 
     /// Runs `work` on the pool for `purpose`, and commits. A COMMIT that times out has an unknown result.
-    pub(super) async fn transact(&self, purpose: Purpose, work: Work) -> Result<(), StoreError> {
+    pub(super) async fn transact(&self, purpose: Purpose, work: ErasedWork) -> Result<(), StoreError> {
         let mut connection = self.begin_and_run(Some(purpose), work).await?;
         // A poll that ran outside a transaction has nothing to commit.
         if purpose == Purpose::Autocommit && self.server().begin(Some(purpose)).is_none() {
@@ -270,7 +270,11 @@ impl<S: Server> Pools<S> {
 
     /// Acquires a connection, begins a transaction and runs `work`. On success, returns the connection with
     /// its transaction still open. Rolls back after an error, and closes the connection after a timeout.
-    async fn begin_and_run(&self, purpose: Option<Purpose>, work: Work) -> Result<Borrowed<S>, StoreError> {
+    async fn begin_and_run(
+        &self,
+        purpose: Option<Purpose>,
+        work: ErasedWork,
+    ) -> Result<Borrowed<S>, StoreError> {
         let pool = match purpose {
             Some(Purpose::Autocommit) => &self.polls,
             Some(Purpose::Claim) => &self.claims,

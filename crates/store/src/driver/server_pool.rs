@@ -4,14 +4,14 @@
 //! Without a limit, a process with outboxes in many databases would open separate pools for each, and exhaust the
 //! server. The limit is called the *bound*, and the config sets it as `store.server_connections`.
 //!
-//! A [`Login`] is a database with a role. Only pools with the same login can reuse each other's connections. The
+//! A [`ServerLogin`] is a database with a role. Only pools with the same login can reuse each other's connections. The
 //! bound has two parts:
 //!
 //! - All logins compete for the *common* connections: half of the bound, but at most [`COMMON_MAX`].
 //! - The others are *reservable*. While any are left, each new login reserves one, so that a database that hangs
 //!   cannot take the last connection of another. A PostgreSQL LISTEN connection, a *listener*, also reserves one.
 //!
-//! A pool in `fast_pool.rs` calls [`Login::take_slot`] before each use of a connection. Idle connections hold no
+//! A pool in `fast_pool.rs` calls [`ServerLogin::take_slot`] before each use of a connection. Idle connections hold no
 //! permit but count towards the bound, so one is closed when another login needs its place.
 //!
 //! The server may admit fewer connections than the bound. After it has refused one, the login's callers take turns
@@ -86,7 +86,7 @@ impl Servers {
         COMMON_MAX.min(self.connections_max.div_ceil(2))
     }
 
-    pub(super) fn login<S: Server>(&self, key: &LoginKey) -> Arc<Login<S>> {
+    pub(super) fn login<S: Server>(&self, key: &LoginKey) -> Arc<ServerLogin<S>> {
         let mut pools = self.pools.lock().unwrap_or_else(PoisonError::into_inner);
         let create = || ServerPool::<S>::start(self.common(), self.reservable()) as Arc<_>;
         let pool = Arc::clone(pools.entry(key.server.clone()).or_insert_with(create));
@@ -98,13 +98,13 @@ impl Servers {
 struct ServerPool<S: Server> {
     common: Arc<Semaphore>,
     reservable: Arc<Semaphore>,
-    logins: Mutex<HashMap<String, Weak<Login<S>>>>,
-    state: Mutex<State<S>>,
+    logins: Mutex<HashMap<String, Weak<ServerLogin<S>>>>,
+    state: Mutex<PoolState<S>>,
     /// Held while a connection is replaced because of its age, which exceeds the bound by one.
     renewal: Arc<Semaphore>,
 }
 
-struct State<S: Server> {
+struct PoolState<S: Server> {
     /// The common and the reserved connections. The idle and the borrowed ones together never exceed it.
     capacity: usize,
     borrowed: usize,
@@ -121,18 +121,18 @@ pub(super) struct Pooled<S: Server> {
     pub(super) opened: Instant,
     /// From this time on, the next use of the connection starts its replacement.
     pub(super) renew_at: Instant,
-    /// The task that opens the replacement. It returns the permit of [`Login::begin_renewal`] with the connection.
+    /// The task that opens the replacement. It returns the permit of [`ServerLogin::begin_renewal`] with the connection.
     pub(super) successor: Option<JoinHandle<Option<(Self, OwnedSemaphorePermit)>>>,
     /// When the connection was last returned.
     pub(super) returned_at: Instant,
-    /// From [`Login::count_connection`].
+    /// From [`ServerLogin::count_connection`].
     pub(super) _counted: Arc<()>,
 }
 
 /// One database and role on a server.
-pub(super) struct Login<S: Server> {
+pub(super) struct ServerLogin<S: Server> {
     server: Arc<ServerPool<S>>,
-    /// Identifies the login's connections in [`State::idle`].
+    /// Identifies the login's connections in [`PoolState::idle`].
     number: u64,
     /// Lends the reserved connection to one caller at a time. It has no permit without a reservation.
     reserved_slot: Arc<Semaphore>,
@@ -158,8 +158,8 @@ struct Shortage {
 }
 
 /// The right to use one connection, which ends when the slot is dropped.
-pub(super) struct Slot<S: Server> {
-    login: Arc<Login<S>>,
+pub(super) struct ConnectionSlot<S: Server> {
+    login: Arc<ServerLogin<S>>,
     /// The connection that was given back. It becomes idle when the slot is dropped.
     returned: Option<Pooled<S>>,
     _permit: OwnedSemaphorePermit,
@@ -181,7 +181,12 @@ impl<S: Server> ServerPool<S> {
             common: Arc::new(Semaphore::new(common)),
             reservable: Arc::new(Semaphore::new(reservable)),
             logins: Mutex::default(),
-            state: Mutex::new(State { capacity: common, borrowed: 0, idle: Vec::new(), logins_created: 0 }),
+            state: Mutex::new(PoolState {
+                capacity: common,
+                borrowed: 0,
+                idle: Vec::new(),
+                logins_created: 0,
+            }),
             renewal: Arc::new(Semaphore::new(1)),
         });
         tokio::spawn(Self::close_unused(Arc::downgrade(&pool)));
@@ -205,7 +210,7 @@ impl<S: Server> ServerPool<S> {
         unused.map(|(_, idle)| idle.connection).collect()
     }
 
-    fn login(self: Arc<Self>, key: &str) -> Arc<Login<S>> {
+    fn login(self: Arc<Self>, key: &str) -> Arc<ServerLogin<S>> {
         let mut logins = self.logins.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(known) = logins.get(key).and_then(Weak::upgrade) {
             return known;
@@ -217,7 +222,7 @@ impl<S: Server> ServerPool<S> {
         state.capacity += reserved;
         state.logins_created += 1;
         let reserved_slot = Arc::new(Semaphore::new(reserved));
-        let login = Arc::new(Login {
+        let login = Arc::new(ServerLogin {
             server: Arc::clone(&self),
             number: state.logins_created,
             reserved_slot,
@@ -231,12 +236,12 @@ impl<S: Server> ServerPool<S> {
         login
     }
 
-    fn state(&self) -> MutexGuard<'_, State<S>> {
+    fn state(&self) -> MutexGuard<'_, PoolState<S>> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl<S: Server> Login<S> {
+impl<S: Server> ServerLogin<S> {
     /// Returns a login that only the permits of its pools limit.
     pub(super) fn unbounded() -> Arc<Self> {
         ServerPool::start(Semaphore::MAX_PERMITS, Semaphore::MAX_PERMITS).login("")
@@ -254,7 +259,7 @@ impl<S: Server> Login<S> {
     /// 2. a new connection, if the server has room;
     /// 3. an idle connection of the login in the other mode;
     /// 4. a new connection in place of the server's least recently used one.
-    pub(super) async fn take_slot(self: &Arc<Self>, manual_commit: bool) -> (Slot<S>, Supply<S>) {
+    pub(super) async fn take_slot(self: &Arc<Self>, manual_commit: bool) -> (ConnectionSlot<S>, Supply<S>) {
         let turn = self.wait_for_open_connection().await;
         let permit = tokio::select! {
             biased;
@@ -282,7 +287,7 @@ impl<S: Server> Login<S> {
             // This caller asks the full server, so the others keep waiting for open connections.
             *until = Instant::now() + GROWTH_PAUSE;
         }
-        (Slot { login: Arc::clone(self), returned: None, _permit: permit }, supply)
+        (ConnectionSlot { login: Arc::clone(self), returned: None, _permit: permit }, supply)
     }
 
     /// If the server is full, waits until a connection of the login is idle, and returns a guard that keeps other
@@ -375,7 +380,7 @@ impl<S: Server> Login<S> {
     }
 }
 
-impl<S: Server> Drop for Login<S> {
+impl<S: Server> Drop for ServerLogin<S> {
     fn drop(&mut self) {
         drop(self.take_idle());
         let mut state = self.server.state();
@@ -387,13 +392,13 @@ impl<S: Server> Drop for Login<S> {
     }
 }
 
-impl<S: Server> Slot<S> {
+impl<S: Server> ConnectionSlot<S> {
     pub(super) fn give_back(mut self, idle: Pooled<S>) {
         self.returned = Some(idle);
     }
 }
 
-impl<S: Server> Drop for Slot<S> {
+impl<S: Server> Drop for ConnectionSlot<S> {
     fn drop(&mut self) {
         let mut state = self.login.server.state();
         state.borrowed -= 1;

@@ -108,14 +108,14 @@ impl dyn OpenTransaction {
 }
 
 /// A transaction of sqlx, as an [`OpenTransaction`].
-pub(super) struct Begun<D: SqlxBackend> {
+pub(super) struct SqlxTransaction<D: SqlxBackend> {
     pub(super) database: D,
     pub(super) transaction: sqlx::Transaction<'static, D::Sqlx>,
     /// The permit of a server's pool, which is released when the transaction has ended.
     pub(super) permit: Option<tokio::sync::OwnedSemaphorePermit>,
 }
 
-impl<D: SqlxBackend> OpenTransaction for Begun<D>
+impl<D: SqlxBackend> OpenTransaction for SqlxTransaction<D>
 where
     <D::Sqlx as sqlx::Database>::Connection: Sync,
 {

@@ -14,8 +14,8 @@ use tokio::task::JoinHandle;
 use crate::driver::failure;
 use crate::driver::session::Session;
 
-/// Type-erased database work. Its result is returned through a [`Found`].
-pub(crate) type Work =
+/// Type-erased database work. Its result is returned through a [`ResultReceiver`].
+pub(crate) type ErasedWork =
     Box<dyn for<'s, 'c> FnOnce(&'s mut Session<'c>) -> BoxFuture<'s, Result<(), UnitError>> + Send + 'static>;
 
 /// The boxed future that the methods of the drivers' traits return.
@@ -53,9 +53,9 @@ impl From<StoreError> for UnitError {
 }
 
 /// Receives the result of successful work.
-pub(crate) struct Found<T>(oneshot::Receiver<T>);
+pub(crate) struct ResultReceiver<T>(oneshot::Receiver<T>);
 
-impl<T> Found<T> {
+impl<T> ResultReceiver<T> {
     /// Returns the result. Panics unless the work has succeeded.
     pub(crate) fn take(mut self) -> T {
         self.0.try_recv().expect("successful work sends its result before it ends")
@@ -63,13 +63,13 @@ impl<T> Found<T> {
 }
 
 /// Erases the result type of `unit` by sending the result through a channel.
-pub(crate) fn work<T, W>(unit: W) -> (Work, Found<T>)
+pub(crate) fn work<T, W>(unit: W) -> (ErasedWork, ResultReceiver<T>)
 where
     T: Send + 'static,
     W: for<'s, 'c> FnOnce(&'s mut Session<'c>) -> BoxFuture<'s, Result<T, UnitError>> + Send + 'static,
 {
     let (sender, found) = oneshot::channel();
-    let work: Work = Box::new(move |session| {
+    let work: ErasedWork = Box::new(move |session| {
         let unit = unit(session);
         async move {
             // The receiver is gone if the caller was cancelled.
@@ -78,7 +78,7 @@ where
         }
         .boxed()
     });
-    (work, Found(found))
+    (work, ResultReceiver(found))
 }
 
 /// Runs `unit` in a task that is never aborted. Returns `None` if the runtime shuts down first.

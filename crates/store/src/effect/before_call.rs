@@ -11,7 +11,7 @@ use consign_core::ports::StoreError;
 use consign_failpoint as failpoint;
 
 use super::EffectRecords;
-use super::tables::{Origin, StoredCalls, Table, Tables};
+use super::tables::{CallTable, CallTables, RequestOrigin, StoredCalls};
 use crate::driver::session::{Session, query};
 use crate::driver::unit::UnitError;
 use crate::outbox::prepared::Prepared;
@@ -22,7 +22,7 @@ use crate::table::mapping::{Identifier, OutboxMapping};
 
 /// A call about to start. Without a fingerprint, any record with its outbox and event id counts as a match.
 #[derive(Clone, Debug)]
-pub(super) struct Call {
+pub(super) struct StartingCall {
     /// The attempt: its event id, destination, token and time limit.
     pub outgoing: OutgoingCall,
     /// Identifies the request's content.
@@ -36,12 +36,12 @@ pub(super) type CallHistory = Result<(String, Past), IdConflict>;
 pub(super) async fn record_calls(
     session: &mut Session<'_>,
     prepared: &Prepared,
-    calls: &[Call],
+    calls: &[StartingCall],
 ) -> Result<Vec<CallHistory>, UnitError> {
-    let tables = Tables::of(session, prepared).await?;
+    let tables = CallTables::of(session, prepared).await?;
     insert(session, tables, calls).await?;
     // If two outboxes use the same id concurrently, the locks ensure that at least one sees the other's record.
-    let known = tables.read(session, &calls.iter().map(Call::id).collect::<Vec<_>>(), true).await?;
+    let known = tables.read(session, &calls.iter().map(StartingCall::id).collect::<Vec<_>>(), true).await?;
     failpoint::pass("effect.before_doubt");
     let mut histories = Vec::with_capacity(calls.len());
     for call in calls {
@@ -60,14 +60,14 @@ pub(super) async fn record_calls(
 /// Inserts an in-doubt record for each call that has none.
 pub(super) async fn insert(
     session: &mut Session<'_>,
-    tables: Tables<'_>,
-    calls: &[Call],
+    tables: CallTables<'_>,
+    calls: &[StartingCall],
 ) -> Result<(), sqlx::Error> {
     // An upsert cannot change a row twice, and only the first call with an id would be recorded anyway.
     let distinct_calls = || calls.chunk_by(|one, other| one.id() == other.id()).map(|same| &same[0]);
     let insert = tables
         .query(session, IN_DOUBT_INSERT)
-        .list("id", distinct_calls().map(Call::id))
+        .list("id", distinct_calls().map(StartingCall::id))
         .list("destination", distinct_calls().map(|call| call.outgoing.destination.as_str()))
         .list("token", distinct_calls().map(|call| &call.outgoing.token))
         .list("within", distinct_calls().map(|call| micros(call.outgoing.within)))
@@ -78,8 +78,8 @@ pub(super) async fn insert(
 /// Inserts an in-doubt record for the call unless one exists, and reads all records with its event id.
 async fn insert_and_read(
     session: &mut Session<'_>,
-    tables: Tables<'_>,
-    call: &Call,
+    tables: CallTables<'_>,
+    call: &StartingCall,
 ) -> Result<StoredCalls, sqlx::Error> {
     insert(session, tables, std::slice::from_ref(call)).await?;
     tables.read(session, &[call.id()], false).await
@@ -89,8 +89,8 @@ async fn insert_and_read(
 /// new idempotency key, or continues with the records that it has.
 async fn record_call_with_reused_id(
     session: &mut Session<'_>,
-    tables: Tables<'_>,
-    call: &Call,
+    tables: CallTables<'_>,
+    call: &StartingCall,
 ) -> Result<CallHistory, UnitError> {
     let id = call.id();
     let mut known = insert_and_read(session, tables, call).await?;
@@ -115,7 +115,7 @@ async fn record_call_with_reused_id(
     if let Some(conflict) = rejection {
         // No request will be sent, so remove the record that this attempt inserted.
         if call.inserted_in_doubt_record(&known) {
-            tables.delete(session, Table::InDoubt, &[id]).await?;
+            tables.delete(session, CallTable::InDoubt, &[id]).await?;
         }
         return Ok(Err(conflict));
     }
@@ -136,13 +136,13 @@ async fn record_call_with_reused_id(
 /// event. Returns whether there were any.
 async fn adopt(
     session: &mut Session<'_>,
-    tables: Tables<'_>,
-    call: &Call,
+    tables: CallTables<'_>,
+    call: &StartingCall,
     known: &StoredCalls,
 ) -> Result<bool, UnitError> {
     for other in known.others.get(call.id()).into_iter().flatten() {
         if is_former_name(session, tables, call, other).await? {
-            tables.delete(session, Table::InDoubt, &[call.id()]).await?;
+            tables.delete(session, CallTable::InDoubt, &[call.id()]).await?;
             for file in [IN_DOUBT_ADOPT, RESULT_ADOPT] {
                 let update = tables.query(session, file).set("id", call.id()).set("former", &other.outbox);
                 update.execute(session).await?;
@@ -156,9 +156,9 @@ async fn adopt(
 /// Returns whether the record names this table in another spelling, or a table that was renamed away.
 async fn is_former_name(
     session: &mut Session<'_>,
-    tables: Tables<'_>,
-    call: &Call,
-    record: &Origin,
+    tables: CallTables<'_>,
+    call: &StartingCall,
+    record: &RequestOrigin,
 ) -> Result<bool, UnitError> {
     let Ok(recorded_table) = Identifier::table(&record.outbox) else { return Ok(false) };
     let own = &tables.prepared.names[OutboxMapping::TABLE];
@@ -179,7 +179,7 @@ async fn is_former_name(
     Ok(matches_call && !catalog::exists(session, &recorded_table).await?)
 }
 
-impl Call {
+impl StartingCall {
     fn id(&self) -> &str {
         self.outgoing.id.as_str()
     }
@@ -198,7 +198,7 @@ impl Call {
     }
 
     /// Returns the conflict if a result or an in-doubt record with this id belongs to a different request.
-    fn conflict(&self, known: &StoredCalls, tables: Tables<'_>) -> Option<IdConflict> {
+    fn conflict(&self, known: &StoredCalls, tables: CallTables<'_>) -> Option<IdConflict> {
         let request = self.request.as_ref()?;
         let of_result = known.result_conflict(self.id(), request, tables.prepared);
         // An edited push keeps the key of its in-doubt call, because the handler may already have applied that

@@ -25,8 +25,8 @@ use tokio::sync::{OnceCell, Semaphore};
 use tokio::time::timeout;
 
 use super::InDoubtTable;
-use super::before_call::Call;
-use super::tables::Tables;
+use super::before_call::StartingCall;
+use super::tables::CallTables;
 use crate::driver::session::Session;
 use crate::driver::unit::UnitError;
 use crate::outbox::Outbox;
@@ -40,13 +40,13 @@ const READS_AHEAD_MAX: usize = 2;
 pub struct FirstPushes {
     table: InDoubtTable,
     /// Each claim removes the events that the relay has dropped, so the relay's limits bound this map.
-    held: Mutex<HashMap<EventId, Held>>,
+    held: Mutex<HashMap<EventId, HeldClaims>>,
     reads_ahead: Arc<Semaphore>,
 }
 
 /// The claims of one event id that the relay holds.
 #[derive(Debug, Default)]
-struct Held {
+struct HeldClaims {
     /// The event of each claim. Its reference is dead once the relay has dropped the event.
     events: Vec<Weak<Event>>,
     /// `None` once a push has used the read, or if the id was claimed twice: one push makes the read stale for the other.
@@ -116,7 +116,7 @@ impl FirstPushes {
         entry.read.take().filter(|_| is_same_claim)
     }
 
-    fn held(&self) -> MutexGuard<'_, HashMap<EventId, Held>> {
+    fn held(&self) -> MutexGuard<'_, HashMap<EventId, HeldClaims>> {
         self.held.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -144,7 +144,7 @@ async fn find_unrecorded(
     ids: &[EventId],
     may_share_ids: bool,
 ) -> Result<HashSet<EventId>, UnitError> {
-    let tables = Tables::of(session, prepared).await?;
+    let tables = CallTables::of(session, prepared).await?;
     // If another outbox recorded the id after an unrecorded push, the retry of that push would get a new key.
     if !tables.migrated || (may_share_ids && tables.has_other_outboxes(session).await?) {
         return Ok(HashSet::new());
@@ -159,7 +159,7 @@ async fn find_unrecorded(
 pub struct FirstPush {
     table: InDoubtTable,
     /// The call, once it has started.
-    call: OnceLock<Call>,
+    call: OnceLock<StartingCall>,
     /// The result of writing the in-doubt record, which happens at most once.
     recorded: OnceCell<Result<(), StoreError>>,
 }
@@ -195,7 +195,7 @@ impl InDoubtLog for FirstPush {
         call: &OutgoingCall,
         request: &Fingerprint,
     ) -> Result<Result<(String, Past), IdConflict>, StoreError> {
-        self.call.get_or_init(|| Call { outgoing: call.clone(), request: Some(request.clone()) });
+        self.call.get_or_init(|| StartingCall { outgoing: call.clone(), request: Some(request.clone()) });
         Ok(Ok((key_of(&call.id), Past::Clear)))
     }
 

@@ -16,9 +16,9 @@ use consign_failpoint as failpoint;
 use futures_util::FutureExt;
 use tokio::sync::{mpsc, oneshot};
 
-use super::before_call::{Call, CallHistory, insert, record_calls};
+use super::before_call::{CallHistory, StartingCall, insert, record_calls};
 use super::results;
-use super::tables::Tables;
+use super::tables::CallTables;
 use crate::driver::database::{Backend, Purpose};
 use crate::driver::failure::with_migration_advice;
 use crate::driver::session::{Query, query};
@@ -32,7 +32,7 @@ use crate::statement::rendered::Sql;
 const BATCH_MAX: usize = 64;
 
 /// A call that waits for the writer, with the channel for its result.
-type QueuedCall = (Call, oneshot::Sender<Result<CallHistory, StoreError>>);
+type QueuedCall = (StartingCall, oneshot::Sender<Result<CallHistory, StoreError>>);
 
 /// The log of in-doubt HTTP calls for one outbox. Clones share the same writer.
 #[derive(Clone, Debug)]
@@ -71,7 +71,7 @@ async fn run_writer(outbox: Outbox, mut waiting: mpsc::Receiver<QueuedCall>) {
     }
 }
 
-async fn commit(outbox: &Outbox, calls: Arc<[Call]>) -> Result<Vec<CallHistory>, StoreError> {
+async fn commit(outbox: &Outbox, calls: Arc<[StartingCall]>) -> Result<Vec<CallHistory>, StoreError> {
     let prepared = outbox.prepared().await?;
     let unit = outbox.store().transact(Purpose::Claim, move |session| {
         async move { record_calls(session, &prepared, &calls).await.map_err(with_migration_advice) }.boxed()
@@ -86,7 +86,7 @@ impl InDoubtTable {
         let prepared = self.outbox.prepared().await?;
         let unit = self.outbox.store().transact(Purpose::Settle, |session| {
             async move {
-                let tables = Tables::of(session, &prepared).await?;
+                let tables = CallTables::of(session, &prepared).await?;
                 Ok(results::save_response(session, tables, &ending).await?)
             }
             .boxed()
@@ -96,11 +96,11 @@ impl InDoubtTable {
 
     /// Records a push that `first_push.rs` has already sent without a record. Its idempotency key therefore stays
     /// the same, whatever other records exist by now.
-    pub(super) async fn record_sent(&self, call: Call) -> Result<(), StoreError> {
+    pub(super) async fn record_sent(&self, call: StartingCall) -> Result<(), StoreError> {
         let prepared = self.outbox.prepared().await?;
         let unit = self.outbox.store().transact(Purpose::Claim, |session| {
             async move {
-                let tables = Tables::of(session, &prepared).await?;
+                let tables = CallTables::of(session, &prepared).await?;
                 Ok(insert(session, tables, &[call]).await?)
             }
             .boxed()
@@ -116,7 +116,7 @@ impl InDoubtTable {
     ) -> Result<CallHistory, StoreError> {
         let (reply, answer) = oneshot::channel();
         // If the writer task has ended, the reply channel is dropped and the wait below fails.
-        drop(self.writer.send((Call { outgoing: outgoing.clone(), request }, reply)).await);
+        drop(self.writer.send((StartingCall { outgoing: outgoing.clone(), request }, reply)).await);
         answer.await.unwrap_or_else(|_| Err(StoreError::CommitUnknown("the async runtime shut down".into())))
     }
 

@@ -12,7 +12,7 @@ use consign_core::ports::StoreError;
 use futures_util::FutureExt;
 
 use super::follow_up::Detail;
-use super::tables::{StoredCalls, Table, Tables};
+use super::tables::{CallTable, CallTables, StoredCalls};
 use super::{EffectRecords, InDoubtRecord, ResultRecord, results};
 use crate::driver::database::{Backend, Purpose};
 use crate::driver::failure::with_migration_advice;
@@ -75,7 +75,7 @@ impl<D: Backend> Outbox<D> {
         let prepared = self.prepared().await?;
         let reading = self.store().read(move |session| {
             async move {
-                let tables = Tables::of(session, &prepared).await?;
+                let tables = CallTables::of(session, &prepared).await?;
                 tables.read(session, &texts(&ids), false).await.map_err(with_migration_advice)
             }
             .boxed()
@@ -210,9 +210,9 @@ async fn delete_expired(
     // Change rows in key order to avoid deadlocks.
     let mut ids: Vec<&str> = ids.iter().map(String::as_str).collect();
     ids.sort_unstable();
-    let tables = Tables::of(session, prepared).await?;
+    let tables = CallTables::of(session, prepared).await?;
     let started = Instant::now();
-    tables.delete(session, Table::Results, &ids).await?;
+    tables.delete(session, CallTable::Results, &ids).await?;
     Ok(PurgeStep { purged: step.old, took: started.elapsed(), ..step })
 }
 
@@ -247,7 +247,7 @@ impl CallUpdate {
         changed: &[EventId],
     ) -> Result<(), UnitError> {
         let ids = texts(changed);
-        let tables = Tables::of(session, prepared).await?;
+        let tables = CallTables::of(session, prepared).await?;
 
         match self {
             Self::Resolved(ending) if !ids.is_empty() => {
@@ -256,7 +256,7 @@ impl CallUpdate {
                     .map_err(with_migration_advice)?;
             }
             Self::Discarded if result_table_exists(session).await? => {
-                tables.delete(session, Table::InDoubt, &ids).await?;
+                tables.delete(session, CallTable::InDoubt, &ids).await?;
             }
             Self::Resolved(_) | Self::Discarded => {}
             Self::Renewed => {

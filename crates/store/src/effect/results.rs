@@ -16,13 +16,13 @@ use consign_core::ports::StoreError;
 use consign_core::settle::{Settled, Transition};
 
 use super::follow_up::Detail;
-use super::tables::{Table, Tables};
+use super::tables::{CallTable, CallTables};
 use super::{EffectRecords, PROVIDER_ID_BYTES_MAX, bind_answers, bind_provider_id};
 use crate::driver::session::Session;
 use crate::driver::unit::UnitError;
 use crate::outbox::append::Appending;
 use crate::outbox::prepared::Prepared;
-use crate::outbox::settling::Selection;
+use crate::outbox::settling::BatchSelection;
 use crate::outbox::settling::micros;
 use crate::sql::{IN_DOUBT_DOUBLE, IN_DOUBT_LATE_RESPONSE, RESULT_DOUBLE, RESULT_INSERT};
 use crate::table::append::AppendError;
@@ -31,12 +31,12 @@ use crate::table::diagnostic::cut;
 /// The provider responses in a batch of settlements.
 #[derive(Debug)]
 pub(crate) struct Endings {
-    responses: Vec<Response>,
+    responses: Vec<CallResponse>,
     detail: Detail,
 }
 
 #[derive(Debug)]
-struct Response {
+struct CallResponse {
     /// The index of its settlement in the batch.
     index: usize,
     ending: Arc<Ending>,
@@ -45,14 +45,14 @@ struct Response {
 }
 
 impl Endings {
-    pub(crate) fn of(batch: &Selection<'_>, detail: Detail) -> Self {
+    pub(crate) fn of(batch: &BatchSelection<'_>, detail: Detail) -> Self {
         let answered = batch.settlements.iter().enumerate().filter_map(|(index, settlement)| {
             let ending = settlement.ending()?;
             let is_final = matches!(
                 (settlement.to(), ending.answer.verdict),
                 (Transition::Sent(_), Verdict::Confirmed) | (Transition::Dead { .. }, Verdict::Rejected)
             );
-            Some(Response { index, ending: detail.response_to_store(ending), is_final })
+            Some(CallResponse { index, ending: detail.response_to_store(ending), is_final })
         });
         Self { responses: answered.collect(), detail }
     }
@@ -68,9 +68,9 @@ impl Endings {
         if self.responses.is_empty() {
             return Ok(());
         }
-        let tables = Tables::of(session, prepared).await?;
+        let tables = CallTables::of(session, prepared).await?;
         let mut ended = Vec::new();
-        for Response { index, ending, is_final } in &self.responses {
+        for CallResponse { index, ending, is_final } in &self.responses {
             if *is_final && settled[*index] == Settled::Applied {
                 ended.push(&**ending);
             } else {
@@ -85,7 +85,7 @@ impl Endings {
 /// Saves a response for the relay that claims the event next, and checks it for a duplicate execution.
 pub(super) async fn save_response(
     session: &mut Session<'_>,
-    tables: Tables<'_>,
+    tables: CallTables<'_>,
     ending: &Ending,
 ) -> Result<(), sqlx::Error> {
     if ending.conclusive {
@@ -94,7 +94,7 @@ pub(super) async fn save_response(
             .set("id", &ending.event.id)
             .set("digest", digest(tables, ending));
         bind_answers(update, &std::iter::once(&ending.answer)).execute(session).await?;
-        for table in Table::BOTH {
+        for table in CallTable::BOTH {
             flag_if_duplicate(session, tables, table, ending, ending.answer.done_as()).await?;
         }
     }
@@ -102,7 +102,7 @@ pub(super) async fn save_response(
 }
 
 /// Returns the digest of the request; `None` if the tables do not have that column yet.
-fn digest(tables: Tables<'_>, ending: &Ending) -> Option<String> {
+fn digest(tables: CallTables<'_>, ending: &Ending) -> Option<String> {
     tables.migrated.then(|| Fingerprint::new(&ending.event, ending.harmless).digest)
 }
 
@@ -110,14 +110,14 @@ fn digest(tables: Tables<'_>, ending: &Ending) -> Option<String> {
 /// Callers take it from `Answer::done_as`, which returns only the reference of a confirmed call.
 async fn flag_if_duplicate(
     session: &mut Session<'_>,
-    tables: Tables<'_>,
-    table: Table,
+    tables: CallTables<'_>,
+    table: CallTable,
     ending: &Ending,
     reference: Option<&str>,
 ) -> Result<(), sqlx::Error> {
     let Some(reference) = reference.filter(|_| !ending.harmless) else { return Ok(()) };
     let Ending { event, destination, .. } = ending;
-    let file = if table == Table::InDoubt { IN_DOUBT_DOUBLE } else { RESULT_DOUBLE };
+    let file = if table == CallTable::InDoubt { IN_DOUBT_DOUBLE } else { RESULT_DOUBLE };
     let update =
         tables.query(session, file).set("id", &event.id).set("reference", bind_provider_id(reference));
     if update.execute(session).await? > 0 {
@@ -133,7 +133,7 @@ async fn flag_if_duplicate(
 /// appends their follow-up events.
 pub(super) async fn record(
     session: &mut Session<'_>,
-    tables: Tables<'_>,
+    tables: CallTables<'_>,
     endings: &[&Ending],
     detail: Detail,
 ) -> Result<(), UnitError> {
@@ -155,7 +155,7 @@ pub(super) async fn record(
 
         // An earlier success remains the result.
         if known.done(id).is_some() {
-            flag_if_duplicate(session, tables, Table::Results, ending, ending.answer.done_as()).await?;
+            flag_if_duplicate(session, tables, CallTable::Results, ending, ending.answer.done_as()).await?;
             continue;
         }
 
@@ -170,7 +170,7 @@ pub(super) async fn record(
         new_results.push(ending);
     }
 
-    tables.delete(session, Table::Results, &replaced_results).await?;
+    tables.delete(session, CallTable::Results, &replaced_results).await?;
     insert_results(session, tables, &new_results, &known).await?;
 
     // Compare each new result with the references that other attempts saved in the in-doubt record.
@@ -179,17 +179,17 @@ pub(super) async fn record(
         // `heard` is a response that `save_response` has stored.
         let heard = record.doubt.as_ref().and_then(|doubt| doubt.heard.as_ref()?.done_as());
         for late in [heard, record.second_reference.as_deref()] {
-            flag_if_duplicate(session, tables, Table::Results, ending, late).await?;
+            flag_if_duplicate(session, tables, CallTable::Results, ending, late).await?;
         }
     }
 
-    tables.delete(session, Table::InDoubt, &resolved_doubts).await?;
+    tables.delete(session, CallTable::InDoubt, &resolved_doubts).await?;
     append_follow_ups(session, tables.prepared, follow_ups).await
 }
 
 async fn insert_results(
     session: &mut Session<'_>,
-    tables: Tables<'_>,
+    tables: CallTables<'_>,
     endings: &[&Ending],
     known: &EffectRecords,
 ) -> Result<(), sqlx::Error> {

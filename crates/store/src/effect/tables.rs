@@ -34,12 +34,12 @@ const LAYOUT_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 const ROUNDING_MICROS: i64 = 1_000_000;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Table {
+pub(super) enum CallTable {
     InDoubt,
     Results,
 }
 
-impl Table {
+impl CallTable {
     pub(super) const BOTH: [Self; 2] = [Self::InDoubt, Self::Results];
 
     const fn name(self) -> &'static str {
@@ -60,12 +60,12 @@ pub(crate) async fn migration(session: &mut Session<'_>) -> Result<Vec<String>, 
     let dialect = session.dialect();
     let mut statements = Vec::new();
     for (table, file) in
-        Table::BOTH.into_iter().zip([CREATE_CONSIGN_EFFECT_DOUBT, CREATE_CONSIGN_EFFECT_RESULT])
+        CallTable::BOTH.into_iter().zip([CREATE_CONSIGN_EFFECT_DOUBT, CREATE_CONSIGN_EFFECT_RESULT])
     {
         let create = session.own(file).sql();
         let name = Identifier::table(table.name()).expect("the constant is a valid table name");
         // The files that extend a table are written for the result table, so substitute this table's name.
-        let names = Names::from([(Table::Results.name(), name)]);
+        let names = Names::from([(CallTable::Results.name(), name)]);
         let render = |file| dialect.rendering().names(&names).render(dialect.template(file));
         // Only a database that cannot alter the table in place has a statement to restore its rows.
         let [extend, restore] = [EXTEND_CONSIGN_EFFECT, RESTORE_CONSIGN_EFFECT].map(render);
@@ -81,9 +81,9 @@ pub(crate) async fn migration(session: &mut Session<'_>) -> Result<Vec<String>, 
 
 /// Caches whether the tables are migrated, with the time of the last check.
 #[derive(Debug, Default)]
-pub(crate) struct Layout(Mutex<Option<(bool, Instant)>>);
+pub(crate) struct MigrationCache(Mutex<Option<(bool, Instant)>>);
 
-impl Layout {
+impl MigrationCache {
     async fn is_migrated(&self, session: &mut Session<'_>) -> Result<bool, UnitError> {
         let known = *self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some((migrated, at)) = known
@@ -92,7 +92,7 @@ impl Layout {
             return Ok(migrated);
         }
         let mut migrated = true;
-        for table in Table::BOTH {
+        for table in CallTable::BOTH {
             migrated &= table.is_migrated(session).await? == Some(true);
         }
         *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Some((migrated, Instant::now()));
@@ -102,7 +102,7 @@ impl Layout {
 
 /// The two call tables, restricted to one outbox.
 #[derive(Clone, Copy)]
-pub(super) struct Tables<'p> {
+pub(super) struct CallTables<'p> {
     pub prepared: &'p Prepared,
     /// The name of the outbox's table, as the config spells it.
     pub outbox: &'p str,
@@ -111,7 +111,7 @@ pub(super) struct Tables<'p> {
 }
 
 /// Identifies the request that a row was written for.
-pub(super) struct Origin {
+pub(super) struct RequestOrigin {
     pub outbox: String,
     pub destination: String,
     /// `None` if the row was written without a digest.
@@ -120,7 +120,7 @@ pub(super) struct Origin {
     started_micros: Option<i64>,
 }
 
-impl Origin {
+impl RequestOrigin {
     pub(super) fn differs_from(&self, request: &Fingerprint) -> bool {
         self.digest.as_ref().is_some_and(|digest| *digest != request.digest)
     }
@@ -132,11 +132,11 @@ pub(super) struct StoredCalls {
     /// The records of this outbox.
     pub records: EffectRecords,
     /// The request behind each in-doubt record of this outbox, by event id.
-    doubts: HashMap<String, Origin>,
+    doubts: HashMap<String, RequestOrigin>,
     /// The request behind each result of this outbox, by event id.
-    results: HashMap<String, Origin>,
+    results: HashMap<String, RequestOrigin>,
     /// The records of other outboxes.
-    pub others: HashMap<String, Vec<Origin>>,
+    pub others: HashMap<String, Vec<RequestOrigin>>,
 }
 
 impl StoredCalls {
@@ -182,7 +182,7 @@ impl StoredCalls {
     }
 }
 
-impl<'p> Tables<'p> {
+impl<'p> CallTables<'p> {
     pub(super) async fn of(session: &mut Session<'_>, prepared: &'p Prepared) -> Result<Self, UnitError> {
         let migrated = prepared.effect_layout.is_migrated(session).await?;
         Ok(Self { prepared, outbox: prepared.names[OutboxMapping::TABLE].as_str(), migrated })
@@ -202,7 +202,7 @@ impl<'p> Tables<'p> {
         locked: bool,
     ) -> Result<StoredCalls, sqlx::Error> {
         let mut known = StoredCalls::default();
-        for (table, file) in Table::BOTH.into_iter().zip([IN_DOUBT_SELECT, RESULT_SELECT]) {
+        for (table, file) in CallTable::BOTH.into_iter().zip([IN_DOUBT_SELECT, RESULT_SELECT]) {
             let select =
                 query(&session.own_with_flags(file, [(Flag::LOCKED, locked), (Flag::DIGEST, self.migrated)]));
             for row in select.list("ids", ids).fetch_all(session).await? {
@@ -220,17 +220,17 @@ impl<'p> Tables<'p> {
     }
 
     /// Files a row under this outbox's records or under the other outboxes'.
-    fn add(self, known: &mut StoredCalls, table: Table, row: &Row) -> Result<(), sqlx::Error> {
+    fn add(self, known: &mut StoredCalls, table: CallTable, row: &Row) -> Result<(), sqlx::Error> {
         let id: String = row.get("event_id")?;
-        let origin = Origin {
+        let origin = RequestOrigin {
             outbox: row.get("outbox")?,
             destination: row.get("destination")?,
             digest: if self.migrated { row.get("digest")? } else { None },
-            started_micros: if table == Table::Results { row.get("started_micros")? } else { None },
+            started_micros: if table == CallTable::Results { row.get("started_micros")? } else { None },
         };
         if origin.outbox != self.outbox {
             known.others.entry(id).or_default().push(origin);
-        } else if table == Table::InDoubt {
+        } else if table == CallTable::InDoubt {
             known.records.doubts.insert(id.clone(), InDoubtRecord::read(row)?);
             known.doubts.insert(id, origin);
         } else {
@@ -243,16 +243,16 @@ impl<'p> Tables<'p> {
     pub(super) async fn delete(
         self,
         session: &mut Session<'_>,
-        table: Table,
+        table: CallTable,
         ids: &[&str],
     ) -> Result<(), sqlx::Error> {
-        let file = if table == Table::InDoubt { IN_DOUBT_DELETE } else { RESULT_DELETE };
+        let file = if table == CallTable::InDoubt { IN_DOUBT_DELETE } else { RESULT_DELETE };
         self.query(session, file).list("ids", ids).execute(session).await.map(drop)
     }
 
     /// Deletes the records of an event and gives its next call a random idempotency key.
     pub(super) async fn renew(self, session: &mut Session<'_>, id: &str) -> Result<(), sqlx::Error> {
-        for table in Table::BOTH {
+        for table in CallTable::BOTH {
             self.delete(session, table, &[id]).await?;
         }
         let insert = self.query(session, IN_DOUBT_NEW_KEY).set("id", id);

@@ -24,23 +24,26 @@ pub(crate) fn checked(definition: &str, column: &str) -> Option<Vec<String>> {
         let tokens = parenthesized(definition[at + word.len()..].trim_start())?;
         // The condition must be the column's name and one list. PostgreSQL prints `IN (…)` as `= ANY (…)`.
         let (name, rest) = tokens.split_first()?;
-        let is_list =
-            rest.iter().any(|token| matches!(token, Token::Word(word) if word == "in" || word == "any"));
+        let is_list = rest
+            .iter()
+            .any(|token| matches!(token, ConstraintToken::Word(word) if word == "in" || word == "any"));
         // These words make the condition more than a plain list. Other words, such as type names, are
         // ignored.
         let is_logic =
             |word: &str| ["and", "or", "not", "all", "is", "like", "between", "case"].contains(&word);
-        let is_plain = !rest.iter().any(|token| matches!(token, Token::Word(word) if is_logic(word)));
+        let is_plain =
+            !rest.iter().any(|token| matches!(token, ConstraintToken::Word(word) if is_logic(word)));
         let values = rest.iter().filter_map(|token| match token {
-            Token::Value(value) => Some(value.clone()),
-            Token::Word(_) => None,
+            ConstraintToken::Value(value) => Some(value.clone()),
+            ConstraintToken::Word(_) => None,
         });
-        (*name == Token::Word(column.to_ascii_lowercase()) && is_list && is_plain).then(|| values.collect())
+        (*name == ConstraintToken::Word(column.to_ascii_lowercase()) && is_list && is_plain)
+            .then(|| values.collect())
     })
 }
 
 #[derive(PartialEq, Eq)]
-enum Token {
+enum ConstraintToken {
     /// A name or keyword, in lower case.
     Word(String),
     /// A string or an integer.
@@ -48,7 +51,7 @@ enum Token {
 }
 
 /// Returns the tokens between the opening parenthesis of `text` and its closing one.
-fn parenthesized(text: &str) -> Option<Vec<Token>> {
+fn parenthesized(text: &str) -> Option<Vec<ConstraintToken>> {
     let is_word = |next: char| next.is_alphanumeric() || "_-$".contains(next);
     let mut rest = text.strip_prefix('(')?;
     let mut tokens = Vec::new();
@@ -58,15 +61,15 @@ fn parenthesized(text: &str) -> Option<Vec<Token>> {
         let next = rest.chars().next()?;
         let length = if next == '\'' {
             let length = rest[1..].find('\'')?;
-            tokens.push(Token::Value(rest[1..=length].into()));
+            tokens.push(ConstraintToken::Value(rest[1..=length].into()));
             length + 2
         } else if is_word(next) {
             let word = rest.split(|next| !is_word(next)).next()?;
             let is_number = word.parse::<i64>().is_ok();
             tokens.push(if is_number {
-                Token::Value(word.into())
+                ConstraintToken::Value(word.into())
             } else {
-                Token::Word(word.to_ascii_lowercase())
+                ConstraintToken::Word(word.to_ascii_lowercase())
             });
             word.len()
         } else {

@@ -47,19 +47,19 @@ pub(crate) async fn find(
     shape: &TableShape,
 ) -> Result<Vec<UntakenRows>, UnitError> {
     let any_type = session.dialect().typing == Typing::Affinity;
-    let mut search = Search { session, mapping, shape, any_type, found: Vec::new() };
+    let mut search = UnclaimableSearch { session, mapping, shape, any_type, found: Vec::new() };
     for word in search.unknown_statuses().await? {
         search.report_unknown_status(&word).await?;
     }
     search.report_incomplete_rows().await?;
     search.report_late_rows().await?;
-    let Search { session, mut found, .. } = search;
+    let UnclaimableSearch { session, mut found, .. } = search;
     found.extend(duplicate_ids::unsent_duplicates_finding(session, mapping, shape).await?);
     Ok(found)
 }
 
 /// The table that is examined, and the findings so far.
-struct Search<'l, 's> {
+struct UnclaimableSearch<'l, 's> {
     session: &'l mut Session<'s>,
     mapping: &'l OutboxMapping,
     shape: &'l TableShape,
@@ -69,7 +69,7 @@ struct Search<'l, 's> {
 }
 
 /// The rows that one check found.
-struct Matches {
+struct MatchedRows {
     rows: u64,
     /// The event id of one of the rows.
     example: Option<String>,
@@ -77,7 +77,7 @@ struct Matches {
     minutes_ahead: i64,
 }
 
-impl Matches {
+impl MatchedRows {
     /// Replaces `{}` in `sentence` with the row count, and appends an example id.
     fn describe(&self, sentence: &str) -> String {
         let number = match self.rows {
@@ -91,7 +91,7 @@ impl Matches {
     }
 }
 
-impl Search<'_, '_> {
+impl UnclaimableSearch<'_, '_> {
     /// Returns the values of the status column that map to no status. An inline ENUM has no range scans, so
     /// its declared values are used, plus the empty string that non-strict mode stores for an invalid value.
     async fn unknown_statuses(&mut self) -> Result<Vec<String>, UnitError> {
@@ -256,11 +256,11 @@ impl Search<'_, '_> {
     }
 
     /// Counts the rows that `file` finds; `None` if there are none.
-    async fn count(&mut self, file: File, status: Option<&str>) -> Result<Option<Matches>, UnitError> {
+    async fn count(&mut self, file: File, status: Option<&str>) -> Result<Option<MatchedRows>, UnitError> {
         let select = query(&self.text(file, (Flag::ANY_TYPE, self.any_type))).set("status", status);
         let row = select.set("limit", UNTAKEN_MAX).once().fetch_one(self.session).await?;
         let ahead: Option<i64> = if row.has("ahead_micros") { row.get("ahead_micros")? } else { None };
-        let matches = Matches {
+        let matches = MatchedRows {
             rows: count(row.get("found")?),
             example: row
                 .get::<Option<Vec<u8>>>("example")?
@@ -284,8 +284,8 @@ impl Search<'_, '_> {
         )
     }
 
-    fn add(&mut self, matches: Matches, finding: Finding) {
-        let Matches { rows, example, .. } = matches;
+    fn add(&mut self, matches: MatchedRows, finding: Finding) {
+        let MatchedRows { rows, example, .. } = matches;
         self.found.push(UntakenRows { rows, example, finding });
     }
 

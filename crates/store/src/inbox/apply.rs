@@ -15,7 +15,7 @@ use crate::driver::SqlxBackend;
 use crate::driver::failure;
 use crate::driver::session::{Insertion, Session};
 use crate::driver::unit::UnitError;
-use crate::inbox::marker::Prepared;
+use crate::inbox::marker::PreparedInbox;
 use crate::inbox::progress::ProgressKeys;
 use crate::inbox::{Inbox, record};
 use crate::operators::record::draft::ConflictDraft;
@@ -140,7 +140,7 @@ impl<D: SqlxBackend> Inbox<D> {
     async fn compare_with_marker(
         &self,
         session: &mut Session<'_>,
-        prepared: &Prepared,
+        prepared: &PreparedInbox,
         operation: &Operation,
         message: &Message,
         key_error: StoreError,
@@ -194,7 +194,7 @@ impl<E: Into<UnitError>> From<E> for NotApplied {
 
 async fn insert_marker(
     session: &mut Session<'_>,
-    prepared: &Prepared,
+    prepared: &PreparedInbox,
     operation: &Operation,
 ) -> Result<Insertion, UnitError> {
     let (insert, _) = prepared.build_inserts(&[operation])?.remove(0);
@@ -205,7 +205,7 @@ async fn insert_marker(
 /// an aggregate by version or state, and reports an outdated message as stale.
 async fn apply_guard(
     session: &mut Session<'_>,
-    prepared: &Prepared,
+    prepared: &PreparedInbox,
     operation: &Operation,
 ) -> Result<Processed, NotApplied> {
     let Operation { consumer, guard: Some(guard), .. } = operation else { return Ok(Processed::Applied) };

@@ -15,7 +15,7 @@ use futures_util::future::BoxFuture;
 
 use crate::driver::Statements;
 use crate::driver::unit::Pending;
-use crate::inbox::transaction::Open;
+use crate::inbox::transaction::TransactionState;
 
 /// Maximum number of cached plans. A config has a few statements per consumer.
 const PLANS_MAX: usize = 256;
@@ -57,9 +57,10 @@ pub(crate) trait Handlers: Statements + Send {
 
 /// Runs a statement once for each list of values, and returns the row counts. It works on the transaction and
 /// not on one connection, so that each of its steps has a time limit of its own.
-pub(crate) type ExecuteEach = for<'a> fn(&'a mut Open, &'a Statement, &'a [&'a [Value]]) -> Counts<'a>;
+pub(crate) type ExecuteEach =
+    for<'a> fn(&'a mut TransactionState, &'a Statement, &'a [&'a [Value]]) -> RowCountsFuture<'a>;
 
-pub(crate) type Counts<'a> = BoxFuture<'a, Result<Vec<u64>, EachError>>;
+pub(crate) type RowCountsFuture<'a> = BoxFuture<'a, Result<Vec<u64>, EachError>>;
 
 /// A cache of what a driver has learned about each statement, such as whether it can be batched. The key is
 /// the SQL text, and each driver chooses the type of the value.

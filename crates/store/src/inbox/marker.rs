@@ -4,7 +4,7 @@
 //! *comparison columns* that the config names, or a fingerprint of the message. When the key arrives again,
 //! they show whether the message is a duplicate or a conflict.
 //!
-//! The statements depend on those columns, so [`Prepared`] renders them on first use and caches them.
+//! The statements depend on those columns, so [`PreparedInbox`] renders them on first use and caches them.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -31,19 +31,19 @@ const CACHE_MAX: usize = 256;
 
 /// The introspected marker table, with the cached statements for markers and handlers.
 #[derive(Debug)]
-pub(crate) struct Prepared {
+pub(crate) struct PreparedInbox {
     dialect: Dialect,
     mapping: MarkerMapping,
     shape: TableShape,
     alter_target: AlterTarget,
-    inserts: StatementCache<Insert>,
-    selects: StatementCache<Select>,
+    inserts: MarkerStatementCache<Insert>,
+    selects: MarkerStatementCache<Select>,
     pub(crate) progress: ProgressStatements,
     pub(crate) plans: Plans,
 }
 
 /// A statement cache, keyed by comparison columns.
-type StatementCache<T> = Mutex<HashMap<Vec<String>, Arc<T>>>;
+type MarkerStatementCache<T> = Mutex<HashMap<Vec<String>, Arc<T>>>;
 
 /// The INSERT for markers with one set of comparison columns.
 #[derive(Debug)]
@@ -71,7 +71,7 @@ struct Select {
 pub(crate) type BoundInsert<'a, 'o> = (Query, &'a [&'o Operation]);
 
 /// A prepared query for some markers of one consumer.
-pub(crate) struct Reading {
+pub(crate) struct MarkerQuery {
     select: Arc<Select>,
     consumer: String,
     keys: Vec<String>,
@@ -79,7 +79,7 @@ pub(crate) struct Reading {
     storable: Vec<String>,
 }
 
-impl Prepared {
+impl PreparedInbox {
     /// Reads the marker table's definition. Fails if the table or one of its key columns is missing.
     pub(crate) async fn read(session: &mut Session<'_>, mapping: MarkerMapping) -> Result<Self, UnitError> {
         let shape = catalog::shape(session, MarkerMapping::TABLE, mapping.names()).await?;
@@ -133,7 +133,7 @@ impl Prepared {
     }
 
     /// Prepares the query for the markers of `operations`, which must all belong to one consumer.
-    pub(crate) fn prepare_read(&self, operations: &[&Operation]) -> Result<Reading, StoreError> {
+    pub(crate) fn prepare_read(&self, operations: &[&Operation]) -> Result<MarkerQuery, StoreError> {
         let mut columns: Vec<&str> = Vec::new();
         for operation in operations {
             for column in operation.marker_columns() {
@@ -150,7 +150,7 @@ impl Prepared {
             (self.dialect.check_value)(&Value::Text((*key).clone()), &self.shape.columns["business_key"])
                 .is_ok()
         };
-        Ok(Reading {
+        Ok(MarkerQuery {
             storable: keys.iter().filter(fits).cloned().collect(),
             select: self.select_statement(&columns)?,
             consumer: operations.first().map(|operation| operation.consumer.clone()).unwrap_or_default(),
@@ -314,7 +314,7 @@ impl Insert {
     }
 }
 
-impl Reading {
+impl MarkerQuery {
     /// Returns the marker of each key in order, or `None` where there is none.
     pub(crate) async fn run(
         &self,
@@ -392,7 +392,7 @@ impl Select {
 
 /// Returns the statement for `columns`, and builds it with `make` on first use. A full cache is emptied.
 fn cached<T>(
-    cached: &StatementCache<T>,
+    cached: &MarkerStatementCache<T>,
     columns: Vec<String>,
     make: impl FnOnce(&[String]) -> Result<T, StoreError>,
 ) -> Result<Arc<T>, StoreError> {

@@ -31,27 +31,27 @@ use crate::table::mapping::MarkerMapping;
 /// Maximum number of markers per transaction, which limits how long locks are held.
 const PAGE_MAX: u32 = 10_000;
 
-struct Statements {
+struct PurgeStatements {
     first_page: Sql,
     next_page: Sql,
     purge: Sql,
 }
 
 /// The consumer name and business key of a marker.
-type Key = (String, String);
+type MarkerKey = (String, String);
 
 /// The result of reading one page of markers.
 #[derive(Default)]
-struct Page {
+struct MarkerPage {
     examined: u64,
     /// Number of markers without a timestamp, which are kept.
     undated: u64,
     /// The markers to delete, in key order.
-    old: Vec<Key>,
+    old: Vec<MarkerKey>,
     /// The timestamp of the oldest marker in `old`.
     oldest: Option<String>,
     /// The key of the last marker examined.
-    last: Option<Key>,
+    last: Option<MarkerKey>,
     /// Whether more markers may follow.
     more: bool,
 }
@@ -91,7 +91,7 @@ impl<D: Backend> Inbox<D> {
         let page_size = purge.page.clamp(1, PAGE_MAX);
         let mut report = PurgeReport::default();
         let mut announced = BTreeSet::new();
-        let mut after: Option<Key> = None;
+        let mut after: Option<MarkerKey> = None;
         loop {
             let remaining = purge.limit.map_or(u64::MAX, |limit| limit.saturating_sub(report.purged));
             if remaining == 0 {
@@ -135,7 +135,7 @@ impl<D: Backend> Inbox<D> {
         let (statements, applied_before, _) = self.prepare_purge(purge).await?;
         let page_size = purge.page.clamp(1, PAGE_MAX);
         let mut plan = PurgePlan::default();
-        let mut after: Option<Key> = None;
+        let mut after: Option<MarkerKey> = None;
         loop {
             let found =
                 self.read_page(&statements, applied_before.clone(), after, page_size, u64::MAX).await?;
@@ -153,7 +153,10 @@ impl<D: Backend> Inbox<D> {
 
     /// Returns the statements and the cut-off time, as text and in microseconds since the Unix epoch. The
     /// cut-off is computed once, so that the purge terminates.
-    async fn prepare_purge(&self, purge: &PurgeMarkers) -> Result<(Statements, String, i64), StoreError> {
+    async fn prepare_purge(
+        &self,
+        purge: &PurgeMarkers,
+    ) -> Result<(PurgeStatements, String, i64), StoreError> {
         let mapping = self.mapping().clone();
         let retention = micros(purge.retention);
         let reading = self.store().read(move |session| {
@@ -168,7 +171,7 @@ impl<D: Backend> Inbox<D> {
                     .await?;
                 let cutoff_micros = row.get::<Option<i64>>(1)?.unwrap_or_default();
                 Ok((
-                    Statements::new(session.dialect(), &mapping, &shape, primary_key_flag),
+                    PurgeStatements::new(session.dialect(), &mapping, &shape, primary_key_flag),
                     row.get::<String>(0)?,
                     cutoff_micros,
                 ))
@@ -181,12 +184,12 @@ impl<D: Backend> Inbox<D> {
     /// Reads the next page, stopping early once `remaining` old markers are found.
     async fn read_page(
         &self,
-        statements: &Statements,
+        statements: &PurgeStatements,
         applied_before: String,
-        after: Option<Key>,
+        after: Option<MarkerKey>,
         limit: u32,
         remaining: u64,
-    ) -> Result<Page, StoreError> {
+    ) -> Result<MarkerPage, StoreError> {
         let text = if after.is_some() { statements.next_page.clone() } else { statements.first_page.clone() };
         let scope = self.purge_scope.clone();
         let reading = self.store().read(move |session| {
@@ -195,9 +198,9 @@ impl<D: Backend> Inbox<D> {
                 let select = query(&text).set("applied_before", applied_before).set("limit", limit);
                 let rows = select.set("consumer", consumer).set("key", key).fetch_all(session).await?;
 
-                let mut page = Page::default();
+                let mut page = MarkerPage::default();
                 for row in &rows {
-                    let key: Key = (row.get("consumer_name")?, row.get("business_key")?);
+                    let key: MarkerKey = (row.get("consumer_name")?, row.get("business_key")?);
                     page.examined += 1;
                     let is_in_scope = scope.as_ref().is_none_or(|names| names.contains(&key.0));
                     page.undated += u64::from(is_in_scope && row.get::<bool>("undated")?);
@@ -225,9 +228,9 @@ impl<D: Backend> Inbox<D> {
     /// scan all markers of a consumer for a batch, and so wait for running transactions.
     async fn purge(
         &self,
-        statements: &Statements,
+        statements: &PurgeStatements,
         applied_before: String,
-        old: Vec<Key>,
+        old: Vec<MarkerKey>,
     ) -> Result<u64, StoreError> {
         let old = Arc::new(old);
         match self.delete(statements, applied_before.clone(), Arc::clone(&old), false).await {
@@ -240,9 +243,9 @@ impl<D: Backend> Inbox<D> {
     /// `one_by_one`.
     async fn delete(
         &self,
-        statements: &Statements,
+        statements: &PurgeStatements,
         applied_before: String,
-        old: Arc<Vec<Key>>,
+        old: Arc<Vec<MarkerKey>>,
         one_by_one: bool,
     ) -> Result<u64, StoreError> {
         let text = statements.purge.clone();
@@ -289,7 +292,7 @@ pub async fn find_old_marker(inbox: &Inbox, purge: &PurgeMarkers) -> Result<Opti
     Ok(inbox.read_page(&statements, applied_before, None, purge.page, u64::MAX).await?.oldest)
 }
 
-impl Statements {
+impl PurgeStatements {
     fn new(
         dialect: Dialect,
         mapping: &MarkerMapping,

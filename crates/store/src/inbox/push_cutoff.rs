@@ -39,13 +39,13 @@ pub struct PushCutoff {
     /// The outbox's database, if that is not `home`.
     shard: Option<Database>,
     /// Concurrent pushes wait for these locks, and so share one query.
-    cutoff: Mutex<Option<Reading<Option<Duration>>>>,
-    shard_time: Mutex<Option<Reading<Duration>>>,
+    cutoff: Mutex<Option<CachedResult<Option<Duration>>>>,
+    shard_time: Mutex<Option<CachedResult<Duration>>>,
 }
 
 /// A cached result of a query.
 #[derive(Clone, Copy, Debug)]
-struct Reading<T> {
+struct CachedResult<T> {
     value: T,
     expires: Instant,
 }
@@ -110,7 +110,7 @@ impl PushCutoff {
         let began = Instant::now();
         let select = query(&Sql::own(self.home.dialect(), CUTOFF_SELECT)).set("consumer", &self.marker_name);
         let reading = match self.home.list(select, |row| row.get::<Option<i64>>(0)).await {
-            Ok(mut rows) => Reading {
+            Ok(mut rows) => CachedResult {
                 value: rows.pop().flatten().map(|micros| Duration::from_micros(count(micros))),
                 // A purge waits longer than this between recording its cut-off and deleting markers.
                 expires: began + TRUSTED_FOR,
@@ -125,7 +125,7 @@ impl PushCutoff {
                          SELECT on consign_progress"
                     );
                 }
-                Reading { value: cached.and_then(|last| last.value), expires: began + RECHECK_AFTER }
+                CachedResult { value: cached.and_then(|last| last.value), expires: began + RECHECK_AFTER }
             }
             Err(error) => return Err(error),
         };
@@ -138,7 +138,7 @@ impl PushCutoff {
             return Ok(reading.value);
         }
         let value = database_time(shard).await?;
-        Ok(cached.insert(Reading { value, expires: Instant::now() + RECHECK_AFTER }).value)
+        Ok(cached.insert(CachedResult { value, expires: Instant::now() + RECHECK_AFTER }).value)
     }
 }
 

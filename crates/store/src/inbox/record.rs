@@ -20,7 +20,7 @@ use crate::operators::record::draft::{
 };
 use crate::operators::status::{InboxStatus, OpenDeliveries};
 use crate::outbox::settling::count;
-use crate::outbox::status::{Counter, Totals};
+use crate::outbox::status::{RowCounter, Totals};
 use crate::sql::{
     CONFLICT_COUNT, CONFLICT_RECORD, DEAD_DELIVERY_COUNT, DEAD_DELIVERY_FIND, DEAD_DELIVERY_RECORD,
     EVENT_PAYLOAD, INBOX_OPEN, MARKER_COUNT, MARKER_PROBE, PARKED_COUNT,
@@ -226,7 +226,7 @@ pub(super) fn status<'a>(
         let own_text = |file| Sql::own(dialect, file);
         let markers = Sql::new(dialect, MARKER_COUNT, mapping.names(), &TableShape::default());
 
-        let mut counter = Counter::new(database);
+        let mut counter = RowCounter::new(database);
         let mut status = InboxStatus::default();
         for (name, table, text, number) in [
             ("markers", mapping.table().clone(), markers, &mut status.markers),

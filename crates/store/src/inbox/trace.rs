@@ -12,7 +12,7 @@ use crate::driver::database::Backend;
 use crate::driver::session::{Bind, Row, Session, query};
 use crate::driver::unit::UnitError;
 use crate::inbox::Inbox;
-use crate::inbox::marker::Prepared;
+use crate::inbox::marker::PreparedInbox;
 use crate::inbox::message_row::read_envelope;
 use crate::operators::record::draft::comparison_digest;
 use crate::operators::record::draft::identity::{MessageIdentity, StoredMessages};
@@ -188,7 +188,7 @@ pub async fn read_key<D: Backend>(
 /// Returns what the marker of a key says.
 async fn find_marker(
     session: &mut Session<'_>,
-    prepared: &Prepared,
+    prepared: &PreparedInbox,
     consumer: &str,
     key: &str,
 ) -> Result<Option<KeyRecords>, UnitError> {

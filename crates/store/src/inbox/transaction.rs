@@ -10,7 +10,7 @@
 //! applied to an aggregate.
 //!
 //! A batch calls `mark_all` for its markers, `execute` or `inner` for the business writes, and then `commit`. After
-//! [`Open::fail`], all further steps fail, and `commit` rolls back.
+//! [`TransactionState::fail`], all further steps fail, and `commit` rolls back.
 
 use std::collections::HashSet;
 use std::error::Error;
@@ -34,11 +34,11 @@ use crate::driver::SqlxBackend;
 use crate::driver::database::{Backend, Database, Live};
 use crate::driver::failure::{self, is_savepoint_gone, with_migration_advice};
 use crate::driver::session::{Insertion, Query, Session};
-use crate::driver::unit::{self, UnitError, Work, run_uncancelled};
-use crate::inbox::Shared;
+use crate::driver::unit::{self, ErasedWork, UnitError, run_uncancelled};
+use crate::inbox::InboxState;
 use crate::inbox::handler_error;
 use crate::inbox::handlers::Plans;
-use crate::inbox::marker::Prepared;
+use crate::inbox::marker::PreparedInbox;
 use crate::inbox::progress::ProgressKeys;
 use crate::table::diagnostic::explain_unexpected_key;
 
@@ -53,12 +53,12 @@ const IS_OPEN: &str = "SAVEPOINT consign_open; RELEASE SAVEPOINT consign_open";
 /// is rolled back.
 #[must_use = "a dropped transaction is rolled back"]
 pub struct Transaction<D = Database> {
-    pub(crate) open: Open,
+    pub(crate) open: TransactionState,
     backend: PhantomData<fn() -> D>,
 }
 
 /// The dialect-independent state of a [`Transaction`].
-pub(crate) struct Open {
+pub(crate) struct TransactionState {
     /// The database transaction. It is `None` during a step, and stays so if the step is cancelled or times
     /// out.
     live: Option<Live>,
@@ -72,9 +72,9 @@ pub(crate) struct Open {
     statement_was_rejected: AtomicBool,
     /// The statements that handlers have run in this transaction.
     statements: HashSet<String>,
-    prepared: Arc<Prepared>,
+    prepared: Arc<PreparedInbox>,
     /// Used to invalidate the cached schema after a schema error.
-    shared: Arc<Shared>,
+    shared: Arc<InboxState>,
 }
 
 impl<D> fmt::Debug for Transaction<D> {
@@ -111,11 +111,14 @@ impl<D: Backend> Transaction<D> {
         }
     }
 
-    pub(super) async fn begin(prepared: Arc<Prepared>, shared: Arc<Shared>) -> Result<Self, StoreError> {
+    pub(super) async fn begin(
+        prepared: Arc<PreparedInbox>,
+        shared: Arc<InboxState>,
+    ) -> Result<Self, StoreError> {
         let beginning = shared.database.clone().begin();
         let (live, has_guard_savepoint) =
             run_uncancelled(beginning).await.unwrap_or_else(|| Err(shutdown_error()))?;
-        let open = Open {
+        let open = TransactionState {
             live: Some(live),
             failed: None,
             has_guard_savepoint,
@@ -129,7 +132,7 @@ impl<D: Backend> Transaction<D> {
     }
 }
 
-impl Open {
+impl TransactionState {
     pub(crate) fn database(&self) -> &Database {
         &self.shared.database
     }
@@ -240,7 +243,7 @@ impl Open {
         error
     }
 
-    /// Records whether the database rejected a statement, for [`Open::only_statement_failed`].
+    /// Records whether the database rejected a statement, for [`TransactionState::only_statement_failed`].
     fn note_rejection(&self, error: &(dyn Error + 'static)) {
         if let Some(answer) = handler_error::answer(error) {
             self.statement_was_rejected.store(!failure::is_lock_wait(answer), Ordering::Relaxed);
@@ -271,7 +274,7 @@ impl Open {
         step.await.map_err(|error| self.classify(&error))
     }
 
-    /// Like [`Open::classify`], but also checks whether the handler's failed statement ended the transaction.
+    /// Like [`TransactionState::classify`], but also checks whether the handler's failed statement ended the transaction.
     /// Later statements would otherwise be autocommitted.
     pub(crate) async fn classify_statement(&mut self, error: &UnitError) -> StoreError {
         let error = self.classify(error);
@@ -301,7 +304,7 @@ impl Open {
         }
     }
 
-    /// Like [`Open::check_open`], but marks the transaction as failed.
+    /// Like [`TransactionState::check_open`], but marks the transaction as failed.
     async fn require_open(&mut self) -> Result<(), StoreError> {
         let meaning = match self.check_open().await {
             Ok(()) => return Ok(()),
@@ -315,7 +318,7 @@ impl Open {
         &self.prepared.plans
     }
 
-    pub(crate) fn prepared(&self) -> &Arc<Prepared> {
+    pub(crate) fn prepared(&self) -> &Arc<PreparedInbox> {
         &self.prepared
     }
 
@@ -554,7 +557,7 @@ impl<D: Backend> InboxTransaction for Transaction<D> {
 fn run_step(
     mut live: Live,
     limit: Duration,
-    work: Work,
+    work: ErasedWork,
 ) -> BoxFuture<'static, Option<(Live, Result<(), UnitError>)>> {
     async move {
         let result = tokio::time::timeout(limit, work(&mut live.session())).await;

@@ -23,7 +23,7 @@ use futures_util::FutureExt;
 use crate::driver::failure::is_missing;
 use crate::driver::session::query;
 use crate::driver::zone_literal;
-use crate::outbox::source::state::Depth;
+use crate::outbox::source::state::CheckDepth;
 use crate::sql::COPY_TRIGGER;
 use crate::statement::flag::{Flag, enabled_flags};
 use crate::statement::rendered::Sql;
@@ -54,16 +54,20 @@ pub async fn recurring_source_findings(
     outbox: &Outbox,
     table: &SourceTable,
 ) -> Result<Vec<Finding>, StoreError> {
-    outbox.source_findings(table, Depth::Recurring).await
+    outbox.source_findings(table, CheckDepth::Recurring).await
 }
 
 impl<D: Backend> Outbox<D> {
     /// Checks the source `table`, and this outbox as its retry table.
     pub async fn append_only_findings(&self, table: &SourceTable) -> Result<Vec<Finding>, StoreError> {
-        self.source_findings(table, Depth::Thorough).await
+        self.source_findings(table, CheckDepth::Thorough).await
     }
 
-    async fn source_findings(&self, table: &SourceTable, depth: Depth) -> Result<Vec<Finding>, StoreError> {
+    async fn source_findings(
+        &self,
+        table: &SourceTable,
+        depth: CheckDepth,
+    ) -> Result<Vec<Finding>, StoreError> {
         let source = self.intake(table.clone());
         let name = table.table.as_str();
         let status = match source.status(1).await {

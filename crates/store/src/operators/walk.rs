@@ -34,7 +34,7 @@ use crate::table::mapping::{Identifier, MarkerMapping, Names};
 
 mod cell;
 
-pub(crate) use cell::Form;
+pub(crate) use cell::CellForm;
 use cell::StorageClass;
 pub use cell::{Cell, plain_number};
 
@@ -49,7 +49,7 @@ const LEADING_COLUMNS: usize = 2;
 #[derive(Debug)]
 pub(crate) struct Scanning {
     /// Returns the form in which a column's values are selected.
-    pub(crate) form: fn(ColumnKind, &str) -> Form,
+    pub(crate) form: fn(ColumnKind, &str) -> CellForm,
     /// Returns whether the type sorts in the order of its comparisons, which paging needs.
     pub(crate) is_ordered: fn(&str) -> bool,
     /// The hidden key of a table that declares none.
@@ -169,7 +169,7 @@ struct ScannedColumn {
     /// The quoted name, qualified because SQLite treats an unknown unqualified name as a string.
     name: String,
     kind: ColumnKind,
-    form: Form,
+    form: CellForm,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -238,7 +238,11 @@ impl Database {
         ) {
             (Some(key), _) => key.iter().map(scanned_column).collect::<Result<_, _>>()?,
             (None, Some(row_id)) if !is_view => {
-                vec![ScannedColumn { name: qualified(row_id), kind: ColumnKind::Integer, form: Form::Bytes }]
+                vec![ScannedColumn {
+                    name: qualified(row_id),
+                    kind: ColumnKind::Integer,
+                    form: CellForm::Bytes,
+                }]
             }
             (None, _) => {
                 return Err(unusable_table_error(format!(
@@ -335,7 +339,7 @@ impl TableWalk {
     ) -> Result<Page<TypedRow>, StoreError> {
         let dialect = self.database.dialect();
         let key = self.key.iter().map(|column| {
-            let form = if column.kind == ColumnKind::Bytes { Form::Bytes } else { Form::Printed };
+            let form = if column.kind == ColumnKind::Bytes { CellForm::Bytes } else { CellForm::Printed };
             form.select_expressions(dialect, &column.name)
         });
         let columns = self.columns.iter().map(|column| column.form.select_expressions(dialect, &column.name));
@@ -464,7 +468,7 @@ impl TableWalk {
     }
 
     /// Decodes a row into its position, and its values if it matches the conditions. Each column of the table
-    /// takes two columns of the result; see [`Form::select_expressions`].
+    /// takes two columns of the result; see [`CellForm::select_expressions`].
     fn decode_row(&self, row: &Row) -> Result<(Position, Option<TypedRow>), sqlx::Error> {
         let mut result_columns = (LEADING_COLUMNS..).step_by(2);
         let mut position = Position::new();

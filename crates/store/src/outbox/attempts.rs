@@ -45,7 +45,7 @@ pub(crate) struct AttemptLogger {
     /// Which attempts the config asks to log.
     log: AttemptLog,
     /// `None` if the log table does not exist.
-    statements: Option<Statements>,
+    statements: Option<AttemptStatements>,
     /// The lease duration in microseconds, used to derive an attempt's start from its lease expiry.
     lease_micros: i64,
     /// Whether settles record successes inline.
@@ -53,7 +53,7 @@ pub(crate) struct AttemptLogger {
 }
 
 #[derive(Debug)]
-struct Statements {
+struct AttemptStatements {
     insert: Sql,
     settle: Sql,
     sweep: Sql,
@@ -83,7 +83,7 @@ impl AttemptLogger {
             relay: cut(relay, RELAY_BYTES_MAX).to_owned(),
             ids: ids.clone(),
             log: keeping.attempts,
-            statements: columns.is_some().then(|| Statements {
+            statements: columns.is_some().then(|| AttemptStatements {
                 insert: session.own(ATTEMPT_INSERT),
                 settle: text(ATTEMPT_SETTLE),
                 sweep: text(ATTEMPT_SWEEP),

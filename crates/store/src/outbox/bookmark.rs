@@ -23,7 +23,7 @@ const PAUSE_MAX: Duration = Duration::from_secs(10);
 
 /// A row's position in claim order.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Place {
+pub(crate) struct ClaimPosition {
     /// The due time as the database printed it, in the session time zone. The process never parses it.
     pub(crate) available_at: String,
     pub(crate) event_id: String,
@@ -31,11 +31,11 @@ pub(crate) struct Place {
 
 /// The bookmark that all claims of one outbox share.
 #[derive(Debug, Default)]
-pub(crate) struct Bookmark(Mutex<State>);
+pub(crate) struct Bookmark(Mutex<BookmarkState>);
 
 #[derive(Debug, Default)]
-struct State {
-    place: Option<Place>,
+struct BookmarkState {
+    place: Option<ClaimPosition>,
     /// Number of claims since the last full scan.
     claims: u32,
     /// Whether the last claim found fewer rows than it requested.
@@ -46,7 +46,7 @@ struct State {
 
 impl Bookmark {
     /// Returns the position to start from; `None` requests a full scan.
-    pub(crate) fn start(&self, now: Instant) -> Option<Place> {
+    pub(crate) fn start(&self, now: Instant) -> Option<ClaimPosition> {
         let mut state = self.state();
         state.claims += 1;
         let wanted = state.was_partial || state.claims >= CLAIMS_PER_FULL_SCAN;
@@ -72,7 +72,7 @@ impl Bookmark {
     }
 
     /// Records the last row that a claim took. `was_partial` means that it found fewer rows than it requested.
-    pub(crate) fn record_last_row(&self, last: Option<Place>, was_partial: bool) {
+    pub(crate) fn record_last_row(&self, last: Option<ClaimPosition>, was_partial: bool) {
         let mut state = self.state();
         state.was_partial = was_partial;
         if last.is_some() {
@@ -82,15 +82,15 @@ impl Bookmark {
 
     /// Clears the bookmark after a failed claim, so that its rows are read again.
     pub(crate) fn clear(&self) {
-        *self.state() = State::default();
+        *self.state() = BookmarkState::default();
     }
 
-    fn state(&self) -> MutexGuard<'_, State> {
+    fn state(&self) -> MutexGuard<'_, BookmarkState> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl State {
+impl BookmarkState {
     fn scan_allowed(&self, now: Instant) -> bool {
         self.next_scan_at.is_none_or(|until| now >= until)
     }
@@ -102,8 +102,8 @@ mod tests {
 
     const MOMENT: Duration = Duration::from_millis(1);
 
-    fn place(id: &str) -> Place {
-        Place { available_at: "2026-01-02 03:04:05.000006".into(), event_id: id.into() }
+    fn place(id: &str) -> ClaimPosition {
+        ClaimPosition { available_at: "2026-01-02 03:04:05.000006".into(), event_id: id.into() }
     }
 
     /// Returns a bookmark at `a` after a full scan of duration `took`, and the time at which the scan ended.

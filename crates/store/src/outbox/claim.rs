@@ -25,10 +25,10 @@ use futures_util::future::BoxFuture;
 use crate::driver::database::{Database, Purpose};
 use crate::driver::session::{Query, Row, Session, query};
 use crate::driver::unit::UnitError;
-use crate::outbox::bookmark::{Bookmark, Place};
+use crate::outbox::bookmark::{Bookmark, ClaimPosition};
 use crate::outbox::duplicate_ids;
 use crate::outbox::prepared::Prepared;
-use crate::outbox::rejected_rows::{RowUpdate, Skipped, check_count};
+use crate::outbox::rejected_rows::{RowUpdate, SkippedIds, check_count};
 use crate::outbox::row::{StoredRow, cut};
 use crate::outbox::settle::inspect_own_rows;
 use crate::outbox::settling::{count, micros};
@@ -46,7 +46,7 @@ pub(crate) fn claim(
 ) -> BoxFuture<'_, Result<Claimed, StoreError>> {
     Box::pin(async move {
         let request = Arc::new(request);
-        let transaction = |skipped: Skipped| {
+        let transaction = |skipped: SkippedIds| {
             let request = Arc::clone(&request);
             let bookmark = Arc::clone(&bookmark);
             let table = Arc::clone(&prepared);
@@ -73,9 +73,9 @@ async fn claim_in(
     let limit = request.limit.saturating_add(u32::try_from(skipped.len()).unwrap_or(u32::MAX));
     let texts = [&prepared.claim_select, &prepared.claim_resume];
     let found = find(session, prepared, texts, bookmark, |text| query(text).set("limit", limit)).await?;
-    let mut due: Vec<Due> = found
+    let mut due: Vec<DueRow> = found
         .into_iter()
-        .filter_map(|row| Due::read(&row, prepared).transpose())
+        .filter_map(|row| DueRow::read(&row, prepared).transpose())
         .collect::<Result<_, _>>()?;
     due.retain(|row| !skipped.contains(&row.id));
     due.truncate(request.limit as usize);
@@ -89,7 +89,7 @@ async fn claim_in(
     let deferred = found - due.len();
     let more = taken < due.len() || (found > 0 && !is_last_page);
     due.truncate(taken);
-    bookmark.record_last_row(due.last().and_then(Due::place), is_last_page);
+    bookmark.record_last_row(due.last().and_then(DueRow::place), is_last_page);
     if due.is_empty() {
         return Ok(Claimed { more, deferred, ..Claimed::default() });
     }
@@ -104,13 +104,13 @@ async fn claim_in(
 /// Returns how many of the due rows one claim can take: they must fit the request's byte limit, and a suspect is
 /// claimed alone.
 pub(super) fn rows_that_fit<'d>(
-    due: impl IntoIterator<Item = &'d Due>,
+    due: impl IntoIterator<Item = &'d DueRow>,
     prepared: &Prepared,
     request: &ClaimRequest,
 ) -> usize {
     // An oversized payload is never read, so it does not count.
     let weight =
-        |row: &Due| if row.payload_bytes > prepared.payload_bytes_max { 0 } else { row.payload_bytes };
+        |row: &DueRow| if row.payload_bytes > prepared.payload_bytes_max { 0 } else { row.payload_bytes };
     cut(&due.into_iter().map(|row| (weight(row), row.suspect)).collect::<Vec<_>>(), request.bytes_max)
 }
 
@@ -120,7 +120,7 @@ pub(super) async fn into_claims(
     session: &mut Session<'_>,
     prepared: &Prepared,
     request: &ClaimRequest,
-    due: Vec<Due>,
+    due: Vec<DueRow>,
     repeats: bool,
 ) -> Result<Claimed, UnitError> {
     let token = request.token().to_hex();
@@ -130,7 +130,7 @@ pub(super) async fn into_claims(
     let mut read = fetch(session, prepared, query(&prepared.claim_read).set("token", token), &unread).await?;
 
     let mut claimed = Claimed::default();
-    for Due { id, stored, suspect, payload_bytes, history, .. } in due {
+    for DueRow { id, stored, suspect, payload_bytes, history, .. } in due {
         let too_long = (payload_bytes > payload_bytes_max)
             .then(|| StoredRow::too_long(id.clone(), payload_bytes, payload_bytes_max));
         let Some(row) = too_long.or(stored).or_else(|| read.remove(&id)) else {
@@ -149,7 +149,7 @@ pub(super) async fn into_claims(
 }
 
 /// A due row, as [`find`] selected it.
-pub(super) struct Due {
+pub(super) struct DueRow {
     pub(super) id: String,
     /// The full row; `None` if it must be read separately, because its payload is large or the table lacks
     /// the index for claims.
@@ -159,12 +159,12 @@ pub(super) struct Due {
     swept: bool,
     /// Whether the row is a suspected poison message, which is claimed alone.
     suspect: bool,
-    history: History,
+    history: RowHistory,
     /// `None` if the database cannot print the due time as a timestamp.
     available_at: Option<String>,
 }
 
-impl Due {
+impl DueRow {
     /// Returns `None` if the row's id is unusable.
     pub(super) fn read(row: &Row, prepared: &Prepared) -> Result<Option<Self>, sqlx::Error> {
         let Some(id) = prepared.ids.find(row, "event_id")? else { return Ok(None) };
@@ -183,7 +183,7 @@ impl Due {
             swept,
             // `attempts` already includes this claim.
             suspect: attempts > SUSPECT_ATTEMPTS && swept,
-            history: History::read(row, prepared)?,
+            history: RowHistory::read(row, prepared)?,
             available_at: row.get("place")?,
         }))
     }
@@ -194,9 +194,9 @@ impl Due {
     }
 
     /// Returns the row's position in claim order, for the bookmark.
-    pub(super) fn place(&self) -> Option<Place> {
+    pub(super) fn place(&self) -> Option<ClaimPosition> {
         let available_at = self.available_at.clone()?;
-        Some(Place { available_at, event_id: self.id.clone() })
+        Some(ClaimPosition { available_at, event_id: self.id.clone() })
     }
 }
 
@@ -209,7 +209,7 @@ pub(super) async fn find(
     bookmark: &Bookmark,
     select: impl Fn(&Sql) -> Query,
 ) -> Result<Vec<Row>, UnitError> {
-    if let Some(Place { available_at, event_id }) = &bookmark.start(Instant::now()) {
+    if let Some(ClaimPosition { available_at, event_id }) = &bookmark.start(Instant::now()) {
         let onwards =
             select(from_bookmark).set("place", available_at).set("event_id", prepared.ids.bind(event_id));
         let due = onwards.fetch_all(session).await?;
@@ -274,7 +274,7 @@ pub(super) async fn read_unclaimed(
     session: &mut Session<'_>,
     prepared: &Prepared,
     select: &Sql,
-    mut rows: Vec<&mut Due>,
+    mut rows: Vec<&mut DueRow>,
 ) -> Result<(), UnitError> {
     rows.retain(|row| row.stored.is_none() && row.payload_bytes <= prepared.payload_bytes_max);
     let ids: Vec<&str> = rows.iter().map(|row| row.id.as_str()).collect();
@@ -305,14 +305,14 @@ async fn fetch(
 
 /// What a claim reads about a row's past, besides the [`StoredRow`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct History {
+pub(crate) struct RowHistory {
     /// The delay that the producer requested; zero if the table does not store it.
     delay: Duration,
     /// Distinguishes a resend of the event from earlier publications; see `@resent_micros` in `outbox_macros.sql`.
     resent_micros: Option<i64>,
 }
 
-impl History {
+impl RowHistory {
     pub(crate) fn read(row: &Row, prepared: &Prepared) -> Result<Self, sqlx::Error> {
         let delay_micros = if prepared.optional.delay { row.get("delay_micros")? } else { 0 };
         Ok(Self {

@@ -26,7 +26,7 @@ use super::Outbox;
 use super::leader_lease::LeaderLease;
 use super::leadership::Leadership;
 use super::prepared::Prepared;
-use super::settling::Selection;
+use super::settling::BatchSelection;
 use crate::SourceOutbox;
 use crate::driver::database::{Backend, Database};
 use crate::sql;
@@ -43,8 +43,8 @@ pub struct ExclusiveOutbox<D = Database> {
     outbox: Outbox<D>,
     leadership: Arc<Leadership>,
     /// A cache, which is rebuilt whenever the outbox has read its table definition again.
-    table: Arc<Mutex<Option<Arc<Table>>>>,
-    schedule: Arc<tokio::sync::Mutex<Schedule>>,
+    table: Arc<Mutex<Option<Arc<LeaderTable>>>>,
+    schedule: Arc<tokio::sync::Mutex<ClaimSchedule>>,
     /// The source outbox, if this outbox is its retry table. It is only kept here for [`Self::append_only`].
     source: Option<Arc<SourceOutbox<D>>>,
     /// A retry table is never read by sequence, because the source table's leader handles the returned rows.
@@ -53,7 +53,7 @@ pub struct ExclusiveOutbox<D = Database> {
 
 /// When claims take their occasional extra steps.
 #[derive(Debug, Default)]
-struct Schedule {
+struct ClaimSchedule {
     /// The time of the next check for claims by other relays.
     next_other_relays_check: Monotonic,
     /// When a standby next checks the leader lease even if no event is due.
@@ -64,7 +64,7 @@ struct Schedule {
 
 /// The table's definition, and the leader's statements for it.
 #[derive(Debug)]
-pub(super) struct Table {
+pub(super) struct LeaderTable {
     prepared: Arc<Prepared>,
     leader_lease: LeaderLease,
     /// Selects due ids, with a full scan (0) or from the *bookmark* (1), where the last read ended; see `bookmark.rs`.
@@ -80,7 +80,7 @@ pub(super) struct Table {
     /// Marks unclaimed rows SENT, or deletes them.
     mark_sent: Sql,
     /// Set if the leader keeps the order of this table.
-    in_sequence: Option<Arc<sequence::Statements>>,
+    in_sequence: Option<Arc<sequence::SequenceStatements>>,
 }
 
 impl<D: Backend> Outbox<D> {
@@ -168,7 +168,7 @@ impl<D: Backend> ExclusiveOutbox<D> {
             let table = Arc::clone(&table);
             let taken = if let Some(statements) = table.in_sequence.clone() {
                 let leadership = Arc::clone(&self.leadership);
-                sequence::Fetch { leadership, table, statements, request, leader_token: token }
+                sequence::SequenceFetch { leadership, table, statements, request, leader_token: token }
                     .run(self.outbox.store())
                     .boxed()
                     .await
@@ -193,14 +193,17 @@ impl<D: Backend> ExclusiveOutbox<D> {
 
     /// Like [`Self::settle`], for a part of a batch. A result may need no write: an unclaimed row that returns
     /// after a broker failure is still NEW. Such a result counts as applied.
-    pub(super) async fn settle_selection(&self, batch: &Selection<'_>) -> Result<Vec<Settled>, StoreError> {
+    pub(super) async fn settle_selection(
+        &self,
+        batch: &BatchSelection<'_>,
+    ) -> Result<Vec<Settled>, StoreError> {
         let needs_write: Vec<bool> = {
             let mut leader = self.leadership.leader();
             batch.settlements.iter().map(|one| InSequence(&mut leader).needs_write(one)).collect()
         };
         let to_write =
             batch.settlements.iter().zip(&needs_write).filter_map(|(one, needed)| needed.then_some(*one));
-        let to_write = Selection { settlements: to_write.collect(), repeat: batch.repeat };
+        let to_write = BatchSelection { settlements: to_write.collect(), repeat: batch.repeat };
         let mut written = self.write_results(&to_write).await?.into_iter();
         let mut leader = self.leadership.leader();
         batch.settlements.iter().for_each(|one| InSequence(&mut leader).settled(one));
@@ -208,7 +211,7 @@ impl<D: Backend> ExclusiveOutbox<D> {
         Ok(needs_write.into_iter().filter_map(answer).collect())
     }
 
-    async fn write_results(&self, batch: &Selection<'_>) -> Result<Vec<Settled>, StoreError> {
+    async fn write_results(&self, batch: &BatchSelection<'_>) -> Result<Vec<Settled>, StoreError> {
         let table = self.table().await?;
         let unclaimed =
             Unclaimed::of(batch, &self.leadership, Arc::clone(&table), self.outbox.shared.keeping.lease);
@@ -246,7 +249,7 @@ impl<D: Backend> ExclusiveOutbox<D> {
 
     /// Returns the leader's statements for the current table definition. Fails if the database has no table
     /// for the leader lease.
-    async fn table(&self) -> Result<Arc<Table>, StoreError> {
+    async fn table(&self) -> Result<Arc<LeaderTable>, StoreError> {
         let prepared = self.outbox.prepared().await?;
         let cached = || self.table.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(table) = cached().as_ref().filter(|table| Arc::ptr_eq(&table.prepared, &prepared)) {
@@ -265,7 +268,7 @@ impl<D: Backend> ExclusiveOutbox<D> {
         };
         let text = |file| render(file, &[]);
 
-        let table = Table {
+        let table = LeaderTable {
             leader_lease,
             select_ids: [sql::LEADER_SELECT, sql::LEADER_RESUME].map(text),
             lock_rows: text(sql::LEADER_LOCK),
@@ -273,7 +276,7 @@ impl<D: Backend> ExclusiveOutbox<D> {
             other_claims: text(sql::OWNER_RIVALS),
             mark_sending: text(sql::CLAIM_MARK),
             mark_sent: text(if prepared.deletes_sent { sql::LEADER_DELETE } else { sql::LEADER_SENT }),
-            in_sequence: keeps_order.then(|| Arc::new(sequence::Statements::new(render))),
+            in_sequence: keeps_order.then(|| Arc::new(sequence::SequenceStatements::new(render))),
             prepared: Arc::clone(&prepared),
         };
 

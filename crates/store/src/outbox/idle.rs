@@ -45,10 +45,10 @@ const QUIET_FAILURE_INTERVAL: Duration = Duration::from_mins(1);
 
 /// What the watch knows about one outbox.
 #[derive(Debug, Default)]
-pub(super) struct Activity(Mutex<State>);
+pub(super) struct Activity(Mutex<ActivityState>);
 
 #[derive(Debug, Default)]
-struct State {
+struct ActivityState {
     /// When the outbox became quiet, and when that state expires.
     quiet: Option<(Instant, Instant)>,
     last_sweep: Option<Instant>,
@@ -57,7 +57,7 @@ struct State {
 }
 
 impl Activity {
-    fn state(&self) -> MutexGuard<'_, State> {
+    fn state(&self) -> MutexGuard<'_, ActivityState> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 

@@ -30,7 +30,7 @@ pub(super) struct LeaderLease {
 
 /// The lease row. `token` is `None` after a leader has resigned cleanly.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Lease {
+pub(super) struct LeaseRow {
     pub(super) relay: Option<String>,
     pub(super) token: Option<String>,
     /// Whether the lease has not expired, by the database's clock.
@@ -61,9 +61,9 @@ impl LeaderLease {
     }
 
     /// Reads the current lease. The row under the configured name counts only if it alone is live.
-    pub(super) async fn lease(&self, session: &mut Session<'_>) -> Result<Lease, UnitError> {
-        let mut own = Lease::default();
-        let mut copy = Lease::default();
+    pub(super) async fn lease(&self, session: &mut Session<'_>) -> Result<LeaseRow, UnitError> {
+        let mut own = LeaseRow::default();
+        let mut copy = LeaseRow::default();
         for row in query(&self.select)
             .set("outbox", &self.outbox)
             .set("spelled", &self.configured_name)
@@ -71,7 +71,7 @@ impl LeaderLease {
             .await?
         {
             let lease = if row.get::<String>("outbox")? == self.outbox { &mut own } else { &mut copy };
-            *lease = Lease { relay: row.get("relay")?, token: row.get("token")?, live: row.get("live")? };
+            *lease = LeaseRow { relay: row.get("relay")?, token: row.get("token")?, live: row.get("live")? };
         }
         Ok(if copy.live && !own.live { copy } else { own })
     }
@@ -86,7 +86,7 @@ impl LeaderLease {
         if session.dialect().locks_all {
             return Ok(());
         }
-        let Lease { relay, token, live } = self.lease(session).await?;
+        let LeaseRow { relay, token, live } = self.lease(session).await?;
         if live && token != leader_token.map(hex) {
             let outbox = &self.outbox;
             let relay = relay.unwrap_or_default();
@@ -104,7 +104,7 @@ impl LeaderLease {
     pub(super) async fn change(
         &self,
         session: &mut Session<'_>,
-        expected: &Lease,
+        expected: &LeaseRow,
         to: Option<(&str, u128)>,
         length: Duration,
     ) -> Result<bool, UnitError> {

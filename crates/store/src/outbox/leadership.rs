@@ -24,7 +24,7 @@ use futures_util::FutureExt;
 use uuid::Uuid;
 
 use super::Outbox;
-use super::leader_lease::{LeaderLease, Lease, hex};
+use super::leader_lease::{LeaderLease, LeaseRow, hex};
 use crate::driver::database::Purpose;
 use crate::driver::session::Session;
 use crate::driver::unit::{Pending, UnitError};
@@ -77,7 +77,7 @@ enum LeaseChange {
 }
 
 /// While a turn exists, no other task of this relay can claim or start to drain.
-pub(super) struct Turn<'l> {
+pub(super) struct ClaimTurn<'l> {
     claims: tokio::sync::MutexGuard<'l, Claims>,
 }
 
@@ -109,14 +109,14 @@ impl Leadership {
     }
 
     /// Waits until no other claim is running. Returns `None` if the relay is draining or has resigned.
-    pub(super) async fn turn(&self) -> Option<Turn<'_>> {
+    pub(super) async fn turn(&self) -> Option<ClaimTurn<'_>> {
         let turn = self.exclude_claims().await;
         (*turn.claims == Claims::Allowed).then_some(turn)
     }
 
     /// Waits until no claim is running, and keeps further ones from starting.
-    pub(super) async fn exclude_claims(&self) -> Turn<'_> {
-        Turn { claims: self.claims.lock().await }
+    pub(super) async fn exclude_claims(&self) -> ClaimTurn<'_> {
+        ClaimTurn { claims: self.claims.lock().await }
     }
 
     /// Returns the handle that reads and writes the lease's row. Fails if the database has no table for that row.
@@ -210,7 +210,7 @@ impl Leadership {
         };
         let row = self.lease().await?;
         // The write succeeds only if the lease is live and has this token. The relay's name is not compared.
-        let expected = Lease { relay: None, token: Some(hex(token)), live: true };
+        let expected = LeaseRow { relay: None, token: Some(hex(token)), live: true };
         // Count from before the request, so that the lease ends here no later than in the database.
         let requested_at = self.now();
         let changing = self.write_lease(move |session| {

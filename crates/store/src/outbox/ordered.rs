@@ -44,7 +44,7 @@ mod partition;
 pub(crate) mod scheduled;
 mod status;
 
-use followers::{FollowerStatements, Scan, can_mark};
+use followers::{FollowerScan, FollowerStatements, can_mark};
 
 /// A claim usually reads more rows than it can take, because some will be blocked. From this payload size it does
 /// not, because measuring the extra payloads would be a large part of its cost.
@@ -58,15 +58,15 @@ const LARGE_ROW_BYTES: usize = 128 << 10;
 #[derive(Clone, Debug)]
 pub struct OrderedOutbox<D = Database> {
     outbox: Outbox<D>,
-    shared: Arc<Shared>,
+    shared: Arc<OrderedState>,
 }
 
 #[derive(Debug)]
-struct Shared {
+struct OrderedState {
     settings: OrderSettings,
-    statements: Cached<Statements>,
-    held: Mutex<Held>,
-    scan: Mutex<Scan>,
+    statements: Cached<OrderedStatements>,
+    held: Mutex<HeldPartitions>,
+    scan: Mutex<FollowerScan>,
     /// Whether every row of the last claim had at least [`LARGE_ROW_BYTES`].
     has_large_rows: AtomicBool,
     /// Whether this relay gives up its partitions to one that has a route which this one lacks.
@@ -75,7 +75,7 @@ struct Shared {
 
 /// The partitions that this relay last acquired. Each claim verifies them against the table.
 #[derive(Clone, Debug, Default)]
-struct Held {
+struct HeldPartitions {
     relay: String,
     /// The lease token of each partition, by partition number.
     tokens: BTreeMap<u16, String>,
@@ -85,7 +85,7 @@ struct Held {
 
 /// The statements of an ordered claim.
 #[derive(Debug)]
-struct Statements {
+struct OrderedStatements {
     /// Reads a page of due rows.
     page: Sql,
     /// Like `page`, but only from the relay's own partitions.
@@ -118,7 +118,7 @@ impl<D: Backend> Outbox<D> {
     pub fn ordered(&self, settings: OrderSettings) -> OrderedOutbox<D> {
         let partitions = if self.dialect().locks_all { 0 } else { settings.partitions };
         let settings = OrderSettings { partitions, ..settings };
-        let shared = Shared {
+        let shared = OrderedState {
             settings,
             statements: Cached::default(),
             held: Mutex::default(),
@@ -155,8 +155,8 @@ impl<D: Backend> OrderedOutbox<D> {
         let settings = self.shared.settings;
         // The claim's transaction uses the fence to check which partitions the relay still holds.
         let fence = (settings.partitions > 0)
-            .then(|| partition::Fence::new(self.outbox.mapping(), settings.partitions, self.held()));
-        if request.limit == 0 || fence.as_ref().is_some_and(partition::Fence::is_empty) {
+            .then(|| partition::PartitionFence::new(self.outbox.mapping(), settings.partitions, self.held()));
+        if request.limit == 0 || fence.as_ref().is_some_and(partition::PartitionFence::is_empty) {
             return Ok(Claimed::default());
         }
         let prepared = self.outbox.prepared().await?;
@@ -172,16 +172,16 @@ impl<D: Backend> OrderedOutbox<D> {
         self.shared.statements.reset_if_stale(self.outbox.reset_if_stale(result))
     }
 
-    fn held(&self) -> Held {
+    fn held(&self) -> HeldPartitions {
         self.shared.held.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    async fn statements(&self) -> Result<Arc<Statements>, StoreError> {
+    async fn statements(&self) -> Result<Arc<OrderedStatements>, StoreError> {
         let prepared = self.outbox.prepared().await?;
         let mapping = self.outbox.mapping().clone();
         let settings = self.shared.settings;
         let reading = self.outbox.store().read(move |session| {
-            async move { Statements::read(session, &mapping, &prepared, settings).await }.boxed()
+            async move { OrderedStatements::read(session, &mapping, &prepared, settings).await }.boxed()
         });
         self.shared.statements.get(reading).await
     }
@@ -216,7 +216,7 @@ impl<D: Backend> OutboxStore for OrderedOutbox<D> {
     }
 }
 
-impl Statements {
+impl OrderedStatements {
     async fn read(
         session: &mut Session<'_>,
         mapping: &OutboxMapping,

@@ -9,7 +9,7 @@ use consign_core::ports::StoreError;
 
 use crate::driver::session::Session;
 use crate::driver::unit::UnitError;
-use crate::effect::tables::Layout;
+use crate::effect::tables::MigrationCache;
 use crate::findings::{ids, missing_columns_fix, names, status_column};
 use crate::operators::retention::{Keeping, OnSent};
 use crate::outbox::attempts::AttemptLogger;
@@ -84,7 +84,7 @@ pub(crate) struct Prepared {
     pub(super) claim_read_back: ReadBack,
     pub(super) settle_read_back: ReadBack,
     /// Whether the tables of HTTP calls are migrated.
-    pub(crate) effect_layout: Layout,
+    pub(crate) effect_layout: MigrationCache,
     /// `None` if the database does not support exclusive mode.
     pub(super) leader_lease: Option<LeaderLease>,
 }
@@ -234,7 +234,7 @@ impl Prepared {
             rejected_rows: RejectedRows::default(),
             claim_read_back: ReadBack::default(),
             settle_read_back: ReadBack::default(),
-            effect_layout: Layout::default(),
+            effect_layout: MigrationCache::default(),
             leader_lease: LeaderLease::read(session, mapping).await?,
             names: names.clone(),
             time_zone: None,

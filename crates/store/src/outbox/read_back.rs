@@ -20,10 +20,10 @@ const CHECK_ALL_FOR: Duration = Duration::from_mins(10);
 
 /// Decides which writes of one kind are read back.
 #[derive(Debug, Default)]
-pub(crate) struct ReadBack(Mutex<Schedule>);
+pub(crate) struct ReadBack(Mutex<ReadBackSchedule>);
 
 #[derive(Debug, Default)]
-struct Schedule {
+struct ReadBackSchedule {
     last_check: Option<Instant>,
     last_fault: Option<Instant>,
 }
@@ -59,7 +59,7 @@ impl ReadBack {
         StoreError::Mismatch(text).into()
     }
 
-    fn schedule(&self) -> MutexGuard<'_, Schedule> {
+    fn schedule(&self) -> MutexGuard<'_, ReadBackSchedule> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -36,14 +36,14 @@ const SAVEPOINTS_FOR: Duration = Duration::from_secs(5);
 pub(crate) const NO_ROW: &str = "consign-no-such-row";
 
 /// The ids of the rows that a transaction must leave out.
-pub(crate) type Skipped = Arc<BTreeSet<String>>;
+pub(crate) type SkippedIds = Arc<BTreeSet<String>>;
 
 /// The rejected rows of one outbox, as this process knows them.
 #[derive(Debug, Default)]
-pub(crate) struct RejectedRows(Mutex<State>);
+pub(crate) struct RejectedRows(Mutex<RejectionState>);
 
 #[derive(Debug, Default)]
-struct State {
+struct RejectionState {
     /// The skipped rows, each with the time of its next try and the database's error.
     rows: BTreeMap<String, (Instant, StoreError)>,
     /// Until this time, updates set a savepoint first, so that a failure can be bisected.
@@ -70,7 +70,7 @@ impl RejectedRows {
     /// Runs a transaction, and retries it after a deadlock, or without any rows that the database rejects.
     pub(crate) async fn run_without_rejected<T, F>(
         &self,
-        transaction: impl Fn(Skipped) -> F,
+        transaction: impl Fn(SkippedIds) -> F,
     ) -> Result<T, StoreError>
     where
         F: Future<Output = Result<T, StoreError>>,
@@ -131,7 +131,7 @@ impl RejectedRows {
         Err(error)
     }
 
-    pub(crate) fn skipped(&self) -> Skipped {
+    pub(crate) fn skipped(&self) -> SkippedIds {
         self.snapshot().0
     }
 
@@ -142,12 +142,12 @@ impl RejectedRows {
         Some(format!("{}, such as {id:?}: {error}", counted(state.rows.len(), "row")))
     }
 
-    fn state(&self) -> MutexGuard<'_, State> {
+    fn state(&self) -> MutexGuard<'_, RejectionState> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Returns everything that can make a transaction behave differently from its last run.
-    fn snapshot(&self) -> (Skipped, Option<Instant>) {
+    fn snapshot(&self) -> (SkippedIds, Option<Instant>) {
         let mut state = self.state();
         state.rows.retain(|_, (until, _)| Instant::now() < *until);
         (Arc::new(state.rows.keys().cloned().collect()), state.savepoints_until)

@@ -52,14 +52,14 @@ impl SentRow {
 /// The sent events of one outbox.
 #[derive(Debug)]
 pub struct SentIndex {
-    table: Table,
+    table: SentTable,
     identity: String,
     /// The number of rows that the next page asks for.
     page_rows: AtomicUsize,
 }
 
 #[derive(Debug)]
-enum Table {
+enum SentTable {
     Own(Outbox),
     Source(Intake),
 }
@@ -68,10 +68,11 @@ impl SentIndex {
     /// Checks that an index has the sent events in order. Otherwise, the inner error says how to create one.
     pub async fn open(outbox: &Outbox) -> Result<Result<Self, String>, StoreError> {
         let (table, identity) = match &outbox.source_rows {
-            Some(source_rows) => {
-                (Table::Source(source_rows.source.clone()), source_rows.source.sent_index_identity().await?)
-            }
-            None => (Table::Own(outbox.clone()), own_identity(outbox).await?),
+            Some(source_rows) => (
+                SentTable::Source(source_rows.source.clone()),
+                source_rows.source.sent_index_identity().await?,
+            ),
+            None => (SentTable::Own(outbox.clone()), own_identity(outbox).await?),
         };
         Ok(identity.map(|identity| Self { table, identity, page_rows: FIRST_PAGE_ROWS.into() }))
     }
@@ -84,8 +85,8 @@ impl SentIndex {
     /// Returns the position of the last sent event.
     pub async fn newest(&self) -> Result<Option<Position>, StoreError> {
         let outbox = match &self.table {
-            Table::Own(outbox) => outbox,
-            Table::Source(source) => return source.newest_sent().await,
+            SentTable::Own(outbox) => outbox,
+            SentTable::Source(source) => return source.newest_sent().await,
         };
         let prepared = outbox.prepared().await?;
         let select = query(&Sql::new(outbox.dialect(), sql::SENT_NEWEST, &prepared.names, &prepared.shape));
@@ -95,8 +96,8 @@ impl SentIndex {
     /// Returns the position of the last sent event of a range.
     pub async fn last_sent(&self, range: &Range) -> Result<Option<Position>, StoreError> {
         let outbox = match &self.table {
-            Table::Own(outbox) => outbox,
-            Table::Source(source) => return source.last_sent_in(range).await,
+            SentTable::Own(outbox) => outbox,
+            SentTable::Source(source) => return source.last_sent_in(range).await,
         };
         let prepared = outbox.prepared().await?;
         let select = range_query(outbox, &prepared, sql::SENT_RANGE_LAST, range);
@@ -106,8 +107,8 @@ impl SentIndex {
     /// Returns the position of the last event of a range that is yet to be sent, and the number of such events.
     pub async fn last_unsent(&self, range: &Range) -> Result<Option<(Position, u64)>, StoreError> {
         let outbox = match &self.table {
-            Table::Own(outbox) => outbox,
-            Table::Source(source) => return source.last_unsent_in(range).await,
+            SentTable::Own(outbox) => outbox,
+            SentTable::Source(source) => return source.last_unsent_in(range).await,
         };
         let prepared = outbox.prepared().await?;
         let select = range_query(outbox, &prepared, sql::UNSENT_RANGE_LAST, range);
@@ -120,10 +121,10 @@ impl SentIndex {
         let decode =
             |row: &Row| Ok(RangeCount { sent: count(row.get("sent")?), has_unsent: row.get("has_unsent")? });
         let (outbox, select) = match &self.table {
-            Table::Own(outbox) => {
+            SentTable::Own(outbox) => {
                 (outbox, range_query(outbox, &*outbox.prepared().await?, sql::SENT_RANGE_COUNT, range))
             }
-            Table::Source(source) => {
+            SentTable::Source(source) => {
                 (&source.outbox, source.sent_range_query(sql::SOURCE_SENT_RANGE_COUNT, range).await?)
             }
         };
@@ -136,8 +137,8 @@ impl SentIndex {
         // If this read fails or is abandoned, its page may have been too large.
         let limit = self.page_rows.swap(FIRST_PAGE_ROWS, Ordering::Relaxed);
         let mut page = match &self.table {
-            Table::Own(outbox) => read_own(outbox, range, limit).await?,
-            Table::Source(source) => source.read_sent(range, limit).await?,
+            SentTable::Own(outbox) => read_own(outbox, range, limit).await?,
+            SentTable::Source(source) => source.read_sent(range, limit).await?,
         };
         page.is_last |= page.events.last().is_none_or(|(position, _)| *position == range.through);
         // Size the next page by the average payload of this one.

@@ -28,7 +28,7 @@ use crate::effect::results::Endings;
 use crate::outbox::exclusive::unclaimed::Unclaimed;
 use crate::outbox::prepared::Prepared;
 use crate::outbox::rejected_rows::{NO_ROW, caused_by_rows, check_count, is_rejection};
-use crate::outbox::settling::{Change, Groups, Order, Selection, groups};
+use crate::outbox::settling::{BatchSelection, Change, Groups, Order, groups};
 use crate::statement::rendered::Sql;
 
 /// Settles a batch. If the database rejects a single settlement with a provider's response, retries with less
@@ -36,7 +36,7 @@ use crate::statement::rendered::Sql;
 pub(crate) fn settle<'a>(
     database: &'a Database,
     prepared: Arc<Prepared>,
-    batch: &'a Selection<'_>,
+    batch: &'a BatchSelection<'_>,
     unclaimed: Option<Arc<Unclaimed>>,
 ) -> BoxFuture<'a, Result<Vec<Settled>, StoreError>> {
     Box::pin(async move {
@@ -75,7 +75,7 @@ pub(crate) fn settle<'a>(
 async fn settle_with(
     database: &Database,
     prepared: Arc<Prepared>,
-    batch: &Selection<'_>,
+    batch: &BatchSelection<'_>,
     unclaimed: Option<Arc<Unclaimed>>,
     detail: Detail,
 ) -> Result<Vec<Settled>, StoreError> {

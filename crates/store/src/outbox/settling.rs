@@ -57,23 +57,23 @@ pub struct Order {
 
 /// Copies the settlements of a batch, in order.
 pub fn orders(batch: &SettleBatch) -> Vec<Order> {
-    Selection::from(batch).orders()
+    BatchSelection::from(batch).orders()
 }
 
 /// Some or all of the settlements of a [`SettleBatch`].
-pub(crate) struct Selection<'b> {
+pub(crate) struct BatchSelection<'b> {
     pub(crate) settlements: Vec<&'b Settlement>,
     /// Whether an earlier try to write this batch may have committed.
     pub(crate) repeat: bool,
 }
 
-impl<'b> From<&'b SettleBatch> for Selection<'b> {
+impl<'b> From<&'b SettleBatch> for BatchSelection<'b> {
     fn from(batch: &'b SettleBatch) -> Self {
         Self { settlements: batch.settlements.iter().collect(), repeat: batch.repeat }
     }
 }
 
-impl Selection<'_> {
+impl BatchSelection<'_> {
     pub(crate) fn orders(&self) -> Vec<Order> {
         let mut orders = Vec::with_capacity(self.settlements.len());
         for of_claim in self.settlements.chunk_by(|one, next| one.token() == next.token()) {

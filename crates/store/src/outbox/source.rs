@@ -65,7 +65,7 @@ use super::exclusive::ExclusiveOutbox;
 use super::leadership::Leadership;
 use super::order::OrderSettings;
 use super::ordered::OrderedOutbox;
-use super::settling::Selection;
+use super::settling::BatchSelection;
 use crate::driver::database::{Backend, Database};
 use crate::driver::session::Session;
 use crate::driver::unit::UnitError;
@@ -75,7 +75,7 @@ pub use expression::SqlExpression;
 pub use state::{ExistingRows, Intake, IntakeStatus, PassedBy, StrandedRows};
 pub use survey::{SourceSurvey, ValueCounts};
 pub use table::{ColumnValue, InvalidSource, SourceTable, TypeSource, WhenSent};
-use writes::Leased;
+use writes::LeasedSource;
 
 /// How long rows wait for a failing destination before that is reported as a problem.
 const REPORT_WAITING_AFTER: Duration = Duration::from_secs(3);
@@ -91,11 +91,11 @@ pub struct SourceOutbox<D = Database> {
     ordered: Option<OrderedOutbox<D>>,
     /// Runs statements on the source table, with or without the lease.
     source: Intake,
-    shared: Arc<Shared>,
+    shared: Arc<SourceState>,
 }
 
 #[derive(Debug)]
-struct Shared {
+struct SourceState {
     /// The state machine that plans the reads and writes of the source table.
     leader: Mutex<SourceLeader>,
     /// Locked while source rows are brought up to date with their copies, so that no attempt counts twice. It holds
@@ -109,7 +109,7 @@ struct Shared {
     foreign_marks: Mutex<ForeignMarks>,
 }
 
-impl Shared {
+impl SourceState {
     fn marking_failure(&self) -> MutexGuard<'_, Option<String>> {
         self.marking_failure.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -140,7 +140,7 @@ impl<D: Backend> Outbox<D> {
         };
         let source = Intake { is_ordered: ordered.is_some(), ..outbox.intake(table) };
         let leadership = Arc::new(Leadership::new(outbox.without_backend_type(), relay, lease, held_max));
-        let shared = Arc::new(Shared {
+        let shared = Arc::new(SourceState {
             leader: SourceLeader::new(order, held_max).into(),
             following_copies: tokio::sync::Mutex::default(),
             adoption_warning: Once::new(),
@@ -244,7 +244,7 @@ impl<D: Backend> SourceOutbox<D> {
         }
         // Then settle the events that are in the retry table, including those that were just transferred.
         let for_retry_table =
-            Selection { settlements: settling.for_retry_table(batch), repeat: batch.repeat };
+            BatchSelection { settlements: settling.for_retry_table(batch), repeat: batch.repeat };
         let mut retried = Vec::new();
         if !for_retry_table.settlements.is_empty() {
             retried = self.retries.settle_selection(&for_retry_table).await?;
@@ -263,7 +263,7 @@ impl<D: Backend> SourceOutbox<D> {
     }
 
     /// Brings the source rows of settled copies up to date. A later claim repeats that if it fails.
-    async fn follow_settled(&self, settled: &Selection<'_>) {
+    async fn follow_settled(&self, settled: &BatchSelection<'_>) {
         if !self.table().keeps_rows() {
             return;
         }
@@ -301,11 +301,11 @@ impl<D: Backend> SourceOutbox<D> {
     }
 
     /// Returns the handle for the leader's reads and writes, or `None` unless this relay is the leader.
-    async fn leased(&self) -> Result<Option<Leased>, StoreError> {
+    async fn leased(&self) -> Result<Option<LeasedSource>, StoreError> {
         let Some(token) = self.leadership.token() else { return Ok(None) };
         let layout = self.source.layout().await?;
         let lease = self.leadership.lease().await?;
-        Ok(Some(Leased {
+        Ok(Some(LeasedSource {
             source: self.source.clone(),
             shared: Arc::clone(&self.shared),
             layout,

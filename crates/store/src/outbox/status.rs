@@ -35,7 +35,7 @@ use crate::table::mapping::OutboxMapping;
 /// Finds the rows that no relay can claim until an operator corrects them.
 pub async fn find_unreadable_rows(outbox: &Outbox) -> Result<Vec<UntakenRows>, StoreError> {
     let prepared = outbox.reset_if_stale(outbox.prepared().await)?;
-    let mut counter = Counter::new(outbox.store());
+    let mut counter = RowCounter::new(outbox.store());
     let found = counter.find_unclaimable_rows(outbox.mapping(), &prepared.shape).await;
     let mut found = outbox.reset_if_stale(found)?;
     if !counter.timed_out.is_empty() {
@@ -131,7 +131,7 @@ impl<D: Backend> Outbox<D> {
         });
         let expired = Sql::new(dialect, OUTBOX_EXPIRED, names, &prepared.shape);
 
-        let mut counter = Counter::new(self.store());
+        let mut counter = RowCounter::new(self.store());
         let mut status = OutboxStatus {
             new: counter.count("new", with_status("NEW")).await?,
             sending: counter.count("sending", with_status("SENDING")).await?,
@@ -169,7 +169,7 @@ impl<D: Backend> Outbox<D> {
     /// Returns the routes on which all events are failing. `waiting` counts the waiting events by type.
     async fn failing_routes(
         &self,
-        counter: &mut Counter<'_>,
+        counter: &mut RowCounter<'_>,
         waiting: &Sql,
     ) -> Result<Vec<Stuck>, StoreError> {
         let failures = match self.read_systemic_failures().await {
@@ -195,7 +195,7 @@ impl<D: Backend> Outbox<D> {
     async fn count_fenced_by_id(
         &self,
         prepared: &Prepared,
-        counter: &mut Counter<'_>,
+        counter: &mut RowCounter<'_>,
     ) -> Result<Option<u64>, StoreError> {
         let existing_events = Sql::new(self.dialect(), EVENTS_STANDING, &prepared.names, &prepared.shape);
         let ids = prepared.ids.clone();
@@ -255,12 +255,12 @@ pub(crate) fn waiting_on_route(route: &str, types: &[(String, u64)]) -> u64 {
 
 /// Runs counting queries. One that times out returns `None`, and its name is added to `timed_out`, so that the
 /// other counts can still be shown.
-pub(crate) struct Counter<'a> {
+pub(crate) struct RowCounter<'a> {
     database: &'a Database,
     pub(crate) timed_out: Vec<&'static str>,
 }
 
-impl<'a> Counter<'a> {
+impl<'a> RowCounter<'a> {
     pub(crate) fn new(database: &'a Database) -> Self {
         Self { database, timed_out: Vec::new() }
     }

@@ -17,7 +17,7 @@ use crate::driver::database::{Database, Purpose};
 use crate::driver::session::{Session, query};
 use crate::driver::unit::UnitError;
 use crate::outbox::prepared::Prepared;
-use crate::outbox::rejected_rows::{RowUpdate, Skipped, check_count};
+use crate::outbox::rejected_rows::{RowUpdate, SkippedIds, check_count};
 use crate::outbox::settling::{Expired, micros};
 use crate::statement::rendered::Sql;
 
@@ -31,7 +31,7 @@ pub(crate) fn sweep(
     request: SweepRequest,
 ) -> BoxFuture<'_, Result<Swept, StoreError>> {
     Box::pin(async move {
-        let transaction = |skipped: Skipped| {
+        let transaction = |skipped: SkippedIds| {
             let prepared = Arc::clone(&prepared);
             database.transact(Purpose::Settle, move |session| {
                 async move { sweep_in(session, &prepared, &skipped, request).await }.boxed()

@@ -96,7 +96,7 @@ impl<D: Backend> Outbox<D> {
                 let indexed =
                     indexes.iter().any(|index| !index.partial && index.columns().first() == Some(&actual));
 
-                let mut found = Found::default();
+                let mut found = SearchHits::default();
                 // With an index, one query covers all statuses.
                 for &status in if indexed { &STATUSES[..1] } else { &STATUSES[..] } {
                     let flags = [(Flag::BY_KEY, by_key), (Flag::INDEXED, indexed)];
@@ -183,14 +183,14 @@ fn attempt_duration(row: &Row) -> Result<Option<Duration>, sqlx::Error> {
 
 /// Collects the results of a search's queries, one per status.
 #[derive(Default)]
-struct Found {
+struct SearchHits {
     /// The due time and id of each event.
     events: Vec<(Option<String>, String)>,
     /// If a query stopped at its depth: the time before which the search is incomplete.
     back_to: Option<String>,
 }
 
-impl Found {
+impl SearchHits {
     /// Adds the result of one query. Each row also has the number of rows scanned, and the oldest time among them.
     /// If nothing matches, a single row without an id has only those.
     fn add(&mut self, rows: &[Row], prepared: &Prepared, depth: u32) -> Result<(), sqlx::Error> {

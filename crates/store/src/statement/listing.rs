@@ -12,7 +12,7 @@ use serde::Serialize;
 
 use crate::driver::dialect::Dialect;
 use crate::statement::flag::{Flag, enabled_flags};
-use crate::statement::{Draft, Part, Rendering};
+use crate::statement::{ParsedTemplate, Rendering, TemplatePart};
 use crate::table::introspection::catalog;
 use crate::table::mapping::{MarkerMapping, OutboxMapping, own_names};
 use crate::{Backend, Outbox, sql};
@@ -148,23 +148,23 @@ impl Statement {
     }
 
     /// Appends the rendered parts to `sql`, and the name of each placeholder to `parameters`.
-    fn append(&mut self, dialect: Dialect, draft: &Draft) {
+    fn append(&mut self, dialect: Dialect, draft: &ParsedTemplate) {
         for part in &draft.0 {
             let mut add_placeholder = |name: &String| {
                 self.parameters.push(name.clone());
                 (dialect.placeholder)(self.parameters.len())
             };
             match part {
-                Part::Sql(sql) => self.sql += sql,
-                Part::Value(name) => self.sql += &add_placeholder(name),
-                Part::List(name) => {
+                TemplatePart::Sql(sql) => self.sql += sql,
+                TemplatePart::Value(name) => self.sql += &add_placeholder(name),
+                TemplatePart::List(name) => {
                     self.sql.extend([
                         if dialect.arrays { "= ANY (" } else { "IN (" },
                         &add_placeholder(name),
                         ")",
                     ]);
                 }
-                Part::Row { section, .. } => self.append(dialect, section),
+                TemplatePart::Row { section, .. } => self.append(dialect, section),
             }
         }
     }

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use crate::driver::dialect::Dialect;
 use crate::sql::File;
 use crate::statement::flag::{Flag, enabled_flags};
-use crate::statement::{Draft, Part, Rendering};
+use crate::statement::{ParsedTemplate, Rendering, TemplatePart};
 use crate::table::introspection::TableShape;
 use crate::table::mapping::Names;
 
@@ -18,7 +18,7 @@ use crate::table::mapping::Names;
 #[derive(Clone, Debug)]
 pub(crate) struct Sql {
     dialect: Dialect,
-    draft: Arc<Draft>,
+    draft: Arc<ParsedTemplate>,
 }
 
 impl Sql {
@@ -62,14 +62,14 @@ impl Sql {
     /// Wraps SQL built from this crate's templates and validated identifiers, or taken from a config or
     /// handler. Its parameters are `?`. It must not contain payload data.
     pub(crate) fn written(dialect: Dialect, sql: impl Into<String>) -> Self {
-        Self { dialect, draft: Arc::new(Draft(vec![Part::Sql(sql.into())])) }
+        Self { dialect, draft: Arc::new(ParsedTemplate(vec![TemplatePart::Sql(sql.into())])) }
     }
 
     pub(crate) const fn dialect(&self) -> Dialect {
         self.dialect
     }
 
-    pub(crate) fn draft(&self) -> &Draft {
+    pub(crate) fn draft(&self) -> &ParsedTemplate {
         &self.draft
     }
 

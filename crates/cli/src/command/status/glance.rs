@@ -5,8 +5,8 @@ use std::io::stdout;
 use consign_config::Config;
 use consign_core::finding::Severity;
 use consign_operations::internal::{
-    OutboxesStatus, PROBLEMS_SHOWN, ProblemGroup, RuntimeProblem, ServiceStatus, Status, Subject, Verdict,
-    VerificationProblemKind, VerificationReport, group_by_cause, with_config_flag, wrap,
+    HealthVerdict, OutboxesStatus, PROBLEMS_SHOWN, ProblemGroup, RuntimeProblem, ServiceStatus, Status,
+    Subject, VerificationProblemKind, VerificationReport, group_by_cause, with_config_flag, wrap,
 };
 use consign_operations::output::{self, Style, Table, printable, shortened};
 use consign_store::diagnostic::counted;
@@ -46,20 +46,20 @@ pub fn print(config: &Config, status: &Status, omissions: Option<String>) -> std
     output::print(sections.join("\n"))
 }
 
-fn verdict(verdict: Verdict, problems: &[ProblemGroup<'_>]) -> String {
+fn verdict(verdict: HealthVerdict, problems: &[ProblemGroup<'_>]) -> String {
     let errors = problems.iter().filter(|problem| problem.severity() == Severity::Error).count();
     let counts = format!("{}, {}", counted(errors, "error"), counted(problems.len() - errors, "warning"));
     let (style, word, text) = match verdict {
-        Verdict::Ok => (Style::Green, "OK", "no problem found"),
-        Verdict::Waiting => (
+        HealthVerdict::Ok => (Style::Green, "OK", "no problem found"),
+        HealthVerdict::Waiting => (
             Style::Yellow,
             "WAITING",
             "work waits; if it stays, check that `consign run` and your consumers are running",
         ),
-        Verdict::Problems => {
+        HealthVerdict::Problems => {
             (if errors > 0 { Style::Red } else { Style::Yellow }, "PROBLEMS", counts.as_str())
         }
-        Verdict::Unknown => {
+        HealthVerdict::Unknown => {
             (Style::Red, "UNKNOWN", "a lookup failed, so the numbers and problems below are incomplete")
         }
     };

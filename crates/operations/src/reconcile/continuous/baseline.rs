@@ -16,7 +16,7 @@ use consign_store::Database;
 use futures_util::{StreamExt, stream};
 use tokio::time::{Instant, sleep, timeout};
 
-use super::outbox::{OutboxReader, SharedReads};
+use super::outbox::{SentReader, SharedReads};
 use super::stored::Stored;
 use super::{CONCURRENT_OUTBOXES, report, routing_of, spans_per_outbox};
 use crate::places::Sender;
@@ -64,7 +64,7 @@ async fn record(config: &Arc<Config>, store: &Store) -> anyhow::Result<()> {
     let search_until = Instant::now() + GAP_LISTING_TIME;
     let mut reading = Vec::new();
     for outbox in &config.outboxes {
-        let reader = OutboxReader::new(&Sender {
+        let reader = SentReader::new(&Sender {
             name: outbox.name.clone(),
             neighbour: None,
             config: Arc::clone(config),
@@ -97,7 +97,7 @@ async fn record(config: &Arc<Config>, store: &Store) -> anyhow::Result<()> {
 
 /// Returns the outbox's name in the stored states, and its baseline. Returns `None` if the outbox cannot be read,
 /// which the rounds will report.
-async fn read(mut outbox: OutboxReader, gaps_max: usize, until: Instant) -> Option<(String, Baseline)> {
+async fn read(mut outbox: SentReader, gaps_max: usize, until: Instant) -> Option<(String, Baseline)> {
     let reads = outbox.begin_round(None).await.ok()?;
     let mut baseline = Baseline { newest: reads.newest.clone(), ..Baseline::default() };
     // Without an index of the pending rows, one query can take too long. The newest event is worth storing even then.

@@ -16,7 +16,7 @@ use consign_store::Database;
 use consign_store::record::Audit;
 use tokio::time::Instant;
 
-use super::outbox::{Clock, ConsumerView, OutboxReader};
+use super::outbox::{Clock, ConsumerView, SentReader};
 use super::stored::Stored;
 use crate::reconcile::outcome::{Basis, Checked, Discrepancy, Outcome, Unverified};
 use crate::reconcile::records::{EVENTS_MAX, KEEPS_NO_RECORDS, Recipient};
@@ -96,7 +96,7 @@ impl Reported {
 
         let records = &recipient.open().await?;
         for (outbox_index, sender) in run.senders_of(recipient) {
-            let mut outbox = OutboxReader::new(sender);
+            let mut outbox = SentReader::new(sender);
             // `loss.outbox` is not the config's name, but that of the outbox's *ledger*, its part of the stored state.
             if !losses.iter().any(|loss| outbox.owns(&loss.outbox)) {
                 continue;

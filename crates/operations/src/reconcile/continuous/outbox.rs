@@ -1,6 +1,6 @@
 //! Reads the sent events of one outbox, and looks up one consumer's records of them.
 //!
-//! This implements [`SentEvents`], the port of the verification engine. An [`OutboxReader`] creates a
+//! This implements [`SentEvents`], the port of the verification engine. A [`SentReader`] creates a
 //! [`SharedReads`] for each round, whose cache lets all consumers share one read of the outbox. A [`ConsumerView`]
 //! adds the records of one consumer. The engine stores its results for an outbox in a *ledger*, named after the
 //! outbox and its index.
@@ -23,7 +23,7 @@ use tokio::time::{Instant, sleep_until};
 use crate::places::Sender;
 use crate::reconcile::records::{Expectation, NotVerified, Recipient, Records};
 use crate::reconcile::sorted::Weight;
-use crate::reconcile::walk::Window;
+use crate::reconcile::walk::AgeWindow;
 
 /// The number of recent pages that are kept. Consumers read the same pages at about the same time, so a few
 /// suffice.
@@ -49,18 +49,18 @@ impl Clock {
 }
 
 /// An outbox between rounds.
-pub struct OutboxReader {
+pub struct SentReader {
     pub sender: Sender,
     /// `None` until the table's definition was read.
     index: Option<Result<SentIndex, NotVerified>>,
 }
 
-pub struct Unreadable<'a> {
+pub struct UnreadableOutbox<'a> {
     pub sender: &'a Sender,
     pub why: NotVerified,
 }
 
-impl OutboxReader {
+impl SentReader {
     pub fn new(sender: &Sender) -> Self {
         Self { sender: sender.clone(), index: NotVerified::of_outbox(sender).map(Err) }
     }
@@ -69,9 +69,9 @@ impl OutboxReader {
     pub async fn begin_round(
         &mut self,
         rows_per_second: Option<NonZeroU32>,
-    ) -> Result<SharedReads<'_>, Unreadable<'_>> {
+    ) -> Result<SharedReads<'_>, UnreadableOutbox<'_>> {
         let sender = &self.sender;
-        let failure = |error: anyhow::Error| Unreadable {
+        let failure = |error: anyhow::Error| UnreadableOutbox {
             sender,
             why: NotVerified { reason: format!("{}: {error:#}", cannot_read(sender)), is_failure: true },
         };
@@ -80,7 +80,7 @@ impl OutboxReader {
             None => open_index(sender).await.map_err(failure)?,
         };
         let index =
-            self.index.insert(index).as_ref().map_err(|why| Unreadable { sender, why: why.clone() })?;
+            self.index.insert(index).as_ref().map_err(|why| UnreadableOutbox { sender, why: why.clone() })?;
         let newest = index.newest().await.map_err(|error| failure(error.into()))?;
         let ledger = ledger_name(sender, index.identity());
         Ok(SharedReads { sender, ledger, index, newest, rows_per_second, cache: Mutex::default() })
@@ -172,7 +172,7 @@ impl ConsumerView<'_> {
     /// Returns the row's event unless the consumer needs no record of it, and whether it certainly needs one.
     fn expected<'r>(&self, row: &'r SentRow) -> Option<(&'r Event, bool)> {
         // `Excused` means that at least half of the markers' retention has passed.
-        let window = Window { grace: Duration::ZERO, kept: self.recipient.config().inbox.retention };
+        let window = AgeWindow { grace: Duration::ZERO, kept: self.recipient.config().inbox.retention };
         let marker_may_be_purged =
             row.since_sent.is_some() && window.weigh(row.since_sent) == Weight::Excused;
         let event = row.event.as_ref()?;

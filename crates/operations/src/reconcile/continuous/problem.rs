@@ -45,7 +45,7 @@ pub enum VerificationProblemKind {
 
 /// Why a consumer is not verified.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Cause {
+pub(super) enum UnverifiedCause {
     /// `verify_seconds` is 0.
     TurnedOff,
     /// The consumer has `keeps_records = false`.
@@ -115,7 +115,7 @@ impl VerificationReport {
             );
             add(Kind::UnmarkedPushes, text, None);
         }
-        if self.is_external && self.unmatched > 0 && self.cause != Some(Cause::Setup) {
+        if self.is_external && self.unmatched > 0 && self.cause != Some(UnverifiedCause::Setup) {
             let advice = self
                 .advice
                 .as_deref()
@@ -136,15 +136,15 @@ impl VerificationReport {
         }
         let reason = format!("not verified: {}", self.reason.as_deref().unwrap_or_default());
         match self.cause {
-            Some(Cause::Failure) => add(Kind::Failing, reason, None),
-            Some(Cause::Setup) => add(Kind::NotVerified, reason, None),
+            Some(UnverifiedCause::Failure) => add(Kind::Failing, reason, None),
+            Some(UnverifiedCause::Setup) => add(Kind::NotVerified, reason, None),
             Some(
-                Cause::TurnedOff
-                | Cause::NoRecords
-                | Cause::QueueMissing
-                | Cause::Idle
-                | Cause::NoneSelected(_)
-                | Cause::NoMatch,
+                UnverifiedCause::TurnedOff
+                | UnverifiedCause::NoRecords
+                | UnverifiedCause::QueueMissing
+                | UnverifiedCause::Idle
+                | UnverifiedCause::NoneSelected(_)
+                | UnverifiedCause::NoMatch,
             )
             | None => {}
         }
@@ -162,7 +162,8 @@ impl VerificationReport {
     /// A Kafka transaction ends with a marker, which has an offset. Many clients commit only the offsets of records, and
     /// so stay one behind. That offset may also be a record, so the verification must show that no event is outstanding.
     pub fn is_caught_up(&self, mut lags: impl Iterator<Item = (u64, bool)>) -> bool {
-        let is_verified = matches!(self.cause, None | Some(Cause::Idle | Cause::NoneSelected(_)));
+        let is_verified =
+            matches!(self.cause, None | Some(UnverifiedCause::Idle | UnverifiedCause::NoneSelected(_)));
         self.is_external
             && is_verified
             && self.waiting + self.missing + self.overdue == 0
@@ -173,7 +174,8 @@ impl VerificationReport {
     fn late_since(&self) -> Option<Duration> {
         // `checked_until` also stops at a loss, or while the verification cannot run. It then shows no waiting
         // time.
-        let only_waits = self.missing_since.is_none() && matches!(self.cause, None | Some(Cause::NoMatch));
+        let only_waits =
+            self.missing_since.is_none() && matches!(self.cause, None | Some(UnverifiedCause::NoMatch));
         self.checked_until.filter(|until| {
             self.waiting > 0
                 && only_waits
@@ -209,7 +211,7 @@ mod tests {
             (verified(), (1, false)),
             (VerificationReport { waiting: 1, ..verified() }, (1, true)),
             (VerificationReport { overdue: 1, ..verified() }, (1, true)),
-            (VerificationReport { cause: Some(Cause::TurnedOff), ..verified() }, (1, true)),
+            (VerificationReport { cause: Some(UnverifiedCause::TurnedOff), ..verified() }, (1, true)),
             (VerificationReport { is_external: false, ..verified() }, (1, true)),
         ] {
             assert!(!report.is_caught_up([lag].into_iter()), "{report:?} {lag:?}");

@@ -25,7 +25,7 @@ pub struct QueueReader {
 
 /// Each variant holds the name of the queue.
 #[derive(Debug)]
-pub enum QueueError {
+pub enum QueueReadError {
     Missing(String),
     NotReported(String),
     /// The account has no access to the queue. The second string is the broker's answer.
@@ -35,7 +35,7 @@ pub enum QueueError {
 
 impl QueueReader {
     /// Like [`Self::read_queue`], for any recipient. A push handler has no queue: it has accepted every SENT push.
-    pub async fn read(&mut self, recipient: &Recipient) -> Result<Progress, QueueError> {
+    pub async fn read(&mut self, recipient: &Recipient) -> Result<Progress, QueueReadError> {
         let Some(receiver) = recipient.receiver() else { return Ok(Progress::Accepted) };
         if is_paused(receiver).await {
             return Ok(Progress::Unknown);
@@ -47,11 +47,11 @@ impl QueueReader {
         &mut self,
         config: &Config,
         consumer: &ConsumerConfig,
-    ) -> Result<Progress, QueueError> {
+    ) -> Result<Progress, QueueReadError> {
         let queue = &consumer.queue;
-        let failed = |error| QueueError::Failed(queue.clone(), error);
-        let missing = || QueueError::Missing(queue.clone());
-        let not_reported = || QueueError::NotReported(queue.clone());
+        let failed = |error| QueueReadError::Failed(queue.clone(), error);
+        let missing = || QueueReadError::Missing(queue.clone());
+        let not_reported = || QueueReadError::NotReported(queue.clone());
 
         let source = config.destinations.get(&consumer.source).ok_or_else(not_reported)?;
         let inspector =
@@ -89,7 +89,7 @@ impl QueueReader {
         let reading = async { separate_denial(counter.read_depth(queue).await) };
         let depth = query_within(lookup::timeout(), reading).await.map_err(failed)?;
         self.counter = Some(counter);
-        let depth = depth.map_err(|denial| QueueError::Denied(queue.clone(), denial.to_string()))?;
+        let depth = depth.map_err(|denial| QueueReadError::Denied(queue.clone(), denial.to_string()))?;
         let depth = depth.ok_or_else(missing)?;
         Ok(Progress::Queue {
             is_empty: depth.messages == 0,
@@ -110,7 +110,7 @@ async fn is_paused(receiver: &Receiver) -> bool {
     pauses.iter().any(|pause| pause.kind == Pausable::Consumer && names.contains(&pause.name.as_str()))
 }
 
-impl fmt::Display for QueueError {
+impl fmt::Display for QueueReadError {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Missing(queue) => {

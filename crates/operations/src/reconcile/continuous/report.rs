@@ -15,8 +15,8 @@ use consign_core::ports::StoreError;
 use consign_store::Database;
 use serde::{Serialize, Serializer};
 
-use super::problem::Cause;
-use super::queue::QueueError;
+use super::problem::UnverifiedCause;
+use super::queue::QueueReadError;
 use super::stored::Stored;
 use crate::places;
 use crate::reconcile::records::KEEPS_NO_RECORDS;
@@ -80,7 +80,7 @@ pub struct VerificationReport {
     pub(super) expected_wait: Duration,
     /// The kind of `reason`.
     #[serde(skip)]
-    pub(super) cause: Option<Cause>,
+    pub(super) cause: Option<UnverifiedCause>,
     /// Whether the unmatched events are pushes whose ids are in no marker.
     #[serde(skip)]
     pub(super) has_unmarked_pushes: bool,
@@ -105,7 +105,7 @@ pub enum VerificationResult {
 fn blank_reports(config: &Config) -> Vec<VerificationReport> {
     let blank = |consumer, reason: Option<String>| VerificationReport {
         consumer,
-        cause: reason.as_ref().map(|_| Cause::Setup),
+        cause: reason.as_ref().map(|_| UnverifiedCause::Setup),
         reason,
         ..VerificationReport::default()
     };
@@ -117,7 +117,7 @@ fn blank_reports(config: &Config) -> Vec<VerificationReport> {
         match neighbour {
             Ok(config) => services.push((Some(name), config)),
             Err(error) => all.push(VerificationReport {
-                cause: Some(Cause::Failure),
+                cause: Some(UnverifiedCause::Failure),
                 ..blank(places::name(Some(name), "*"), Some(error.to_string()))
             }),
         }
@@ -128,7 +128,7 @@ fn blank_reports(config: &Config) -> Vec<VerificationReport> {
     for (neighbour, config) in services {
         let foreign = |consumer: &str, mut report: VerificationReport| {
             if !keeps_records(config, consumer) {
-                report.cause = Some(Cause::NoRecords);
+                report.cause = Some(UnverifiedCause::NoRecords);
                 report.reason = Some(KEEPS_NO_RECORDS.into());
             }
             report
@@ -148,7 +148,7 @@ fn blank_reports(config: &Config) -> Vec<VerificationReport> {
 
     if verification_interval(config).is_none() {
         for report in &mut all {
-            report.cause = Some(Cause::TurnedOff);
+            report.cause = Some(UnverifiedCause::TurnedOff);
             report.reason = Some("verify_seconds is 0 in [reconcile]".into());
         }
     }
@@ -179,7 +179,7 @@ impl VerificationReport {
             }
             if let Some(error) = &failure {
                 report.reason = Some(format!("cannot read the results: {error}"));
-                report.cause = Some(Cause::Failure);
+                report.cause = Some(UnverifiedCause::Failure);
             }
         }
         (reports, failure)
@@ -188,13 +188,16 @@ impl VerificationReport {
     /// Returns a few words for the consumer's row in a table.
     pub fn cell(&self) -> String {
         let state = match self.cause {
-            Some(Cause::NoneSelected(sent)) => return format!("0 of {sent} selected"),
-            Some(Cause::Idle) => Some("no recent event"),
-            Some(Cause::TurnedOff) => Some("turned off"),
-            Some(Cause::NoRecords | Cause::Setup | Cause::Failure | Cause::QueueMissing) => {
-                Some("not verified")
-            }
-            Some(Cause::NoMatch) | None => None,
+            Some(UnverifiedCause::NoneSelected(sent)) => return format!("0 of {sent} selected"),
+            Some(UnverifiedCause::Idle) => Some("no recent event"),
+            Some(UnverifiedCause::TurnedOff) => Some("turned off"),
+            Some(
+                UnverifiedCause::NoRecords
+                | UnverifiedCause::Setup
+                | UnverifiedCause::Failure
+                | UnverifiedCause::QueueMissing,
+            ) => Some("not verified"),
+            Some(UnverifiedCause::NoMatch) | None => None,
         };
         let mut parts = self.lost_counts();
         parts.extend(state.map(str::to_owned));
@@ -254,21 +257,25 @@ impl VerificationReport {
 
 impl Stored {
     /// Returns why some or all events are not verified.
-    fn why_not_verified(&self, summary: &Summary, now: Duration) -> Option<(Cause, String)> {
+    fn why_not_verified(&self, summary: &Summary, now: Duration) -> Option<(UnverifiedCause, String)> {
         let is_outdated = self.checked_at.is_zero()
             || now > self.checked_at + (self.interval * MISSED_ROUNDS_MAX).max(Duration::from_mins(1));
         if is_outdated {
-            Some((Cause::Setup, NO_PROCESS.into()))
+            Some((UnverifiedCause::Setup, NO_PROCESS.into()))
         } else if let Some(problem) = &self.problem {
-            Some((if self.has_failed { Cause::Failure } else { Cause::Setup }, problem.clone()))
+            Some((
+                if self.has_failed { UnverifiedCause::Failure } else { UnverifiedCause::Setup },
+                problem.clone(),
+            ))
         } else if let Some(queue) = &self.missing_queue {
-            Some((Cause::QueueMissing, QueueError::Missing(queue.clone()).to_string()))
+            Some((UnverifiedCause::QueueMissing, QueueReadError::Missing(queue.clone()).to_string()))
         } else if summary.is_idle() && summary.not_needed > 0 {
-            Some((Cause::NoneSelected(summary.not_needed), NONE_SELECTED.into()))
+            Some((UnverifiedCause::NoneSelected(summary.not_needed), NONE_SELECTED.into()))
         } else if summary.is_idle() {
-            Some((Cause::Idle, NO_EVENT.into()))
+            Some((UnverifiedCause::Idle, NO_EVENT.into()))
         } else {
-            (summary.matched == 0).then(|| (Cause::NoMatch, "no recent event has matched a record".into()))
+            (summary.matched == 0)
+                .then(|| (UnverifiedCause::NoMatch, "no recent event has matched a record".into()))
         }
     }
 

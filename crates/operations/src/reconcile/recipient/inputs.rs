@@ -13,7 +13,7 @@ use consign_config::Config;
 use consign_config::internal::{has_tag_column, hash_bindings};
 use consign_core::route::{Route, Rule};
 
-use super::{Recipient, Role};
+use super::{Recipient, RecipientRole};
 use crate::places::{Receiver, Sender, outbox_header};
 use crate::reach::{self, Reach};
 
@@ -66,8 +66,8 @@ impl Recipient {
     /// Returns whether any event that the rule routes can reach the recipient.
     fn may_get(&self, producer: &Config, rule: &Rule) -> bool {
         let receiver: &Receiver = match &self.role {
-            Role::Consumer(receiver, _) => receiver,
-            Role::Handler(handler) => {
+            RecipientRole::Consumer(receiver, _) => receiver,
+            RecipientRole::Handler(handler) => {
                 return producer.direct_destination(&handler.consumer) == Some(&rule.destination);
             }
         };

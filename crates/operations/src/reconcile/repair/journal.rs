@@ -3,7 +3,7 @@
 //!
 //! The entry is written before the event is sent. A second entry cancels it if the event was certainly not sent.
 //!
-//! A [`Group`] has the events of one outbox (`from`) that one recipient (`to`) has lost.
+//! A [`LostGroup`] has the events of one outbox (`from`) that one recipient (`to`) has lost.
 
 use std::collections::HashMap;
 
@@ -12,28 +12,38 @@ use consign_core::ports::StoreError;
 use consign_store::internal::{audit_subject, note_all};
 use consign_store::record::Audit;
 
-use super::Group;
+use super::LostGroup;
 
 const RESENT: &str = "event_resend";
 const CANCELLED: &str = "event_resend_failed";
 const PAGE_ROWS: u32 = 5000;
 
 /// Later runs compare this text, so its format must not change.
-fn subject(group: &Group<'_>, event_id: &str) -> String {
+fn subject(group: &LostGroup<'_>, event_id: &str) -> String {
     audit_subject(&format!("{} {} {event_id}", group.to.name, group.from.name))
 }
 
-pub async fn record(store: &Store, group: &Group<'_>, ids: &[&str], audit: &Audit) -> Result<(), StoreError> {
+pub async fn record(
+    store: &Store,
+    group: &LostGroup<'_>,
+    ids: &[&str],
+    audit: &Audit,
+) -> Result<(), StoreError> {
     write(store, group, RESENT, ids, audit).await
 }
 
-pub async fn cancel(store: &Store, group: &Group<'_>, ids: &[&str], audit: &Audit) -> Result<(), StoreError> {
+pub async fn cancel(
+    store: &Store,
+    group: &LostGroup<'_>,
+    ids: &[&str],
+    audit: &Audit,
+) -> Result<(), StoreError> {
     write(store, group, CANCELLED, ids, audit).await
 }
 
 async fn write(
     store: &Store,
-    group: &Group<'_>,
+    group: &LostGroup<'_>,
     action: &'static str,
     ids: &[&str],
     audit: &Audit,
@@ -44,7 +54,7 @@ async fn write(
 
 /// Returns the index, in the list of planned repairs, of each event that has more entries than cancellations. It
 /// reads the whole audit log.
-pub async fn find_resent(store: &Store, groups: &[Group<'_>]) -> Result<Vec<usize>, StoreError> {
+pub async fn find_resent(store: &Store, groups: &[LostGroup<'_>]) -> Result<Vec<usize>, StoreError> {
     let mut subjects = Vec::new();
     for group in groups {
         subjects.extend(group.events.iter().map(|lost| (subject(group, lost.id), lost.index)));

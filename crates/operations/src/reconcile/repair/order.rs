@@ -21,7 +21,7 @@ use crate::reconcile::records::{Expectation, Recipient};
 
 /// What an outbox shows about an event's place in its aggregate. Repairs are sent in this order.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Rank {
+pub struct EventRank {
     version: Option<i64>,
     /// The value of the table's sequence column.
     sequence: Option<i64>,
@@ -30,7 +30,7 @@ pub struct Rank {
     serial: Option<i64>,
 }
 
-impl Rank {
+impl EventRank {
     pub fn of(sender: &Sender, event: &Event, sequences: &HashMap<String, i64>) -> Self {
         Self {
             version: event.aggregate.version,
@@ -63,7 +63,7 @@ struct LostEvent {
     index: usize,
     id: String,
     key: Option<String>,
-    rank: Rank,
+    rank: EventRank,
 }
 
 /// The search for later events in one outbox, for one recipient. Call [`Self::add_lost`] for each lost event, then
@@ -96,7 +96,7 @@ impl<'r> LaterEvents<'r> {
     }
 
     /// Adds a lost event, unless it has no aggregate or the consumer's guard protects the order.
-    pub fn add_lost(&mut self, index: usize, event: &Event, rank: Rank) {
+    pub fn add_lost(&mut self, index: usize, event: &Event, rank: EventRank) {
         let is_guarded = self.to.receiver().is_some_and(|it| it.consumer.consumer.guard().is_some());
         if let Some(aggregate) = aggregate_of(event).filter(|_| !is_guarded) {
             let lost =
@@ -178,7 +178,7 @@ impl<'r> LaterEvents<'r> {
         let ids: Vec<&str> = events.iter().map(|event| event.id.as_str()).collect();
         let sequences = read_sequences(&self.from.store.clone()?, &ids).await?;
         for event in &events {
-            let rank = Rank::of(self.from, event, &sequences);
+            let rank = EventRank::of(self.from, event, &sequences);
             if let Some(lost) = aggregate_of(event).and_then(|aggregate| self.lost.get_mut(&aggregate)) {
                 let overtaken = lost.extract_if(.., |lost| rank.may_follow(lost.rank));
                 self.overtaken.extend(overtaken.map(|lost| (lost.index, event.id.to_string())));

@@ -3,7 +3,7 @@
 //!
 //! This is the last step of `consign reconcile --repair`. The *plan* is the list of repairs, in which
 //! [`super::review`] has held back the risky ones. Each batch is looked up once more, noted in the [`journal`], and
-//! then sent. A failed batch ends its [`Group`], the events of one outbox for one recipient.
+//! then sent. A failed batch ends its [`LostGroup`], the events of one outbox for one recipient.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::hash::{BuildHasher, RandomState};
@@ -26,7 +26,7 @@ use tokio::time::{Instant, sleep};
 
 use super::order::{AggregateKey, aggregate_of};
 use super::review::Hold;
-use super::{Group, Lost, Repair, audit_of, groups, journal};
+use super::{Lost, LostGroup, Repair, audit_of, groups, journal};
 use crate::places::{Sender, outbox_header};
 use crate::reconcile::Reconciler;
 use crate::reconcile::records::{EVENTS_MAX, Records};
@@ -39,10 +39,10 @@ const LEASE: Duration = Duration::from_mins(2);
 const NOT_SENT: &str = "the event is not SENT, so it cannot be replayed";
 
 /// The results of the lost events, by their index in the plan.
-pub type Results = HashMap<usize, anyhow::Result<EventId>>;
+pub type ResendResults = HashMap<usize, anyhow::Result<EventId>>;
 
 /// The result of sending each event of a batch, by event id.
-type Sent = HashMap<EventId, Result<(), ResendFailure>>;
+type BatchResults = HashMap<EventId, Result<(), ResendFailure>>;
 
 struct Resender<'a> {
     run: &'a Reconciler<'a>,
@@ -51,7 +51,7 @@ struct Resender<'a> {
     holder: String,
     /// The outboxes and ids of the replayed events. One replay reaches all consumers that missed the event.
     replayed: HashSet<(String, EventId)>,
-    results: &'a mut Results,
+    results: &'a mut ResendResults,
 }
 
 /// Sends the events of a reviewed plan that are not held back. After an error, some have no entry in `results`.
@@ -60,7 +60,7 @@ pub async fn resend_all(
     store: &Store,
     plan: &[Repair<'_>],
     audit: &Audit,
-    results: &mut Results,
+    results: &mut ResendResults,
 ) -> anyhow::Result<()> {
     let mut groups = groups(plan);
     for group in &mut groups {
@@ -93,7 +93,7 @@ impl Resender<'_> {
     async fn resend_groups(
         &mut self,
         plan: &[Repair<'_>],
-        groups: &[Group<'_>],
+        groups: &[LostGroup<'_>],
         audit: &Audit,
     ) -> anyhow::Result<()> {
         // Another run may have finished since the review.
@@ -121,7 +121,7 @@ impl Resender<'_> {
     /// With `must_keep_order`, an event is replayed only once the relay has sent the one before it in its aggregate.
     async fn resend_group(
         &mut self,
-        group: &Group<'_>,
+        group: &LostGroup<'_>,
         must_keep_order: bool,
         audit: &Audit,
     ) -> anyhow::Result<()> {
@@ -155,7 +155,7 @@ impl Resender<'_> {
     /// Sends some events of `batch`.
     async fn send_and_record(
         &mut self,
-        group: &Group<'_>,
+        group: &LostGroup<'_>,
         batch: &[Lost<'_>],
         events: Vec<Event>,
         audit: &Audit,
@@ -181,7 +181,7 @@ impl Resender<'_> {
     }
 
     /// Returns the event's route if this process publishes it straight to the consumer's queue.
-    fn direct_route(&self, group: &Group<'_>, event: &Event) -> Option<Route> {
+    fn direct_route(&self, group: &LostGroup<'_>, event: &Event) -> Option<Route> {
         let config = self.run.config;
         let route = config.routes.resolve_from(&group.from.outbox.name, event).ok();
         route.filter(|route| config.destinations.get(&route.destination).is_some_and(can_address_queue))
@@ -190,7 +190,7 @@ impl Resender<'_> {
     /// Returns the events of a batch that can be sent and still have no record, in order. The others get their result.
     async fn read_sendable(
         &mut self,
-        group: &Group<'_>,
+        group: &LostGroup<'_>,
         records: &Records,
         batch: &[Lost<'_>],
     ) -> anyhow::Result<Vec<Event>> {
@@ -235,7 +235,7 @@ impl Resender<'_> {
     }
 
     /// Publishes each event straight to the consumer's queue if possible, and replays the others.
-    async fn send(&mut self, group: &Group<'_>, events: Vec<Event>, audit: &Audit) -> Sent {
+    async fn send(&mut self, group: &LostGroup<'_>, events: Vec<Event>, audit: &Audit) -> BatchResults {
         let config = self.run.config;
         let outbox = &group.from.outbox.name;
         let mut direct: BTreeMap<_, Vec<(Event, String)>> = BTreeMap::new();
@@ -287,7 +287,7 @@ impl Resender<'_> {
 
     /// Returns the rows to NEW, for a relay to publish. An event that this run has already replayed counts as a
     /// success.
-    async fn replay(&mut self, group: &Group<'_>, ids: Vec<EventId>, audit: &Audit) -> Sent {
+    async fn replay(&mut self, group: &LostGroup<'_>, ids: Vec<EventId>, audit: &Audit) -> BatchResults {
         let qualified = |id: &EventId| (group.from.name.clone(), id.clone());
         let new: Vec<EventId> =
             ids.iter().filter(|id| !self.replayed.contains(&qualified(id))).cloned().collect();

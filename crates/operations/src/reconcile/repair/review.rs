@@ -21,8 +21,8 @@ use consign_store::internal::read_sequences;
 use consign_store::walk::{Position, WalkedEvent};
 use tokio::time::Instant;
 
-use super::order::{LaterEvents, Rank};
-use super::{Group, Repair, SCAN_ROWS, groups, journal};
+use super::order::{EventRank, LaterEvents};
+use super::{LostGroup, Repair, SCAN_ROWS, groups, journal};
 use crate::changes::crossing::ConsumerChanges;
 use crate::places::Sender;
 use crate::reach::{self, Reach};
@@ -81,9 +81,9 @@ pub enum Hold {
 
 /// The result of reviewing one lost event.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Review {
+pub(super) struct RepairReview {
     pub hold: Option<Hold>,
-    pub rank: Rank,
+    pub rank: EventRank,
     /// Whether the operator has allowed [`Risk::Repeat`].
     pub may_repeat: bool,
     /// Whether the operator has allowed [`Risk::OutOfOrder`].
@@ -188,7 +188,7 @@ pub async fn review_repairs(
     let groups = groups(plan);
     let may_repeat = allowed.contains(&Risk::Repeat);
     let may_reorder = allowed.contains(&Risk::OutOfOrder);
-    let mut reviews = vec![Review { may_repeat, may_reorder, ..Review::default() }; plan.len()];
+    let mut reviews = vec![RepairReview { may_repeat, may_reorder, ..RepairReview::default() }; plan.len()];
     if !may_repeat {
         for index in journal::find_resent(store, &groups).await? {
             reviews[index].hold = Some(Hold::Repeat);
@@ -208,7 +208,7 @@ pub async fn review_repairs(
     for of_recipient in groups.chunk_by(|one, other| one.to.name == other.to.name) {
         let records = of_recipient[0].to.open().await?;
         let reported = Reported::read(&store.home, of_recipient[0].to).await?;
-        let evidence = Evidence { records: &records, reported: &reported, changes: &changes };
+        let evidence = AppliedEvidence { records: &records, reported: &reported, changes: &changes };
         let mut message_ids = HashMap::new();
         for group in of_recipient {
             searches.push(review_group(run, evidence, group, allowed, &mut reviews, &mut message_ids).await?);
@@ -241,13 +241,13 @@ pub async fn review_repairs(
 
 /// What can show that a recipient has applied an event.
 #[derive(Clone, Copy)]
-struct Evidence<'e> {
+struct AppliedEvidence<'e> {
     records: &'e Records,
     reported: &'e Reported,
     changes: &'e ConsumerChanges,
 }
 
-impl Evidence<'_> {
+impl AppliedEvidence<'_> {
     /// Returns why the user's service may have applied an event of which it has no record. Each reason needs its own
     /// permission, so that allowing a table does not also restore the rows that were deleted from it.
     fn find_doubt(self, event: &WalkedEvent, basis: Basis, allowed: &[Risk]) -> Option<Hold> {
@@ -276,14 +276,14 @@ impl Evidence<'_> {
 /// `message_ids` with the plan's indexes for [`find_markers_by_id`], and returns the search for later events.
 async fn review_group<'r>(
     run: &Reconciler<'_>,
-    evidence: Evidence<'_>,
-    group: &Group<'r>,
+    evidence: AppliedEvidence<'_>,
+    group: &LostGroup<'r>,
     allowed: &[Risk],
-    reviews: &mut [Review],
+    reviews: &mut [RepairReview],
     message_ids: &mut HashMap<String, Vec<usize>>,
 ) -> anyhow::Result<LaterEvents<'r>> {
-    let Group { from, to, .. } = *group;
-    let Evidence { records, changes, .. } = evidence;
+    let LostGroup { from, to, .. } = *group;
+    let AppliedEvidence { records, changes, .. } = evidence;
     let outbox = from.store.clone()?;
     let mut search = LaterEvents::new(from, to);
     for batch in group.events.chunks(EVENTS_MAX) {
@@ -299,7 +299,7 @@ async fn review_group<'r>(
             let Some(lost) = batch.iter().find(|lost| lost.id == event.id.as_str()) else { continue };
             let review = &mut reviews[lost.index];
             let readers = other_readers(run, from, to, event);
-            review.rank = Rank::of(from, event, &sequences);
+            review.rank = EventRank::of(from, event, &sequences);
             review.has_other_readers = !readers.is_empty();
 
             // If only this consumer gets the event again, the changes of other consumers do not matter.
@@ -372,8 +372,8 @@ async fn find_markers_by_id(
     }
 }
 
-fn hold_for_other_services(groups: &[Group<'_>], reviews: &mut [Review]) {
-    for Group { from, events, .. } in groups {
+fn hold_for_other_services(groups: &[LostGroup<'_>], reviews: &mut [RepairReview]) {
+    for LostGroup { from, events, .. } in groups {
         let Some(service) = &from.neighbour else { continue };
         for lost in events {
             reviews[lost.index].hold.get_or_insert_with(|| Hold::OtherService {
@@ -386,7 +386,7 @@ fn hold_for_other_services(groups: &[Group<'_>], reviews: &mut [Review]) {
 }
 
 /// A replay that reaches several consumers is held back for all if it could harm one.
-fn share_holds(groups: &[Group<'_>], reviews: &mut [Review]) {
+fn share_holds(groups: &[LostGroup<'_>], reviews: &mut [RepairReview]) {
     let all = || {
         groups
             .iter()

@@ -48,15 +48,16 @@ fn attempt(outcome: &str, detail: Option<&str>) -> TracedAttempt {
 }
 
 /// Runs `judge`, and returns the evidence of each line, the reason of each gap, and the report.
-fn judged(judge: impl FnOnce(&mut Lines<'_>)) -> (Vec<Evidence>, Vec<Reason>, Report) {
+fn judged(judge: impl FnOnce(&mut TraceLines<'_>)) -> (Vec<Evidence>, Vec<Reason>, Report) {
     let mut report = Report::default();
-    judge(&mut Lines::of("e-1", &mut report));
+    judge(&mut TraceLines::of("e-1", &mut report));
     let evidence = report.facts.iter().map(|fact| fact.evidence).collect();
     (evidence, report.unknown.iter().map(|gap| gap.reason).collect(), report)
 }
 
 /// Input: status, attempt count and attempt log. Expected: evidence, gap reasons and copies.
-type Case<'a> = (&'a str, u32, Answer<Option<Vec<TracedAttempt>>>, &'a [Evidence], &'a [Reason], Copies);
+type Case<'a> =
+    (&'a str, u32, Answer<Option<Vec<TracedAttempt>>>, &'a [Evidence], &'a [Reason], BrokerCopies);
 
 #[test]
 fn a_confirmed_publish_is_proved_and_an_unconfirmed_one_may_have_arrived() {
@@ -67,7 +68,7 @@ fn a_confirmed_publish_is_proved_and_an_unconfirmed_one_may_have_arrived() {
     };
     let in_doubt = ("retry", Some("unknown: no confirm in time"));
     let cases: [Case<'_>; 15] = [
-        ("SENT", 1, log(&[("confirmed", None)]), &[Proved], &[], Copies::Out),
+        ("SENT", 1, log(&[("confirmed", None)]), &[Proved], &[], BrokerCopies::Out),
         // The log lists the newest attempt first.
         (
             "SENT",
@@ -75,28 +76,35 @@ fn a_confirmed_publish_is_proved_and_an_unconfirmed_one_may_have_arrived() {
             log(&[("confirmed", None), in_doubt]),
             &[Inferred, Proved],
             &[Reason::NotQueryable],
-            Copies::Out,
+            BrokerCopies::Out,
         ),
-        ("SENT", 1, log(&[]), &[Recorded], &[Reason::AttemptsGone], Copies::Out),
-        ("SENT", 1, Ok(None), &[Recorded], &[Reason::AttemptsGone], Copies::Out),
-        ("SENT", 1, failure, &[Recorded], &[Reason::TimedOut], Copies::Out),
-        ("NEW", 0, log(&[]), &[Missing], &[], Copies::None),
-        ("NEW", 1, log(&[("retry", Some("refused"))]), &[Recorded, Missing], &[], Copies::None),
-        ("NEW", 1, log(&[("swept", None)]), &[Inferred, Missing], &[Reason::NotQueryable], Copies::Perhaps),
-        ("NEW", 3, Ok(None), &[Missing], &[Reason::AttemptsGone], Copies::Perhaps),
-        ("NEW", 0, log(&[("confirmed", None)]), &[Proved, Missing], &[], Copies::Out),
-        ("SENDING", 1, Ok(None), &[Missing], &[], Copies::Perhaps),
-        ("SENDING", 2, log(&[("released", None)]), &[Recorded, Missing], &[], Copies::Perhaps),
-        ("DEAD", 1, log(&[("dead", Some("too large"))]), &[Recorded, Missing], &[], Copies::None),
-        ("DISCARDED", 0, log(&[]), &[Recorded], &[], Copies::None),
-        ("odd", 0, log(&[]), &[Missing], &[], Copies::None),
+        ("SENT", 1, log(&[]), &[Recorded], &[Reason::AttemptsGone], BrokerCopies::Out),
+        ("SENT", 1, Ok(None), &[Recorded], &[Reason::AttemptsGone], BrokerCopies::Out),
+        ("SENT", 1, failure, &[Recorded], &[Reason::TimedOut], BrokerCopies::Out),
+        ("NEW", 0, log(&[]), &[Missing], &[], BrokerCopies::None),
+        ("NEW", 1, log(&[("retry", Some("refused"))]), &[Recorded, Missing], &[], BrokerCopies::None),
+        (
+            "NEW",
+            1,
+            log(&[("swept", None)]),
+            &[Inferred, Missing],
+            &[Reason::NotQueryable],
+            BrokerCopies::Perhaps,
+        ),
+        ("NEW", 3, Ok(None), &[Missing], &[Reason::AttemptsGone], BrokerCopies::Perhaps),
+        ("NEW", 0, log(&[("confirmed", None)]), &[Proved, Missing], &[], BrokerCopies::Out),
+        ("SENDING", 1, Ok(None), &[Missing], &[], BrokerCopies::Perhaps),
+        ("SENDING", 2, log(&[("released", None)]), &[Recorded, Missing], &[], BrokerCopies::Perhaps),
+        ("DEAD", 1, log(&[("dead", Some("too large"))]), &[Recorded, Missing], &[], BrokerCopies::None),
+        ("DISCARDED", 0, log(&[]), &[Recorded], &[], BrokerCopies::None),
+        ("odd", 0, log(&[]), &[Missing], &[], BrokerCopies::None),
     ];
 
     for (status, attempts, answer, evidence, reasons, copies) in cases {
         let case = format!("{status}, {answer:?}");
         let mut found = None;
         let (lines, gaps, _) = judged(|lines| {
-            found = Some(broker(lines, Destination::Recorded("main"), &row(status, attempts), &answer));
+            found = Some(broker(lines, TracedDestination::Recorded("main"), &row(status, attempts), &answer));
         });
         assert_eq!((&lines[..], &gaps[..], found), (evidence, reasons, Some(copies)), "{case}");
     }
@@ -119,8 +127,13 @@ fn addressee(operation: &Result<Operation, String>) -> Addressee<'_> {
     Addressee { name: HERE, queue: "points", reach: Reach::Gets, dead_letters_leave: false, operation }
 }
 
-const SENT: Journey<'_> =
-    Journey { event_id: "e-1", copies: Copies::Out, is_old: false, age: None, contents: Contents::Shown };
+const SENT: Journey<'_> = Journey {
+    event_id: "e-1",
+    copies: BrokerCopies::Out,
+    is_old: false,
+    age: None,
+    contents: Contents::Shown,
+};
 
 /// Returns the single line that is reported for a consumer with these records.
 fn line(found: TracedDelivery, operation: &Result<Operation, String>) -> (Evidence, String) {
@@ -227,7 +240,7 @@ fn an_unknown_consumer_state_has_a_reason() {
         assert_eq!(should_query_queue(journey, to, &answer), reason == Reason::MarkerGone, "{reason:?}");
     }
     assert!(should_query_queue(SENT, to, &Ok(nothing())));
-    assert!(!should_query_queue(Journey { copies: Copies::None, ..SENT }, to, &Ok(nothing())));
+    assert!(!should_query_queue(Journey { copies: BrokerCopies::None, ..SENT }, to, &Ok(nothing())));
 }
 
 #[test]
@@ -280,7 +293,7 @@ fn repeated_failures_are_reported_once_and_no_line_contradicts_another() {
     let event = TracedEvent { last_error: Some(ERROR.into()), ..row("NEW", 0) };
     let texts = |log| {
         let (_, gaps, report) =
-            judged(|lines| _ = broker(lines, Destination::Recorded("main"), &event, &Ok(Some(log))));
+            judged(|lines| _ = broker(lines, TracedDestination::Recorded("main"), &event, &Ok(Some(log))));
         (report.facts.into_iter().map(|fact| fact.text).collect::<Vec<_>>(), gaps.len())
     };
 

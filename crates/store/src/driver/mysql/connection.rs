@@ -30,9 +30,9 @@ use crate::driver::database::Purpose;
 use crate::driver::dialect::Dialect;
 use crate::driver::encryption::{Encryption, Transport};
 use crate::driver::server::{Pools, Server, check_time_zone};
-use crate::driver::server_pool::{Login, LoginKey, Servers};
+use crate::driver::server_pool::{LoginKey, ServerLogin, Servers};
 use crate::driver::session::{Dedicated, Live, Session};
-use crate::driver::unit::{UnitError, Work};
+use crate::driver::unit::{ErasedWork, UnitError};
 use crate::driver::version::Minimum;
 use crate::driver::{Driver, SqlxBackend};
 
@@ -232,7 +232,7 @@ impl Database {
         let password = options.password.as_deref();
         let connector = Connector::new(sessions, address, password, connect_timeout);
         Self {
-            pools: Arc::new(Pools::new(connector, &Login::unbounded(), connections_max, unit_timeout)),
+            pools: Arc::new(Pools::new(connector, &ServerLogin::unbounded(), connections_max, unit_timeout)),
             time_zone: options.time_zone.clone(),
             tls_disabled_on_purpose: options.encryption == Encryption::Off,
         }
@@ -380,11 +380,11 @@ impl Driver for Database {
         DIALECT
     }
 
-    fn transact(&self, purpose: Purpose, work: Work) -> BoxFuture<'_, Result<(), StoreError>> {
+    fn transact(&self, purpose: Purpose, work: ErasedWork) -> BoxFuture<'_, Result<(), StoreError>> {
         self.pools.transact(purpose, work).boxed()
     }
 
-    fn read(&self, work: Work) -> BoxFuture<'_, Result<(), StoreError>> {
+    fn read(&self, work: ErasedWork) -> BoxFuture<'_, Result<(), StoreError>> {
         self.pools.read(work).boxed()
     }
 

@@ -10,7 +10,7 @@
 //! A round trip costs ten times as much as changing a row. Statements that cannot be proved safe run one by
 //! one.
 //!
-//! [`execute_batch`] is the entry point. It gets the consumer's transaction ([`Open`]) and the statement, which
+//! [`execute_batch`] is the entry point. It gets the consumer's transaction ([`TransactionState`]) and the statement, which
 //! the core has already parsed into a [`SetShape`] if it is a simple INSERT or UPDATE.
 
 use std::sync::Arc;
@@ -25,7 +25,7 @@ use crate::driver::mysql::each::update::UpdatePlan;
 use crate::driver::mysql::introspection::{engine, has_triggers};
 use crate::driver::session::{Query, Session};
 use crate::driver::unit::UnitError;
-use crate::inbox::transaction::Open;
+use crate::inbox::transaction::TransactionState;
 use crate::table::introspection::{ColumnKind, Index, TableShape, catalog};
 use crate::table::mapping::{Identifier, Names};
 
@@ -48,14 +48,14 @@ struct MergedStatement {
 }
 
 /// The table that a statement changes.
-struct Target {
+struct TargetTable {
     shape: TableShape,
     /// The columns of each unique index, in lower case.
     unique: Vec<Vec<String>>,
 }
 
 impl BatchPlan {
-    fn new(shape: &SetShape, target: &Target) -> Self {
+    fn new(shape: &SetShape, target: &TargetTable) -> Self {
         match shape {
             SetShape::Insert(insert) => Self::Insert(InsertPlan::new(insert)),
             SetShape::Update(update) => UpdatePlan::new(update, target).map_or(Self::OneByOne, Self::Update),
@@ -72,7 +72,7 @@ impl BatchPlan {
     }
 }
 
-impl Target {
+impl TargetTable {
     /// Returns `None` unless the table is InnoDB without triggers, where batching cannot change the result.
     async fn read(session: &mut Session<'_>, table: &Identifier) -> Result<Option<Self>, UnitError> {
         let connection = session.sqlx::<sqlx::MySqlConnection>();
@@ -107,7 +107,7 @@ impl Target {
 
 /// Runs the statement for each list of values, merged where that is safe. Returns the row count of each.
 pub(super) async fn execute_batch(
-    open: &mut Open,
+    open: &mut TransactionState,
     statement: &Statement,
     values: &[&[Value]],
 ) -> Result<Vec<u64>, EachError> {
@@ -152,7 +152,7 @@ pub(super) async fn execute_batch(
 }
 
 /// Returns whether the error affects only this statement. A schema error disables its batching.
-fn can_continue_after(open: &Open, error: &UnitError, statement: &Statement) -> bool {
+fn can_continue_after(open: &TransactionState, error: &UnitError, statement: &Statement) -> bool {
     match error.meaning() {
         StoreError::Data(_) => true,
         StoreError::Schema(reason) => {
@@ -171,7 +171,10 @@ fn can_continue_after(open: &Open, error: &UnitError, statement: &Statement) -> 
 }
 
 /// Returns the statement's batching plan, introspecting its table on first use.
-async fn batch_plan(open: &mut Open, statement: &Statement) -> Result<Option<Arc<BatchPlan>>, StoreError> {
+async fn batch_plan(
+    open: &mut TransactionState,
+    statement: &Statement,
+) -> Result<Option<Arc<BatchPlan>>, StoreError> {
     let Some(shape) = statement.shape().filter(|shape| can_verify_rows(shape, statement.expect_rows)) else {
         return Ok(None);
     };
@@ -182,7 +185,7 @@ async fn batch_plan(open: &mut Open, statement: &Statement) -> Result<Option<Arc
     let target = match Identifier::table(table) {
         Ok(table) => {
             let reading =
-                open.step(move |session| async move { Target::read(session, &table).await }.boxed());
+                open.step(move |session| async move { TargetTable::read(session, &table).await }.boxed());
             reading.await.map_err(|error| open.classify(&error))?
         }
         Err(_) => None,

@@ -1,9 +1,9 @@
 //! How the table scans of `consign reconcile` read MySQL's types.
 //!
-//! `operators/walk.rs` runs the scans, and explains the fields of [`Scanning`]. A [`Form`] says how to select and
+//! `operators/walk.rs` runs the scans, and explains the fields of [`Scanning`]. A [`CellForm`] says how to select and
 //! decode a column so that no information is lost.
 
-use crate::operators::walk::{Form, Scanning};
+use crate::operators::walk::{CellForm, Scanning};
 use crate::table::introspection::ColumnKind;
 
 pub(super) const SCANNING: Scanning = Scanning {
@@ -22,21 +22,21 @@ pub(super) const SCANNING: Scanning = Scanning {
 };
 
 /// Chooses how to select and decode a column, from its declared type in lower case, such as `decimal(10,2)`.
-fn form(kind: ColumnKind, declared: &str) -> Form {
+fn form(kind: ColumnKind, declared: &str) -> CellForm {
     match (kind, declared.split(['(', ' ']).next().unwrap_or_default()) {
-        _ if declared == "binary(16)" => Form::Uuid,
-        (ColumnKind::Integer | ColumnKind::Decimal, _) | (ColumnKind::Other, "year") => Form::Number,
+        _ if declared == "binary(16)" => CellForm::Uuid,
+        (ColumnKind::Integer | ColumnKind::Decimal, _) | (ColumnKind::Other, "year") => CellForm::Number,
         // MySQL rounds a `DOUBLE(10, 2)` in floating point, so 1.14 is stored as 1.1400000000000001. It
         // prints all declared digits.
-        (ColumnKind::Float, _) if declared.contains(',') => Form::Number,
-        (ColumnKind::Float, "float") => Form::Single,
-        (ColumnKind::Float, _) => Form::Double,
-        (ColumnKind::Text, _) => Form::Text,
-        (ColumnKind::Json, _) => Form::Json,
-        (ColumnKind::DateTime, "timestamp") => Form::Timestamp,
-        (ColumnKind::DateTime, _) | (ColumnKind::Other, "date" | "time") => Form::Time,
-        (ColumnKind::Other, "bit") => Form::Bits,
-        (ColumnKind::Other, "uuid" | "inet4" | "inet6") => Form::Printed,
-        (ColumnKind::Bytes | ColumnKind::Other, _) => Form::Bytes,
+        (ColumnKind::Float, _) if declared.contains(',') => CellForm::Number,
+        (ColumnKind::Float, "float") => CellForm::Single,
+        (ColumnKind::Float, _) => CellForm::Double,
+        (ColumnKind::Text, _) => CellForm::Text,
+        (ColumnKind::Json, _) => CellForm::Json,
+        (ColumnKind::DateTime, "timestamp") => CellForm::Timestamp,
+        (ColumnKind::DateTime, _) | (ColumnKind::Other, "date" | "time") => CellForm::Time,
+        (ColumnKind::Other, "bit") => CellForm::Bits,
+        (ColumnKind::Other, "uuid" | "inet4" | "inet6") => CellForm::Printed,
+        (ColumnKind::Bytes | ColumnKind::Other, _) => CellForm::Bytes,
     }
 }

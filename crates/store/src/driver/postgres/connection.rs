@@ -30,9 +30,9 @@ use crate::driver::dialect::Dialect;
 use crate::driver::encryption::{Encryption, Transport};
 use crate::driver::failure::store_error;
 use crate::driver::server::{Pools, Server};
-use crate::driver::server_pool::{Login, LoginKey, Servers};
+use crate::driver::server_pool::{LoginKey, ServerLogin, Servers};
 use crate::driver::session::{Dedicated, Live, Session};
-use crate::driver::unit::Work;
+use crate::driver::unit::ErasedWork;
 use crate::driver::version::Minimum;
 use crate::driver::{Driver, SqlxBackend};
 
@@ -176,7 +176,9 @@ impl Database {
             abandoned_commit: Arc::default(),
         };
         let connector = Connector::new(sessions, address, password.as_deref(), connect_timeout);
-        Self { pools: Arc::new(Pools::new(connector, &Login::unbounded(), connections_max, unit_timeout)) }
+        Self {
+            pools: Arc::new(Pools::new(connector, &ServerLogin::unbounded(), connections_max, unit_timeout)),
+        }
     }
 
     /// Returns the pool for inbox transactions. Producers that have no pool of their own can use it too.
@@ -353,11 +355,11 @@ impl Driver for Database {
         DIALECT
     }
 
-    fn transact(&self, purpose: Purpose, work: Work) -> BoxFuture<'_, Result<(), StoreError>> {
+    fn transact(&self, purpose: Purpose, work: ErasedWork) -> BoxFuture<'_, Result<(), StoreError>> {
         self.pools.transact(purpose, work).boxed()
     }
 
-    fn read(&self, work: Work) -> BoxFuture<'_, Result<(), StoreError>> {
+    fn read(&self, work: ErasedWork) -> BoxFuture<'_, Result<(), StoreError>> {
         self.pools.read(work).boxed()
     }
 

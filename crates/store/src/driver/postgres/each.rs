@@ -24,7 +24,7 @@ use crate::driver::failure::store_error;
 use crate::driver::session::Session;
 use crate::driver::unit::UnitError;
 use crate::inbox::handlers::Plans;
-use crate::inbox::transaction::Open;
+use crate::inbox::transaction::TransactionState;
 
 mod update;
 
@@ -42,7 +42,7 @@ struct OneByOne;
 
 /// Runs `statement` once for each list in `values`, and returns the number of rows that each run affected.
 pub(super) async fn in_one_block(
-    open: &mut Open,
+    open: &mut TransactionState,
     statement: &Statement,
     values: &[&[Value]],
 ) -> Result<Vec<u64>, EachError> {

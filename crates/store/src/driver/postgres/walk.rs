@@ -1,9 +1,9 @@
 //! How the table scans of `consign reconcile` read PostgreSQL's types.
 //!
-//! `operators/walk.rs` runs the scans, and explains the fields of [`Scanning`]. A [`Form`] says how to select and
+//! `operators/walk.rs` runs the scans, and explains the fields of [`Scanning`]. A [`CellForm`] says how to select and
 //! decode a column so that no information is lost.
 
-use crate::operators::walk::{Form, Scanning};
+use crate::operators::walk::{CellForm, Scanning};
 use crate::table::introspection::ColumnKind;
 
 pub(super) const SCANNING: Scanning = Scanning {
@@ -21,16 +21,16 @@ pub(super) const SCANNING: Scanning = Scanning {
 };
 
 /// Chooses how to select and decode a column, from its declared type in lower case.
-fn form(kind: ColumnKind, declared: &str) -> Form {
+fn form(kind: ColumnKind, declared: &str) -> CellForm {
     match (kind, declared) {
-        (_, "boolean") => Form::Bits,
-        (ColumnKind::Integer | ColumnKind::Decimal, _) => Form::Number,
-        (ColumnKind::Float, "real") => Form::Single,
-        (ColumnKind::Float, _) => Form::Double,
-        (ColumnKind::Json, _) => Form::Json,
-        (ColumnKind::Bytes, _) => Form::Bytes,
-        (ColumnKind::DateTime, _) if declared.ends_with("with time zone") => Form::Timestamp,
+        (_, "boolean") => CellForm::Bits,
+        (ColumnKind::Integer | ColumnKind::Decimal, _) => CellForm::Number,
+        (ColumnKind::Float, "real") => CellForm::Single,
+        (ColumnKind::Float, _) => CellForm::Double,
+        (ColumnKind::Json, _) => CellForm::Json,
+        (ColumnKind::Bytes, _) => CellForm::Bytes,
+        (ColumnKind::DateTime, _) if declared.ends_with("with time zone") => CellForm::Timestamp,
         // The cast to text removes the padding of char(n), as MySQL does, and prints times without trailing zeros.
-        (ColumnKind::DateTime | ColumnKind::Text | ColumnKind::Other, _) => Form::Printed,
+        (ColumnKind::DateTime | ColumnKind::Text | ColumnKind::Other, _) => CellForm::Printed,
     }
 }

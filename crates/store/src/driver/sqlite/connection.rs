@@ -20,9 +20,9 @@ use super::statements::Link;
 use crate::driver::database::Purpose;
 use crate::driver::dialect::Dialect;
 use crate::driver::failure::store_error;
-use crate::driver::session::{Begun, Dedicated, Live, Session};
+use crate::driver::session::{Dedicated, Live, Session, SqlxTransaction};
 use crate::driver::sqlite::failure;
-use crate::driver::unit::{UnitError, Work, run_uncancelled};
+use crate::driver::unit::{ErasedWork, UnitError, run_uncancelled};
 use crate::driver::{Driver, SqlxBackend};
 
 const SESSION: &str = include_str!("sql/session.sql");
@@ -70,11 +70,11 @@ impl Default for Options {
 /// A SQLite file. Clones share its connections.
 #[derive(Clone, Debug)]
 pub struct Database {
-    shared: Arc<Shared>,
+    shared: Arc<FileState>,
 }
 
 #[derive(Debug)]
-struct Shared {
+struct FileState {
     path: PathBuf,
     busy_timeout: Duration,
     /// A single connection, so that this process's writers queue in order instead of polling the file lock.
@@ -125,7 +125,7 @@ impl Database {
         let readers = pool(options.readers_max.max(1), acquire, Access::Read).connect_lazy_with(connect);
         let busy_timeout = options.busy_timeout;
         let poller = Mutex::default();
-        Self { shared: Arc::new(Shared { path, busy_timeout, writer, readers, poller }) }
+        Self { shared: Arc::new(FileState { path, busy_timeout, writer, readers, poller }) }
     }
 
     /// Opens a file read-only. The file is not created, changed, or switched to WAL mode.
@@ -141,7 +141,7 @@ impl Database {
         let writer = pool(1).connect_lazy_with(connect.clone());
         let readers = pool(readers_max).connect_lazy_with(connect);
         let poller = Mutex::default();
-        let database = Self { shared: Arc::new(Shared { path, busy_timeout, writer, readers, poller }) };
+        let database = Self { shared: Arc::new(FileState { path, busy_timeout, writer, readers, poller }) };
         database.check_connection(Access::Inspect).await?;
         Ok(database)
     }
@@ -208,7 +208,7 @@ impl Database {
 
     /// Runs `work` outside a transaction, on a connection that is taken from the readers' pool once and then
     /// kept. An error closes the connection.
-    async fn poll(&self, work: Work) -> Result<(), StoreError> {
+    async fn poll(&self, work: ErasedWork) -> Result<(), StoreError> {
         let mut kept = self.shared.poller.lock().await;
         let mut connection = match kept.take() {
             Some(connection) => connection,
@@ -259,7 +259,7 @@ impl Driver for Database {
         super::DIALECT
     }
 
-    fn transact(&self, purpose: Purpose, work: Work) -> BoxFuture<'_, Result<(), StoreError>> {
+    fn transact(&self, purpose: Purpose, work: ErasedWork) -> BoxFuture<'_, Result<(), StoreError>> {
         if purpose == Purpose::Autocommit {
             return self.poll(work).boxed();
         }
@@ -282,7 +282,7 @@ impl Driver for Database {
     }
 
     /// Runs read-only queries on one snapshot. They never wait for a writer.
-    fn read(&self, work: Work) -> BoxFuture<'_, Result<(), StoreError>> {
+    fn read(&self, work: ErasedWork) -> BoxFuture<'_, Result<(), StoreError>> {
         async move {
             let begun = self.shared.readers.begin().await;
             let mut snapshot = begun.map_err(|error| connect_error(&error))?;
@@ -297,7 +297,10 @@ impl Driver for Database {
         // `true`: the script has set the guard savepoint.
         async {
             let transaction = self.begin_with(BEGIN_WATCHED).await?;
-            Ok((Box::new(Begun { database: self.clone(), transaction, permit: None }) as Live, true))
+            Ok((
+                Box::new(SqlxTransaction { database: self.clone(), transaction, permit: None }) as Live,
+                true,
+            ))
         }
         .boxed()
     }

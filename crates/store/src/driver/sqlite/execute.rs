@@ -12,7 +12,7 @@ use sqlx::{AssertSqlSafe, Either, Executor, SqlSafeStr, SqliteConnection, Statem
 use crate::driver::sqlite::value::{Bound, bind_value};
 use crate::driver::unit::UnitError;
 use crate::inbox::handlers::Plans;
-use crate::inbox::transaction::Open;
+use crate::inbox::transaction::TransactionState;
 
 /// Maximum number of runs per script; a power of two. More would save little and prepare more statements.
 const RUNS_MAX: usize = 16;
@@ -66,7 +66,7 @@ impl StatementInfo {
 /// Runs the statement once for each list of values, and returns the row count of each run. An error names the
 /// run that failed.
 pub(super) async fn in_runs(
-    open: &mut Open,
+    open: &mut TransactionState,
     statement: &Statement,
     values: &[&[Value]],
 ) -> Result<Vec<u64>, EachError> {

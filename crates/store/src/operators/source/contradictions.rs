@@ -13,7 +13,7 @@ use consign_core::ports::StoreError;
 
 use super::spellings::{PENDING_VALUES, SENT_VALUES, TRUTHS, TimePurpose, is_boolean, is_version, truth};
 use crate::driver::database::Database;
-use crate::outbox::source::sample::{self, Cell, Sampled, Time};
+use crate::outbox::source::sample::{self, Sampled, SampledValue, Time};
 use crate::table::introspection::ColumnKind;
 use crate::{ColumnValue, SourceTable};
 
@@ -56,7 +56,7 @@ pub enum ContradictionKind {
 }
 
 /// The result of one rule: the contradiction and its text, if there is one.
-type Found = Option<(ContradictionKind, String)>;
+type RuleResult = Option<(ContradictionKind, String)>;
 
 /// Returns at most one contradiction for each column, from a sample of the rows. With `searches_all`, it also searches
 /// the whole table for impossible sent times, until the statement times out.
@@ -87,7 +87,7 @@ pub async fn find_contradictions(
 /// | written by `sent` or `failed` | a sent flag that is false in sent rows |
 /// | a version | nothing |
 /// | without a role | signs that the poller delays, marks or holds back rows by it |
-fn check(table: &SourceTable, sampled: &Sampled) -> Found {
+fn check(table: &SourceTable, sampled: &Sampled) -> RuleResult {
     let written = table.sent_values().iter().chain(&table.failed).find(|(name, _)| sampled.is_among([name]));
     // A time may give the order and also be a schedule, so the sequence is checked like an unused column.
     let roles =
@@ -120,13 +120,13 @@ fn check(table: &SourceTable, sampled: &Sampled) -> Found {
     }
 }
 
-fn is_ahead(cell: &Cell, seconds: i64) -> bool {
+fn is_ahead(cell: &SampledValue, seconds: i64) -> bool {
     matches!(cell.time, Some(Time::SecondsAhead(ahead)) if ahead > seconds)
 }
 
 /// Finds creation times that are ahead by no more than a time zone explains. That cannot be the cause if the value
 /// has its own zone or is a Unix time.
-fn time_zone(sampled: &Sampled) -> Found {
+fn time_zone(sampled: &Sampled) -> RuleResult {
     let cell = sampled.cells().find(|cell| is_ahead(cell, CLOCK_SKEW_SECONDS_MAX))?;
     let is_absolute = sampled.column.declared.ends_with("with time zone") || cell.text.parse::<i64>().is_ok();
     let is_too_far = sampled.cells().any(|cell| is_ahead(cell, ZONE_SECONDS_MAX));
@@ -138,7 +138,7 @@ fn time_zone(sampled: &Sampled) -> Found {
     (!is_absolute && !is_too_far).then_some((ContradictionKind::TimeZone, text))
 }
 
-fn future_time(sampled: &Sampled) -> Found {
+fn future_time(sampled: &Sampled) -> RuleResult {
     let cell = sampled.pending.iter().flatten().find(|cell| is_ahead(cell, CLOCK_SKEW_SECONDS_MAX))?;
     let text = format!(
         "pending rows have a future time, such as {:?}, and the relay does not wait for it",
@@ -148,7 +148,7 @@ fn future_time(sampled: &Sampled) -> Found {
 }
 
 /// A poller that lets the broker delay its messages sends each row at once, so only sent rows show the delay.
-fn future_delivery(sampled: &Sampled) -> Found {
+fn future_delivery(sampled: &Sampled) -> RuleResult {
     let margin = match TimePurpose::of(&sampled.column.name) {
         // Many delays are shorter than the allowance for clock skew.
         TimePurpose::Delivery => 0,
@@ -165,7 +165,7 @@ fn future_delivery(sampled: &Sampled) -> Found {
 }
 
 /// Finds positive numbers in a column such as `delay_seconds`, while the config delays no row.
-fn unused_delay(table: &SourceTable, sampled: &Sampled) -> Found {
+fn unused_delay(table: &SourceTable, sampled: &Sampled) -> RuleResult {
     let may_delay = |name: &str| TimePurpose::of(name) != TimePurpose::Bookkeeping;
     let name = sampled.column.name.to_ascii_lowercase();
     // `available_at` is often the time of the next retry, which delays no first attempt.
@@ -180,24 +180,26 @@ fn unused_delay(table: &SourceTable, sampled: &Sampled) -> Found {
     Some((ContradictionKind::UnusedDelay, text))
 }
 
-fn impossible_creation_time(sampled: &Sampled) -> Found {
+fn impossible_creation_time(sampled: &Sampled) -> RuleResult {
     let cell = sampled.pending.iter().flatten().find(|cell| cell.time == Some(Time::Zero))?;
     let text =
         format!("pending rows have the impossible creation time {:?}, so their age is wrong", cell.text);
     Some((ContradictionKind::ImpossibleCreationTime, text))
 }
 
-fn impossible_sent_time(sampled: &Sampled) -> Found {
-    let is_impossible = |cell: &&Cell| cell.time == Some(Time::Zero) || is_ahead(cell, ZONE_SECONDS_MAX);
+fn impossible_sent_time(sampled: &Sampled) -> RuleResult {
+    let is_impossible =
+        |cell: &&SampledValue| cell.time == Some(Time::Zero) || is_ahead(cell, ZONE_SECONDS_MAX);
     let value = sampled.sent.iter().flatten().find(is_impossible)?.text.clone();
     let text = format!("rows with the impossible time {value:?} count as sent, so no relay publishes them");
     Some((ContradictionKind::ImpossibleSentTime { value }, text))
 }
 
 /// Finds a payload column without any JSON or XML. The text does not quote a payload, which may be personal data.
-fn no_document(sampled: &Sampled) -> Found {
-    let is_document =
-        |cell: &Cell| cell.text.trim_start_matches('\u{feff}').trim_start().starts_with(['{', '[', '<']);
+fn no_document(sampled: &Sampled) -> RuleResult {
+    let is_document = |cell: &SampledValue| {
+        cell.text.trim_start_matches('\u{feff}').trim_start().starts_with(['{', '[', '<'])
+    };
     // Some pollers clear the payload of a sent row.
     let has_payloads = !sampled.pending.is_empty() || sampled.cells().any(|cell| !cell.text.is_empty());
     let text = "no sampled payload is a JSON object, a JSON array or XML, so the column may hold a reference, a single \
@@ -207,7 +209,7 @@ fn no_document(sampled: &Sampled) -> Found {
 }
 
 /// Finds sent rows in which a flag is false that the config's `sent` sets to true.
-fn unset_sent_flag(sampled: &Sampled) -> Found {
+fn unset_sent_flag(sampled: &Sampled) -> RuleResult {
     sampled.sent.iter().flatten().find(|cell| truth(&cell.text) == Some(false))?;
     let text = "the flag is false in rows that count as sent, and no relay publishes them";
     Some((ContradictionKind::SecondStatus, text.into()))
@@ -215,7 +217,7 @@ fn unset_sent_flag(sampled: &Sampled) -> Found {
 
 /// Finds a column with usual words for both pending and sent. One of the two is enough if it is named like a
 /// status.
-fn second_status(sampled: &Sampled) -> Found {
+fn second_status(sampled: &Sampled) -> RuleResult {
     let find = |words: &str| {
         sampled.cells().find(|cell| {
             let value = cell.text.replace(['_', '-', ' '], "");
@@ -243,22 +245,23 @@ fn holds_flags(sampled: &Sampled) -> bool {
 }
 
 /// Returns for each cell whether it is set: not NULL, a false flag or a zero time.
-fn which_are_set(sampled: &Sampled, cells: &[Option<Cell>]) -> Vec<bool> {
+fn which_are_set(sampled: &Sampled, cells: &[Option<SampledValue>]) -> Vec<bool> {
     let is_flag_or_time = holds_flags(sampled) || holds_times(sampled);
-    let is_zero =
-        |cell: &Cell| is_flag_or_time && (cell.time == Some(Time::Zero) || truth(&cell.text) == Some(false));
+    let is_zero = |cell: &SampledValue| {
+        is_flag_or_time && (cell.time == Some(Time::Zero) || truth(&cell.text) == Some(false))
+    };
     cells.iter().map(|cell| cell.as_ref().is_some_and(|cell| !is_zero(cell))).collect()
 }
 
 /// Returns the value if all rows have the same.
-fn constant(cells: &[Option<Cell>]) -> Option<&str> {
+fn constant(cells: &[Option<SampledValue>]) -> Option<&str> {
     let first = &cells.first()?.as_ref()?.text;
     cells.iter().all(|cell| cell.as_ref().is_some_and(|cell| cell.text == *first)).then_some(first)
 }
 
 /// Finds a column that the poller seems to write when it sends a row. Either it is set in all sent rows and in no
 /// pending row, like `sent_at`, or it changes from one constant to another, like a status.
-fn unwritten_marker(sampled: &Sampled) -> Found {
+fn unwritten_marker(sampled: &Sampled) -> RuleResult {
     let Sampled { pending, sent, column, .. } = sampled;
     let first = sent.first()?.as_ref()?;
     let is_time = holds_times(sampled) && first.time.is_some();
@@ -298,7 +301,7 @@ fn unwritten_marker(sampled: &Sampled) -> Found {
 ///
 /// The sent rows, or else the column's default, show whether the column is usually set in a row that may be
 /// published. A pending row that differs from that may be held back.
-fn held_rows(sampled: &Sampled) -> Found {
+fn held_rows(sampled: &Sampled) -> RuleResult {
     let column = &sampled.column;
     let pending = which_are_set(sampled, &sampled.pending);
     let sent = which_are_set(sampled, &sampled.sent);

@@ -35,7 +35,7 @@ const COUNTED_AFTER: usize = 24;
 
 /// One reading of the server's counter of deleted rows.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Count {
+pub(super) struct DeleteCount {
     /// Identifies the server, because each one has its own counter.
     server: String,
     pub(super) deletes: u64,
@@ -47,7 +47,7 @@ pub(super) struct Count {
 pub(super) async fn count(
     database: &Database,
     table: &Identifier,
-) -> Result<Result<Count, String>, StoreError> {
+) -> Result<Result<DeleteCount, String>, StoreError> {
     let table = table.clone();
     let reading = database.read(|session| {
         async move {
@@ -57,7 +57,7 @@ pub(super) async fn count(
             };
             let number = |name: &str| row.get::<i64>(name).map(i64::unsigned_abs);
             let delay = Duration::from_secs(number("delay_seconds")?);
-            Ok(Ok(Count { server: row.get("server")?, deletes: number("deletes")?, delay }))
+            Ok(Ok(DeleteCount { server: row.get("server")?, deletes: number("deletes")?, delay }))
         }
         .boxed()
     });
@@ -73,7 +73,7 @@ pub struct DeleteWatch {
     /// The leader's lease token at the last look. Each term of leadership has a new one.
     last_term: u128,
     /// The server's count at the last look.
-    last_count: Count,
+    last_count: DeleteCount,
     /// The looks at this server in this term.
     looks: u32,
     /// An upper bound on the part of the server's count that is neither this relay's nor reported already. It
@@ -115,7 +115,7 @@ impl DeleteWatch {
 
     /// Returns how many more rows other programs have certainly deleted, and updates the bound. `own_deletes` is
     /// the number of rows that this relay has tried to delete.
-    fn compare(&mut self, term: u128, count: Count, own_deletes: u64) -> u64 {
+    fn compare(&mut self, term: u128, count: DeleteCount, own_deletes: u64) -> u64 {
         // Start again after a change of leader, a failover, or a reset of the counter.
         if term != self.last_term
             || count.server != self.last_count.server
@@ -200,7 +200,7 @@ mod tests {
         for (name, looks) in cases {
             let mut watch = DeleteWatch::default();
             for &(term, server, deletes, own_deletes, foreign) in looks {
-                let count = Count { server: server.into(), deletes, delay: Duration::ZERO };
+                let count = DeleteCount { server: server.into(), deletes, delay: Duration::ZERO };
                 assert_eq!(watch.compare(term, count, own_deletes), foreign, "{name}, at {deletes}");
             }
         }

@@ -5,7 +5,7 @@ use consign_core::finding::{Finding, counted};
 use consign_core::ports::StoreError;
 
 use crate::driver::database::Database;
-use crate::outbox::source::state::Depth;
+use crate::outbox::source::state::CheckDepth;
 use crate::{Intake, SourceTable, StrandedRows};
 
 /// Reports values that the table would reject, a missing index on pending rows, and rows in a state that no
@@ -14,7 +14,7 @@ pub(super) async fn findings(
     database: &Database,
     source: &Intake,
     table: &SourceTable,
-    depth: Depth,
+    depth: CheckDepth,
 ) -> Result<Vec<Finding>, StoreError> {
     if table.is_append_only() {
         return Ok(Vec::new());

@@ -1,7 +1,7 @@
 //! Reads the values of an application's table for the scans of `consign reconcile`. Different values must give
 //! different [`Cell`]s, and equal numbers or times the same, however a database prints them.
 //!
-//! A [`Form`], which the driver chooses from the declared type, says how a column is selected and decoded. Each
+//! A [`CellForm`], which the driver chooses from the declared type, says how a column is selected and decoded. Each
 //! column of the table takes two columns of the result. The second is the value. The first is extra information:
 //! the value's [`StorageClass`] on SQLite, the Unix time of a timestamp, or NULL.
 
@@ -48,7 +48,7 @@ impl Cell {
 
 /// How the declared type of a column is selected and read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Form {
+pub(crate) enum CellForm {
     Number,
     /// A bit field or a boolean, which is read as a number.
     Bits,
@@ -69,8 +69,8 @@ pub(crate) enum Form {
     Bytes,
 }
 
-impl Form {
-    /// Returns two SQL expressions for a column: the extra information that [`Form::read`] needs, and the
+impl CellForm {
+    /// Returns two SQL expressions for a column: the extra information that [`CellForm::read`] needs, and the
     /// value.
     ///
     /// A cast to text would lose data: MySQL prints 6 digits of a FLOAT and SQLite 15 of a REAL, and MySQL's
@@ -231,25 +231,25 @@ mod tests {
     #[test]
     fn numbers_and_times_are_normalized_and_texts_stay_as_they_are() {
         for (form, stored, written) in [
-            (Form::Number, "00042", "42"),
-            (Form::Number, "000", "0"),
-            (Form::Number, "000.50", "0.5"),
-            (Form::Number, "-1200.00", "-1200"),
-            (Form::Time, "2026-01-01 10:00:00.000", "2026-01-01 10:00:00"),
-            (Form::Time, "2026-01-01 10:00:00.5+10:00", "2026-01-01 10:00:00.5+10:00"),
-            (Form::Time, "v1.10", "v1.10"),
-            (Form::Text, "042.0 ", "042.0 "),
-            (Form::Bytes, "order:12345:paid", "order:12345:paid"),
+            (CellForm::Number, "00042", "42"),
+            (CellForm::Number, "000", "0"),
+            (CellForm::Number, "000.50", "0.5"),
+            (CellForm::Number, "-1200.00", "-1200"),
+            (CellForm::Time, "2026-01-01 10:00:00.000", "2026-01-01 10:00:00"),
+            (CellForm::Time, "2026-01-01 10:00:00.5+10:00", "2026-01-01 10:00:00.5+10:00"),
+            (CellForm::Time, "v1.10", "v1.10"),
+            (CellForm::Text, "042.0 ", "042.0 "),
+            (CellForm::Bytes, "order:12345:paid", "order:12345:paid"),
         ] {
             assert_eq!(form.bytes(stored.into()).text(), Some(written));
         }
-        assert_eq!(Form::Double.float(1e15), Cell::Number("1000000000000000".into()));
-        assert_eq!(Form::Double.float(-0.0), Cell::Number("0".into()));
+        assert_eq!(CellForm::Double.float(1e15), Cell::Number("1000000000000000".into()));
+        assert_eq!(CellForm::Double.float(-0.0), Cell::Number("0".into()));
         assert_eq!(
-            Form::Uuid.bytes(vec![0xab; 16]),
+            CellForm::Uuid.bytes(vec![0xab; 16]),
             Cell::Text("abababab-abab-abab-abab-abababababab".into())
         );
-        assert_eq!(Form::Uuid.bytes(vec![0xff, 0]), Cell::Hex("ff00".into()));
+        assert_eq!(CellForm::Uuid.bytes(vec![0xff, 0]), Cell::Hex("ff00".into()));
         assert_eq!([" 1", "\u{feff}1"].map(plain_number), [None, None]);
     }
 }

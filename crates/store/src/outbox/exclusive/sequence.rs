@@ -20,16 +20,16 @@ use consign_core::ports::{Claimed, StoreError};
 use consign_failpoint as failpoint;
 use futures_util::FutureExt;
 
-use super::Table;
+use super::LeaderTable;
 use super::take::lock_due_rows;
-use super::unclaimed::RowKey;
+use super::unclaimed::UnclaimedKey;
 use crate::driver::database::{Database, Purpose};
 use crate::driver::session::{Session, query};
 use crate::driver::unit::UnitError;
-use crate::outbox::claim::{Due, into_claims, mark, read_unclaimed, rows_that_fit};
+use crate::outbox::claim::{DueRow, into_claims, mark, read_unclaimed, rows_that_fit};
 use crate::outbox::leader_lease::hex;
 use crate::outbox::leadership::Leadership;
-use crate::outbox::rejected_rows::Skipped;
+use crate::outbox::rejected_rows::SkippedIds;
 use crate::sql;
 use crate::statement::flag::Flag;
 use crate::statement::padded;
@@ -40,7 +40,7 @@ const NO_SEQUENCE: i64 = i64::MIN;
 
 /// The statements that read by sequence.
 #[derive(Debug)]
-pub(super) struct Statements {
+pub(super) struct SequenceStatements {
     /// Finds the highest sequence of the NEW rows.
     horizon: Sql,
     /// Indexed by whether the read has a horizon, and whether it leaves out event types.
@@ -53,7 +53,7 @@ pub(super) struct Statements {
     last_logged_lock: AtomicI64,
 }
 
-impl Statements {
+impl SequenceStatements {
     pub(super) fn new(render: impl Fn(sql::File, &[(Flag, bool)]) -> Sql) -> Self {
         let read = |has_horizon| {
             [false, true].map(|excludes_types| {
@@ -74,17 +74,17 @@ impl Statements {
 }
 
 /// The inputs of one claim.
-pub(super) struct Fetch {
+pub(super) struct SequenceFetch {
     pub(super) leadership: Arc<Leadership>,
-    pub(super) table: Arc<Table>,
-    pub(super) statements: Arc<Statements>,
+    pub(super) table: Arc<LeaderTable>,
+    pub(super) statements: Arc<SequenceStatements>,
     pub(super) request: ClaimRequest,
     pub(super) leader_token: u128,
 }
 
 /// A due row of a page.
-struct Candidate {
-    due: Due,
+struct SequencedRow {
+    due: DueRow,
     sequence: i64,
     /// Takes the place of a lease for a row that stays NEW: the row becomes SENT only if it is still unchanged.
     checksum: i64,
@@ -92,21 +92,21 @@ struct Candidate {
 }
 
 /// The next rows, in their order.
-struct Candidates {
+struct SequencedPage {
     read: Read,
-    rows: Vec<Candidate>,
+    rows: Vec<SequencedRow>,
     /// Whether further rows may follow.
     more: bool,
 }
 
 /// The result of the part of a claim that needs no transaction.
-enum Found {
+enum UnlockedRead {
     Nothing(Claimed),
     Rows(Fetched),
-    RowsToLock(Candidates),
+    RowsToLock(SequencedPage),
 }
 
-impl Fetch {
+impl SequenceFetch {
     /// Fetches the rows for the request, and registers them with the leader's state.
     pub(super) async fn run(self, store: &Database) -> Result<Claimed, StoreError> {
         let this = Arc::new(self);
@@ -123,9 +123,9 @@ impl Fetch {
         });
 
         let fetched = match found.await? {
-            Found::Nothing(claimed) => return Ok(claimed),
-            Found::Rows(fetched) => fetched,
-            Found::RowsToLock(page) => {
+            UnlockedRead::Nothing(claimed) => return Ok(claimed),
+            UnlockedRead::Rows(fetched) => fetched,
+            UnlockedRead::RowsToLock(page) => {
                 let page = Arc::new(page);
                 let attempt = |rejected| {
                     let fetch = Arc::clone(&this);
@@ -148,10 +148,14 @@ impl Fetch {
 
     /// Follows the leader's plans until one gives a page or says to wait. Takes the page's rows unless they need
     /// locks.
-    async fn without_locks(&self, session: &mut Session<'_>, mut plan: Plan) -> Result<Found, UnitError> {
+    async fn without_locks(
+        &self,
+        session: &mut Session<'_>,
+        mut plan: Plan,
+    ) -> Result<UnlockedRead, UnitError> {
         let page = loop {
             match plan {
-                Plan::Wait(claimed) => return Ok(Found::Nothing(claimed)),
+                Plan::Wait(claimed) => return Ok(UnlockedRead::Nothing(claimed)),
                 Plan::FindHorizon => {
                     let row = query(&self.statements.horizon).fetch_optional(session).await?;
                     let horizon = row.map(|row| row.get("position")).transpose()?;
@@ -166,11 +170,11 @@ impl Fetch {
             plan = self.plan();
         };
         if !page.rows.is_empty() && self.needs_locks(session, &page).await? {
-            return Ok(Found::RowsToLock(page));
+            return Ok(UnlockedRead::RowsToLock(page));
         }
         let last = page.rows.last().map(|row| row.sequence);
         let fetched = self.hand_over(session, &page.read, page.rows, page.more).await?;
-        Ok(Found::Rows(Fetched { last, ..fetched }))
+        Ok(UnlockedRead::Rows(Fetched { last, ..fetched }))
     }
 
     /// Returns the rows that fit the request, or `None` if the page is discarded because it may lack an earlier row.
@@ -178,7 +182,7 @@ impl Fetch {
         &self,
         session: &mut Session<'_>,
         read: Read,
-    ) -> Result<Option<Candidates>, UnitError> {
+    ) -> Result<Option<SequencedPage>, UnitError> {
         let Self { leadership, request, .. } = self;
         let prepared = &*self.table.prepared;
         // Each of these lists gets a value that matches no row, so that it is never empty.
@@ -218,8 +222,8 @@ impl Fetch {
 
         let mut rows = Vec::with_capacity(found.len());
         for row in found {
-            let Some(due) = Due::read(&row, prepared)? else { continue };
-            rows.push(Candidate {
+            let Some(due) = DueRow::read(&row, prepared)? else { continue };
+            rows.push(SequencedRow {
                 due,
                 sequence: row.get("position")?,
                 checksum: row.get("checksum")?,
@@ -231,14 +235,15 @@ impl Fetch {
         let fitting = rows_that_fit(rows.iter().map(|row| &row.due), prepared, request);
         let more = page.is_full || fitting < rows.len();
         rows.truncate(fitting);
-        Ok(Some(Candidates { read, rows, more }))
+        Ok(Some(SequencedPage { read, rows, more }))
     }
 
     /// Returns whether the page has to go through [`Self::with_locks`].
-    async fn needs_locks(&self, session: &mut Session<'_>, page: &Candidates) -> Result<bool, UnitError> {
+    async fn needs_locks(&self, session: &mut Session<'_>, page: &SequencedPage) -> Result<bool, UnitError> {
         let rejected = self.table.prepared.rejected_rows.skipped();
-        let is_plain =
-            |row: &Candidate| !row.may_be_locked && !row.due.needs_claim() && !self.must_skip(row, &rejected);
+        let is_plain = |row: &SequencedRow| {
+            !row.may_be_locked && !row.due.needs_claim() && !self.must_skip(row, &rejected)
+        };
         // The other modes claim every row, because other relays are claiming too, or because the previous leader
         // may have published the rows.
         if page.read.mode != FetchMode::Read || !page.rows.iter().all(is_plain) {
@@ -251,7 +256,7 @@ impl Fetch {
         let keys: Vec<_> = page
             .rows
             .iter()
-            .map(|row| RowKey { id: &row.due.id, sequence: Some(row.sequence), checksum: row.checksum })
+            .map(|row| UnclaimedKey { id: &row.due.id, sequence: Some(row.sequence), checksum: row.checksum })
             .collect();
         let mut unlocked = 0;
         for count in self.table.bind_rows(|| query(&self.statements.unlocked), keys) {
@@ -263,7 +268,7 @@ impl Fetch {
     }
 
     /// Returns whether the database rejects updates of the row, or the engine holds an earlier row with its id.
-    fn must_skip(&self, row: &Candidate, rejected: &Skipped) -> bool {
+    fn must_skip(&self, row: &SequencedRow, rejected: &SkippedIds) -> bool {
         rejected.contains(&row.due.id) || !self.leadership.leader().is_free(&row.due.id)
     }
 
@@ -272,10 +277,11 @@ impl Fetch {
     async fn with_locks(
         &self,
         session: &mut Session<'_>,
-        page: &Candidates,
-        rejected: &Skipped,
+        page: &SequencedPage,
+        rejected: &SkippedIds,
     ) -> Result<Fetched, UnitError> {
-        let wanted: Vec<&Candidate> = page.rows.iter().filter(|row| !self.must_skip(row, rejected)).collect();
+        let wanted: Vec<&SequencedRow> =
+            page.rows.iter().filter(|row| !self.must_skip(row, rejected)).collect();
         let ids: Vec<&str> = wanted.iter().map(|row| row.due.id.as_str()).collect();
         let mut current = lock_due_rows(session, &self.table, &self.leadership, &ids).await?;
         let locked_by_others: Vec<i64> =
@@ -298,11 +304,11 @@ impl Fetch {
             );
         }
 
-        let reread = |row: &Candidate| {
+        let reread = |row: &SequencedRow| {
             let (due, checksum) = current.remove(&row.due.id)?;
-            Some(Candidate { due, checksum, ..*row })
+            Some(SequencedRow { due, checksum, ..*row })
         };
-        let mut rows: Vec<Candidate> = before_awaited.iter().filter_map(reread).collect();
+        let mut rows: Vec<SequencedRow> = before_awaited.iter().filter_map(reread).collect();
         let skipped = before_awaited.len() - rows.len();
         let unread = rows.iter_mut().map(|row| &mut row.due).collect();
         read_unclaimed(session, &self.table.prepared, &self.statements.large_rows, unread).await?;
@@ -316,7 +322,7 @@ impl Fetch {
         &self,
         session: &mut Session<'_>,
         read: &Read,
-        rows: Vec<Candidate>,
+        rows: Vec<SequencedRow>,
         more: bool,
     ) -> Result<Fetched, UnitError> {
         let Self { leadership, request, .. } = self;
@@ -328,8 +334,8 @@ impl Fetch {
         failpoint::pass("claim.after_select");
         let token = request.token().bits();
         let until = leadership.now().plus(request.length);
-        let is_claimed = |row: &Candidate| read.mode != FetchMode::Read || row.due.needs_claim();
-        let hold = |row: &Candidate| {
+        let is_claimed = |row: &SequencedRow| read.mode != FetchMode::Read || row.due.needs_claim();
+        let hold = |row: &SequencedRow| {
             let checksum = (!is_claimed(row)).then_some(row.checksum);
             (row.due.id.clone(), Held { token, until, checksum })
         };

@@ -4,8 +4,8 @@
 //! No other relay publishes, so most rows can stay NEW. The leader only remembers that it *holds* them, with
 //! a checksum that shows at the settle whether a row has changed. There are two ways to fetch:
 //!
-//! - [`Fetch::without_locks`] is the fast one: a single SELECT that excludes the rows already held.
-//! - [`Fetch::with_locks`] lists the due ids and locks their rows in a transaction. It is used if a row needs
+//! - [`DueTimeFetch::without_locks`] is the fast one: a single SELECT that excludes the rows already held.
+//! - [`DueTimeFetch::with_locks`] lists the due ids and locks their rows in a transaction. It is used if a row needs
 //!   a real claim or may be locked, and once a second to check for other relays.
 //!
 //! A row needs a real claim, which makes it SENDING, if it was not read in full or was swept before. All rows need one
@@ -24,16 +24,16 @@ use consign_core::ports::{Claimed, StoreError};
 use consign_failpoint as failpoint;
 use futures_util::FutureExt;
 
-use super::{ExclusiveOutbox, Schedule, Table};
+use super::{ClaimSchedule, ExclusiveOutbox, LeaderTable};
 use crate::driver::database::{Backend, Purpose};
 use crate::driver::session::{Bind, Session, query};
 use crate::driver::unit::UnitError;
 use crate::outbox::bookmark::Bookmark;
-use crate::outbox::claim::{Due, find, into_claims, mark, rows_that_fit};
+use crate::outbox::claim::{DueRow, find, into_claims, mark, rows_that_fit};
 use crate::outbox::duplicate_ids;
 use crate::outbox::leader_lease::hex;
 use crate::outbox::leadership::Leadership;
-use crate::outbox::rejected_rows::{NO_ROW, Skipped};
+use crate::outbox::rejected_rows::{NO_ROW, SkippedIds};
 use crate::statement::padded;
 
 const OTHER_RELAYS_CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -43,9 +43,9 @@ const LOCK_FOR: Duration = Duration::from_secs(1);
 const EXCLUDED_MAX: usize = 4096;
 
 /// The inputs of one fetch.
-struct Fetch {
+struct DueTimeFetch {
     leadership: Arc<Leadership>,
-    table: Arc<Table>,
+    table: Arc<LeaderTable>,
     bookmark: Arc<Bookmark>,
     request: ClaimRequest,
     leader_token: u128,
@@ -55,17 +55,17 @@ struct Fetch {
 /// Fetches the rows for `request`, and registers them with the leader's state.
 pub(super) async fn take<D: Backend>(
     ExclusiveOutbox { outbox, leadership, .. }: &ExclusiveOutbox<D>,
-    table: Arc<Table>,
+    table: Arc<LeaderTable>,
     request: ClaimRequest,
     leader_token: u128,
-    schedule: &mut Schedule,
+    schedule: &mut ClaimSchedule,
 ) -> Result<Claimed, StoreError> {
     let checks_other_relays = leadership.now() >= schedule.next_other_relays_check;
     if checks_other_relays {
         schedule.next_other_relays_check = leadership.now().plus(OTHER_RELAYS_CHECK_INTERVAL);
     }
 
-    let fetch = Arc::new(Fetch {
+    let fetch = Arc::new(DueTimeFetch {
         leadership: Arc::clone(leadership),
         table,
         bookmark: Arc::clone(&outbox.shared.bookmark),
@@ -108,12 +108,12 @@ pub(super) async fn take<D: Backend>(
     Ok(leadership.leader().receive(leadership.now(), leader_token, taken))
 }
 
-impl Fetch {
+impl DueTimeFetch {
     /// Fetches rows with one statement, and writes nothing. Returns `None` if [`Self::with_locks`] is needed.
     async fn without_locks(
         &self,
         session: &mut Session<'_>,
-        skipped: &Skipped,
+        skipped: &SkippedIds,
     ) -> Result<Option<Taken>, UnitError> {
         let Self { leadership, table, request, .. } = self;
         let prepared = &*self.table.prepared;
@@ -137,7 +137,7 @@ impl Fetch {
         let mut due = Vec::with_capacity(found.len());
         let mut checksums = Vec::with_capacity(found.len());
         for row in found {
-            let Some(candidate) = Due::read(&row, prepared)? else { continue };
+            let Some(candidate) = DueRow::read(&row, prepared)? else { continue };
             if candidate.needs_claim()
                 || row.get("may_be_locked")?
                 || !leadership.leader().is_free(&candidate.id)
@@ -155,7 +155,7 @@ impl Fetch {
     }
 
     /// Fetches rows under locks, and claims those that need it.
-    async fn with_locks(&self, session: &mut Session<'_>, skipped: &Skipped) -> Result<Taken, UnitError> {
+    async fn with_locks(&self, session: &mut Session<'_>, skipped: &SkippedIds) -> Result<Taken, UnitError> {
         if self.checks_other_relays {
             self.check_other_relays(session).await?;
         }
@@ -173,7 +173,7 @@ impl Fetch {
     async fn hold(
         &self,
         session: &mut Session<'_>,
-        (mut due, checksums): (Vec<Due>, Vec<i64>),
+        (mut due, checksums): (Vec<DueRow>, Vec<i64>),
         listed: usize,
         mode: FetchMode,
     ) -> Result<Taken, UnitError> {
@@ -184,7 +184,7 @@ impl Fetch {
         let more = fitting < due.len() || !is_last_page;
         let deferred = listed - due.len();
         due.truncate(fitting);
-        self.bookmark.record_last_row(due.last().and_then(Due::place), is_last_page);
+        self.bookmark.record_last_row(due.last().and_then(DueRow::place), is_last_page);
         if due.is_empty() {
             return Ok((Claimed { more, deferred, ..Claimed::default() }, Vec::new()));
         }
@@ -193,7 +193,7 @@ impl Fetch {
         let token = request.token().bits();
         let until = leadership.now().plus(request.length);
         // A row is held with its checksum if it stays NEW, and without one if it is claimed below.
-        let hold = |(row, checksum): (&Due, i64)| {
+        let hold = |(row, checksum): (&DueRow, i64)| {
             (
                 row.id.clone(),
                 Held {
@@ -227,7 +227,11 @@ impl Fetch {
     }
 
     /// Returns the ids of due rows that the leader does not hold yet, up to the request's limit.
-    async fn free_ids(&self, session: &mut Session<'_>, skipped: &Skipped) -> Result<Vec<String>, UnitError> {
+    async fn free_ids(
+        &self,
+        session: &mut Session<'_>,
+        skipped: &SkippedIds,
+    ) -> Result<Vec<String>, UnitError> {
         let Self { leadership, table, request, .. } = self;
         let prepared = &*self.table.prepared;
         let excluded = leadership.leader().sweep(leadership.now()) + skipped.len();
@@ -247,7 +251,7 @@ impl Fetch {
         &self,
         session: &mut Session<'_>,
         ids: &[String],
-    ) -> Result<(Vec<Due>, Vec<i64>), UnitError> {
+    ) -> Result<(Vec<DueRow>, Vec<i64>), UnitError> {
         let listed: Vec<&str> = ids.iter().map(String::as_str).collect();
         let mut rows = lock_due_rows(session, &self.table, &self.leadership, &listed).await?;
         for id in ids.iter().filter(|id| !rows.contains_key(*id)) {
@@ -261,15 +265,15 @@ impl Fetch {
 /// Locks the listed rows that are still due and unlocked. Returns them by id, with their checksums.
 pub(super) async fn lock_due_rows(
     session: &mut Session<'_>,
-    table: &Table,
+    table: &LeaderTable,
     leadership: &Leadership,
     ids: &[&str],
-) -> Result<HashMap<String, (Due, i64)>, UnitError> {
+) -> Result<HashMap<String, (DueRow, i64)>, UnitError> {
     let prepared = &*table.prepared;
     let mut rows = HashMap::with_capacity(ids.len());
     let select = query(&table.lock_rows).list("ids", prepared.ids.bind_all(ids.iter().copied()));
     for row in select.fetch_all(session).await? {
-        if let Some(due) = Due::read(&row, prepared)?
+        if let Some(due) = DueRow::read(&row, prepared)?
             && rows.insert(due.id.clone(), (due, row.get::<i64>("checksum")?)).is_some()
         {
             leadership.fall_back_to_claims("two rows have the same event id");

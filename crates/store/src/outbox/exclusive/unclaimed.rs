@@ -15,13 +15,13 @@ use std::time::Duration;
 use consign_core::internal::sequence::InSequence;
 use consign_core::ports::StoreError;
 
-use super::Table;
+use super::LeaderTable;
 use crate::driver::session::{Query, Session, query};
 use crate::driver::unit::UnitError;
 use crate::outbox::leader_lease::hex;
 use crate::outbox::leadership::Leadership;
 use crate::outbox::rejected_rows::{NO_ROW, caused_by_rows};
-use crate::outbox::settling::{Change, Order, Selection, micros};
+use crate::outbox::settling::{BatchSelection, Change, Order, micros};
 use crate::statement::padded;
 
 /// The most rows that one statement lists, if each needs its own parameter.
@@ -29,18 +29,22 @@ const LISTED_ROWS_MAX: usize = 512;
 
 /// Identifies a row and the content that the leader has read.
 #[derive(Clone, Copy)]
-pub(super) struct RowKey<'r> {
+pub(super) struct UnclaimedKey<'r> {
     pub(super) sequence: Option<i64>,
     pub(super) id: &'r str,
     pub(super) checksum: i64,
 }
 
-impl Table {
+impl LeaderTable {
     /// Binds `rows` to a statement that finds them with `@is_leaders_row`, and returns the queries to run.
     ///
     /// Rows are found by sequence if the leader reads by sequence and the database binds arrays, and otherwise by
     /// id.
-    pub(super) fn bind_rows(&self, statement: impl Fn() -> Query, mut rows: Vec<RowKey<'_>>) -> Vec<Query> {
+    pub(super) fn bind_rows(
+        &self,
+        statement: impl Fn() -> Query,
+        mut rows: Vec<UnclaimedKey<'_>>,
+    ) -> Vec<Query> {
         if self.in_sequence.is_some() && self.mark_sent.dialect().arrays {
             let statement = statement().list("sequences", rows.iter().map(|row| row.sequence));
             return vec![statement.list("checksums", rows.iter().map(|row| row.checksum))];
@@ -51,7 +55,7 @@ impl Table {
         }
         // `Query::list` would split a large batch into many more statements. `cases` never splits or pads, so both
         // are done here. Padding limits the number of different prepared statements.
-        let bind = |rows: &[RowKey<'_>]| {
+        let bind = |rows: &[UnclaimedKey<'_>]| {
             statement()
                 .cases("ids", self.prepared.ids.bind_all(padded(rows).map(|row| row.id)))
                 .cases("checksums", padded(rows).map(|row| row.checksum))
@@ -59,7 +63,7 @@ impl Table {
         rows.chunks(LISTED_ROWS_MAX).map(bind).collect()
     }
 
-    fn bind_ids(&self, statement: Query, rows: &[RowKey<'_>]) -> Query {
+    fn bind_ids(&self, statement: Query, rows: &[UnclaimedKey<'_>]) -> Query {
         let statement = statement.list("ids", self.prepared.ids.bind_all(rows.iter().map(|row| row.id)));
         statement.list("checksums", rows.iter().map(|row| row.checksum))
     }
@@ -67,7 +71,7 @@ impl Table {
 
 /// The unclaimed rows in one batch of settlements.
 pub(crate) struct Unclaimed {
-    table: Arc<Table>,
+    table: Arc<LeaderTable>,
     leader_token: u128,
     /// The lease with which `claim` marks rows. It is not the leader lease.
     lease: Duration,
@@ -79,9 +83,9 @@ impl Unclaimed {
     /// Returns `None` if the batch has no unclaimed rows, or if the leader lease has expired, which fences
     /// them.
     pub(super) fn of(
-        batch: &Selection<'_>,
+        batch: &BatchSelection<'_>,
         leadership: &Leadership,
-        table: Arc<Table>,
+        table: Arc<LeaderTable>,
         lease: Duration,
     ) -> Option<Arc<Self>> {
         let mut leader = leadership.leader();
@@ -135,7 +139,7 @@ impl Unclaimed {
         orders: &[(usize, &Order)],
         probe: bool,
     ) -> Result<(), UnitError> {
-        let mut by_token: BTreeMap<&str, Vec<RowKey<'_>>> = BTreeMap::new();
+        let mut by_token: BTreeMap<&str, Vec<UnclaimedKey<'_>>> = BTreeMap::new();
         for (index, order) in orders {
             by_token.entry(&order.token).or_default().extend(self.key(*index, order));
         }
@@ -144,7 +148,7 @@ impl Unclaimed {
                 || query(&self.table.mark_sending).set("token", token).set("lease", micros(self.lease));
             if probe {
                 self.table
-                    .bind_ids(mark(), &[RowKey { sequence: None, id: NO_ROW, checksum: 0 }])
+                    .bind_ids(mark(), &[UnclaimedKey { sequence: None, id: NO_ROW, checksum: 0 }])
                     .execute(session)
                     .await?;
             }
@@ -155,7 +159,7 @@ impl Unclaimed {
     }
 
     /// Identifies the row of the settlement at `index` in the batch; `None` if that row was claimed.
-    fn key<'o>(&self, index: usize, order: &'o Order) -> Option<RowKey<'o>> {
-        self.rows[index].map(|(checksum, sequence)| RowKey { sequence, id: &order.id, checksum })
+    fn key<'o>(&self, index: usize, order: &'o Order) -> Option<UnclaimedKey<'o>> {
+        self.rows[index].map(|(checksum, sequence)| UnclaimedKey { sequence, id: &order.id, checksum })
     }
 }

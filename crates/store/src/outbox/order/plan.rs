@@ -86,7 +86,7 @@ pub struct Planned {
 }
 
 /// The rows of the page that belong to one aggregate, in page order.
-struct Group<'a> {
+struct AggregateRows<'a> {
     head: &'a str,
     due: Vec<&'a Waiting>,
 }
@@ -195,7 +195,7 @@ pub fn unbroken(planned: &[Planned], is_locked: impl Fn(&str) -> bool) -> Vec<&P
         .collect()
 }
 
-impl Group<'_> {
+impl AggregateRows<'_> {
     /// Returns whether the group is just the head, so that its chain need not be read.
     fn is_only_head(&self) -> bool {
         self.due.len() == 1 && self.due[0].id == self.head
@@ -222,13 +222,13 @@ impl Waiting {
 }
 
 /// Groups the page's rows by their head. The groups are in the order of their first rows.
-fn group_by_aggregate(page: &[Waiting]) -> Vec<Group<'_>> {
+fn group_by_aggregate(page: &[Waiting]) -> Vec<AggregateRows<'_>> {
     let mut index_of_head = HashMap::new();
-    let mut groups: Vec<Group<'_>> = Vec::new();
+    let mut groups: Vec<AggregateRows<'_>> = Vec::new();
     for row in page {
         let index = *index_of_head.entry(row.head.as_str()).or_insert(groups.len());
         if index == groups.len() {
-            groups.push(Group { head: &row.head, due: Vec::new() });
+            groups.push(AggregateRows { head: &row.head, due: Vec::new() });
         }
         groups[index].due.push(row);
     }

@@ -15,17 +15,17 @@ use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 
 use super::followers::SHORT_DELAY_MAX;
-use super::partition::Fence;
-use super::{ChainStatements, Statements};
+use super::partition::PartitionFence;
+use super::{ChainStatements, OrderedStatements};
 use crate::driver::database::{Database, Purpose};
 use crate::driver::session::{Row, Session, query};
 use crate::driver::unit::UnitError;
-use crate::outbox::claim::{History, SUSPECT_ATTEMPTS, decode_row, mark};
+use crate::outbox::claim::{RowHistory, SUSPECT_ATTEMPTS, decode_row, mark};
 use crate::outbox::duplicate_ids::{self, POSTPONEMENT};
 use crate::outbox::order::plan::{Limits, Planned, Waiting, chains_wanted, plan, unbroken};
 use crate::outbox::order::{DEAD_DELAY, OrderSettings};
 use crate::outbox::prepared::Prepared;
-use crate::outbox::rejected_rows::Skipped;
+use crate::outbox::rejected_rows::SkippedIds;
 use crate::outbox::row::StoredRow;
 use crate::outbox::settling::count;
 use crate::outbox::settling::micros;
@@ -36,10 +36,10 @@ const CHAINS_MAX: usize = 32;
 /// Everything that one ordered claim needs.
 pub(super) struct OrderedClaim {
     pub(super) prepared: Arc<Prepared>,
-    pub(super) statements: Arc<Statements>,
+    pub(super) statements: Arc<OrderedStatements>,
     pub(super) settings: OrderSettings,
     /// The relay's partitions; `None` if partitions are not used.
-    pub(super) fence: Option<Fence>,
+    pub(super) fence: Option<PartitionFence>,
     /// The leader's lease, if the outbox is the retry table of a source table.
     pub(super) leader_token: Option<u128>,
     /// A page normally has more rows than the claim takes, in case some are blocked. If this is set it has no more,
@@ -57,7 +57,7 @@ impl OrderedClaim {
         Box::pin(async move {
             let claiming = Arc::new(self);
             let request = Arc::new(request);
-            let unit = |skipped: Skipped| {
+            let unit = |skipped: SkippedIds| {
                 let claiming = Arc::clone(&claiming);
                 let request = Arc::clone(&request);
                 database.transact(Purpose::Claim, move |session| {
@@ -214,7 +214,7 @@ impl OrderedClaim {
         &self,
         session: &mut Session<'_>,
         planned: &[Planned],
-        histories: &mut HashMap<String, History>,
+        histories: &mut HashMap<String, RowHistory>,
     ) -> Result<HashMap<String, StoredRow>, UnitError> {
         let mut rows = HashMap::with_capacity(planned.len());
         let bytes_max = self.prepared.payload_bytes_max;
@@ -233,9 +233,9 @@ impl OrderedClaim {
 
         let select = query(&self.statements.lock).list("ids", readable.iter().map(|row| ids.bind(&row.id)));
         let add = &mut |row| {
-            let history = History::read(&row, &self.prepared)?;
+            let history = RowHistory::read(&row, &self.prepared)?;
             let row = decode_row(&row, &self.prepared)?;
-            if history != History::default() {
+            if history != RowHistory::default() {
                 histories.insert(row.event_id.clone(), history);
             }
             rows.insert(row.event_id.clone(), row);

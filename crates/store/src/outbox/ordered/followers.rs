@@ -43,7 +43,7 @@ pub(super) struct FollowerStatements {
 /// The progress of the scan. A full page leads to `After`, and any other result to `Ended`. The next scan begins
 /// [`SCAN_INTERVAL`] after that.
 #[derive(Clone, Debug, Default)]
-pub(super) enum Scan {
+pub(super) enum FollowerScan {
     #[default]
     Due,
     /// The last row that was read.
@@ -61,29 +61,29 @@ pub(super) fn can_mark(shape: &TableShape) -> bool {
 }
 
 impl<D: Backend> OrderedOutbox<D> {
-    fn scan(&self) -> MutexGuard<'_, Scan> {
+    fn scan(&self) -> MutexGuard<'_, FollowerScan> {
         self.shared.scan.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Scans the next page if a scan is due, and wakes the followers in it that no longer have to wait.
     pub(super) async fn wake_followers(&self) -> Result<(), StoreError> {
         let scan = self.scan().clone();
-        if matches!(scan, Scan::Ended(at) if at.elapsed() < SCAN_INTERVAL) {
+        if matches!(scan, FollowerScan::Ended(at) if at.elapsed() < SCAN_INTERVAL) {
             return Ok(());
         }
 
         // A failed read ends the scan too.
-        *self.scan() = Scan::Ended(Instant::now());
+        *self.scan() = FollowerScan::Ended(Instant::now());
         let prepared = self.outbox.prepared().await?;
         let statements = self.statements().await?;
         let Some(followers) = &statements.followers else { return Ok(()) };
 
         let ids = &prepared.ids;
         let select = match &scan {
-            Scan::After { due_at, id } => {
+            FollowerScan::After { due_at, id } => {
                 query(&followers.next_page).set("due_at", due_at).set("id", ids.bind(id))
             }
-            Scan::Due | Scan::Ended(_) => query(&followers.first_page),
+            FollowerScan::Due | FollowerScan::Ended(_) => query(&followers.first_page),
         };
         let select = select.set("limit", PAGE_ROWS);
         // PostgreSQL needs the plan settings of a sweep's transaction. SQLite must not lock its file.
@@ -104,7 +104,7 @@ impl<D: Backend> OrderedOutbox<D> {
             // page, and a claim would postpone this row behind it again.
             to_wake.extend(head.into_iter().flat_map(|head| [head, id.clone()]));
             if rows.len() == PAGE_ROWS as usize {
-                *self.scan() = Scan::After { due_at, id };
+                *self.scan() = FollowerScan::After { due_at, id };
             }
         }
         if to_wake.is_empty() {

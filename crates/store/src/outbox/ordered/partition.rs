@@ -2,7 +2,7 @@
 //!
 //! Each relay repeats one transaction: it records in `consign_relay` that it is alive, locks the outbox's
 //! rows in `consign_partition`, and takes or releases partitions until it has its share. Every claim then
-//! checks, through a [`Fence`], which partitions the relay still holds.
+//! checks, through a [`PartitionFence`], which partitions the relay still holds.
 
 use std::collections::BTreeSet;
 use std::sync::PoisonError;
@@ -13,7 +13,7 @@ use consign_core::ports::StoreError;
 use futures_util::FutureExt;
 use uuid::Uuid;
 
-use super::{Held, OrderedOutbox};
+use super::{HeldPartitions, OrderedOutbox};
 use crate::driver::database::{Backend, Purpose};
 use crate::driver::failure::with_migration_advice;
 use crate::driver::session::{Query, Session, query};
@@ -81,8 +81,8 @@ impl<D: Backend> OrderedOutbox<D> {
         }
         let key = OutboxKey::new(self.outbox.mapping(), partitions);
         let before = self.held();
-        let known = if before.relay == relay { before.clone() } else { Held::default() };
-        let held = Held { relay: relay.into(), ..known };
+        let known = if before.relay == relay { before.clone() } else { HeldPartitions::default() };
+        let held = HeldPartitions { relay: relay.into(), ..known };
         let work = self.outbox.store().transact(Purpose::Settle, move |session| {
             async move { key.rebalance(session, held, lease).await.map_err(with_migration_advice) }.boxed()
         });
@@ -120,7 +120,7 @@ impl<D: Backend> OrderedOutbox<D> {
             .boxed()
         });
         leaving.await?;
-        *held() = Held::default();
+        *held() = HeldPartitions::default();
         Ok(())
     }
 }
@@ -138,9 +138,9 @@ impl OutboxKey {
     async fn rebalance(
         &self,
         session: &mut Session<'_>,
-        mut held: Held,
+        mut held: HeldPartitions,
         lease: Duration,
-    ) -> Result<(Held, u16, u16), UnitError> {
+    ) -> Result<(HeldPartitions, u16, u16), UnitError> {
         let relay = held.relay.clone();
         let lease_query = |session: &Session<'_>, file| {
             self.query(session, file).set("relay", &relay).set("lease", micros(lease))
@@ -183,7 +183,7 @@ impl OutboxKey {
     }
 
     /// Locks the outbox's partition rows, and returns who holds each.
-    async fn lock(&self, session: &mut Session<'_>, held: &Held) -> Result<Vec<Slot>, UnitError> {
+    async fn lock(&self, session: &mut Session<'_>, held: &HeldPartitions) -> Result<Vec<Slot>, UnitError> {
         let rows = self.query(session, PARTITION_LOCK).fetch_all(session).await?;
         let slots = rows.iter().map(|row| {
             let number: i64 = row.get(0)?;
@@ -206,13 +206,13 @@ impl OutboxKey {
 
 /// Verifies a relay's partitions at the start of a claim.
 #[derive(Debug)]
-pub(super) struct Fence {
+pub(super) struct PartitionFence {
     key: OutboxKey,
-    held: Held,
+    held: HeldPartitions,
 }
 
-impl Fence {
-    pub(super) fn new(mapping: &OutboxMapping, partitions: u16, held: Held) -> Self {
+impl PartitionFence {
+    pub(super) fn new(mapping: &OutboxMapping, partitions: u16, held: HeldPartitions) -> Self {
         Self { key: OutboxKey::new(mapping, partitions), held }
     }
 

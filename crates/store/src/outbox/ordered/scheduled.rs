@@ -33,7 +33,7 @@ pub struct ScheduledBlocker {
 }
 
 /// A row of `scheduled_sample.sql` or `source_scheduled.sql`.
-pub(in crate::outbox) struct SampledRow {
+pub(in crate::outbox) struct ScheduleSample {
     event_id: String,
     aggregate_type: Option<String>,
     aggregate_id: Option<String>,
@@ -44,7 +44,7 @@ pub(in crate::outbox) struct SampledRow {
     is_postponed: bool,
 }
 
-impl SampledRow {
+impl ScheduleSample {
     pub(in crate::outbox) fn read(event_id: String, row: &Row) -> Result<Self, sqlx::Error> {
         // A row with an invalid aggregate must not fail the whole report.
         let text = |column: &str| {
@@ -75,7 +75,7 @@ pub async fn find_scheduled_blockers<D: Backend>(
         select = select.set("id", prepared.ids.bind(id));
     }
     let read =
-        |row: &Row| prepared.ids.find(row, "event_id")?.map(|id| SampledRow::read(id, row)).transpose();
+        |row: &Row| prepared.ids.find(row, "event_id")?.map(|id| ScheduleSample::read(id, row)).transpose();
     let mut rows: Vec<_> = outbox.store().list(select, read).await?.into_iter().flatten().collect();
     if let Some(table) = source {
         rows.extend(outbox.intake(table.clone()).sample_schedule(SAMPLE_ROWS).await?);
@@ -86,9 +86,9 @@ pub async fn find_scheduled_blockers<D: Backend>(
 
 /// Returns the first scheduled event of each aggregate, with the ready events behind it. `rows` must be in the
 /// order of publishing.
-fn first_scheduled(rows: Vec<SampledRow>) -> impl Iterator<Item = ScheduledBlocker> {
+fn first_scheduled(rows: Vec<ScheduleSample>) -> impl Iterator<Item = ScheduledBlocker> {
     let mut blockers = BTreeMap::<_, ScheduledBlocker>::new();
-    for SampledRow { event_id, aggregate_type, aggregate_id, due_at, is_ready, is_postponed } in rows {
+    for ScheduleSample { event_id, aggregate_type, aggregate_id, due_at, is_ready, is_postponed } in rows {
         let Some(aggregate_id) = aggregate_id else { continue };
         let entry = blockers.entry((aggregate_type.clone(), aggregate_id.clone()));
         if is_ready {

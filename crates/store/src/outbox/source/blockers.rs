@@ -4,7 +4,7 @@
 //! that the leader's read has left out, for example because it is scheduled for later. This file only runs the
 //! searches. `SourceLeader` in `consign_core` decides which rows wait; see `claim.rs`.
 //!
-//! An [`OrderKey`] identifies an aggregate. The methods of [`Leased`] serve the leader's claims. Those of
+//! An [`OrderKey`] identifies an aggregate. The methods of [`LeasedSource`] serve the leader's claims. Those of
 //! [`Intake`] need no leader lease, and serve operators and the check of retried events in `copy_facts.rs`.
 
 use std::collections::{HashMap, HashSet};
@@ -17,14 +17,14 @@ use futures_util::FutureExt;
 use super::copies::on_retry_table;
 use super::layout::Layout;
 use super::state::Intake;
-use super::writes::Leased;
+use super::writes::LeasedSource;
 use crate::driver::database::Purpose;
 use crate::driver::session::Row;
-use crate::outbox::ordered::scheduled::SampledRow;
+use crate::outbox::ordered::scheduled::ScheduleSample;
 use crate::sql;
 use crate::statement::flag::Flag;
 
-impl Leased {
+impl LeasedSource {
     /// Returns the unfinished events that these aggregates have in the retry table. With `blocks_behind_dead`, dead
     /// letters count as unfinished.
     pub(super) async fn find_retries(
@@ -87,13 +87,16 @@ impl Leased {
 
 impl Intake {
     /// Reads the first pending rows in their order for `status` and `trace`, if the table can schedule rows.
-    pub(in crate::outbox) async fn sample_schedule(&self, limit: u32) -> Result<Vec<SampledRow>, StoreError> {
+    pub(in crate::outbox) async fn sample_schedule(
+        &self,
+        limit: u32,
+    ) -> Result<Vec<ScheduleSample>, StoreError> {
         if self.table.available_at.is_none() {
             return Ok(Vec::new());
         }
         let layout = self.layout().await?;
         let select = self.sample_query(&layout, sql::SOURCE_SCHEDULED, limit).await?;
-        self.list(select, |row| SampledRow::read(layout.key.read_id(row)?, row)).await
+        self.list(select, |row| ScheduleSample::read(layout.key.read_id(row)?, row)).await
     }
 
     /// Returns the id of the pending row that directly precedes each of these rows in its aggregate, if there is one.

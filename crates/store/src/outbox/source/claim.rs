@@ -15,16 +15,16 @@ use consign_core::ports::{Claimed, StoreError};
 use consign_failpoint as failpoint;
 
 use super::SourceOutbox;
-use super::writes::{Leased, WriteKind};
+use super::writes::{LeasedSource, WriteKind};
 use crate::driver::database::Backend;
-use crate::outbox::settling::Selection;
+use crate::outbox::settling::BatchSelection;
 
 /// A *receipt* lists sent rows that are not deleted yet. A claim deletes the rows of at most this many receipts, so
 /// that publishing goes on meanwhile.
 const RECEIPTS_PER_CLAIM: usize = 4;
 
 /// How the source table's part of a claim ends.
-enum Outcome {
+enum SourceClaimEnd {
     /// The engine gets this result, which may have no events.
     Claimed(Claimed),
     /// It is the retry table's turn.
@@ -37,22 +37,22 @@ impl<D: Backend> SourceOutbox<D> {
     /// Returns events of one table if this relay is the leader. The tables take turns while both have events.
     pub async fn claim(&self, request: ClaimRequest) -> Result<Claimed, StoreError> {
         match self.claim_from_source_table(&request).await.inspect_err(|_| self.forget_table_definition())? {
-            Outcome::Claimed(claimed) => Ok(claimed),
-            Outcome::UseRetryTable => {
+            SourceClaimEnd::Claimed(claimed) => Ok(claimed),
+            SourceClaimEnd::UseRetryTable => {
                 let claimed = self.claim_from_retry_table(request).await?;
                 let Some(claimed) = claimed else { return Ok(Claimed::default()) };
                 Ok(self.compare_with_source_rows(claimed).await)
             }
-            Outcome::NotLeader => Ok(Claimed::default()),
+            SourceClaimEnd::NotLeader => Ok(Claimed::default()),
         }
     }
 
     /// Becomes the leader if the lease is free, and then runs steps until one ends the claim.
-    async fn claim_from_source_table(&self, request: &ClaimRequest) -> Result<Outcome, StoreError> {
+    async fn claim_from_source_table(&self, request: &ClaimRequest) -> Result<SourceClaimEnd, StoreError> {
         // The turn is a lock, which keeps other claims and a resignation waiting.
-        let Some(_turn) = self.leadership.turn().await else { return Ok(Outcome::NotLeader) };
+        let Some(_turn) = self.leadership.turn().await else { return Ok(SourceClaimEnd::NotLeader) };
         self.leadership.acquire().await?;
-        let Some(table) = self.leased().await? else { return Ok(Outcome::NotLeader) };
+        let Some(table) = self.leased().await? else { return Ok(SourceClaimEnd::NotLeader) };
         let facts = table.layout.facts(self.source.labels_publications());
         let mut step = self.shared.leader().begin_claim(self.now(), request, table.token, facts);
         loop {
@@ -66,7 +66,11 @@ impl<D: Backend> SourceOutbox<D> {
     }
 
     /// Runs one step. `table` is the source table together with the leader lease, which guards the writes to its rows.
-    async fn run_step(&self, table: &Leased, step: Step) -> Result<ControlFlow<Outcome, Answer>, StoreError> {
+    async fn run_step(
+        &self,
+        table: &LeasedSource,
+        step: Step,
+    ) -> Result<ControlFlow<SourceClaimEnd, Answer>, StoreError> {
         let answer = match step {
             // Read and write the state that one leader leaves for the next.
             Step::LoadState => Answer::State(table.load_state().await?),
@@ -108,22 +112,22 @@ impl<D: Backend> SourceOutbox<D> {
                 Answer::Done
             }
 
-            Step::ClaimRetries => return Ok(ControlFlow::Break(Outcome::UseRetryTable)),
+            Step::ClaimRetries => return Ok(ControlFlow::Break(SourceClaimEnd::UseRetryTable)),
             Step::Finish(claimed) => return Ok(ControlFlow::Break(self.finish_claim(table.token, claimed))),
         };
         Ok(ControlFlow::Continue(answer))
     }
 
     /// Drops the events if the lease under which they were read has ended, because a new leader will read them too.
-    fn finish_claim(&self, lease_token: u128, claimed: Claimed) -> Outcome {
+    fn finish_claim(&self, lease_token: u128, claimed: Claimed) -> SourceClaimEnd {
         if !claimed.claims.is_empty() {
             // A crash point for tests. It has the same name in every mode, although nothing commits here.
             failpoint::pass("claim.before_commit");
         }
         if self.leadership.token() == Some(lease_token) {
-            Outcome::Claimed(claimed)
+            SourceClaimEnd::Claimed(claimed)
         } else {
-            Outcome::NotLeader
+            SourceClaimEnd::NotLeader
         }
     }
 
@@ -157,7 +161,7 @@ impl<D: Backend> SourceOutbox<D> {
     /// needed (`withdrawn`), and unlinks those that no longer stand for a row (`detached`).
     async fn write_review(&self, review: &mut Review) {
         if !review.decided.is_empty() {
-            let selection = Selection { settlements: review.decided.iter().collect(), repeat: false };
+            let selection = BatchSelection { settlements: review.decided.iter().collect(), repeat: false };
             let answers = self.retries.settle_selection(&selection).await;
             // After an error, the review passes these writes on to the engine, which repeats them.
             review.record_decided(answers.ok());

@@ -16,7 +16,7 @@ use uuid::Uuid;
 
 use super::expression::UNEVALUATED;
 use super::layout::Layout;
-use super::row::Found;
+use super::row::DecodedRow;
 use super::state::Intake;
 use crate::driver::session::{Bind, Query, Session, query};
 use crate::driver::unit::UnitError;
@@ -35,7 +35,7 @@ pub(super) const CHECKSUMS_ONLY: [(Flag, bool); 3] =
 
 /// The state in which an event arrives in the retry table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Arrival {
+pub(super) enum ArrivalState {
     New,
     /// Claimed with this lease token.
     Claimed(u128),
@@ -74,14 +74,15 @@ pub(super) async fn insert(
     source: &Intake,
     layout: &Layout,
     retries: &Prepared,
-    found: Vec<Found>,
-    arrival: Arrival,
+    found: Vec<DecodedRow>,
+    arrival: ArrivalState,
 ) -> Result<(), UnitError> {
     let ages: Vec<i64> = found.iter().map(|row| micros(row.age)).collect();
     let overdues: Vec<i64> = found.iter().map(|row| row.overdue_micros).collect();
     // The *publication* is the label by which a broker drops repeats. A claimed row may have been published with
     // its lease token as that label, so its copy keeps it. Any other copy gets a new label.
-    let publication = if let Arrival::Claimed(token) = arrival { token } else { Uuid::new_v4().as_u128() };
+    let publication =
+        if let ArrivalState::Claimed(token) = arrival { token } else { Uuid::new_v4().as_u128() };
     let mut keys = Vec::new();
     let mut events = Vec::new();
     for row in found {
@@ -132,11 +133,11 @@ pub(super) async fn insert(
     }
 
     // Give the new rows their original age and due time, and the state that `arrival` asks for.
-    let token = if let Arrival::Claimed(token) = arrival { Some(hex(token)) } else { None };
+    let token = if let ArrivalState::Claimed(token) = arrival { Some(hex(token)) } else { None };
     let flags = [
         (Flag::CLAIMED, token.is_some()),
-        (Flag::INHERITED, arrival == Arrival::Inherited),
-        (Flag::REPLAYED, arrival == Arrival::Replayed),
+        (Flag::INHERITED, arrival == ArrivalState::Inherited),
+        (Flag::REPLAYED, arrival == ArrivalState::Replayed),
     ];
     (statement(sql::SOURCE_MOVED, &flags).list("ids", ids(retries, &keys)))
         .list("ages", ages)

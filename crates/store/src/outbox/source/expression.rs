@@ -13,7 +13,7 @@ use consign_core::ports::StoreError;
 
 use super::columns::unfit;
 use super::layout::Layout;
-use super::row::{Found, checksum};
+use super::row::{DecodedRow, checksum};
 use super::table::{InvalidSource, SourceTable};
 use crate::driver::session::{Session, query};
 use crate::driver::unit::UnitError;
@@ -168,7 +168,7 @@ impl Layout {
         session: &mut Session<'_>,
         rows: &[RowKey],
         flags: &[(Flag, bool)],
-    ) -> Result<Vec<Found>, UnitError> {
+    ) -> Result<Vec<DecodedRow>, UnitError> {
         let mut found = Vec::new();
         let mut groups = VecDeque::from([rows.to_vec()]);
         while let Some(group) = groups.pop_front() {
@@ -191,7 +191,8 @@ impl Layout {
                         settings.join(" or ")
                     );
                     let rows = self.select(session, &group, &[flags, &[UNEVALUATED]].concat()).await?;
-                    found.extend(rows.into_iter().map(|row| Found { event: Err(reason.clone()), ..row }));
+                    found
+                        .extend(rows.into_iter().map(|row| DecodedRow { event: Err(reason.clone()), ..row }));
                 }
             }
         }

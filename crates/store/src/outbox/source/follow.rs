@@ -21,7 +21,7 @@ use futures_util::FutureExt;
 use super::copies::{CHECKSUMS_ONLY, ids, on_retry_table, record_entries, row_keys};
 use super::expression::UNEVALUATED;
 use super::statements::ROWS_MAX;
-use super::writes::{LOCKED, Leased, UPDATE_IGNORED, Writer};
+use super::writes::{LOCKED, LeasedSource, SourceWriter, UPDATE_IGNORED};
 use crate::driver::database::Purpose;
 use crate::driver::session::{Bind, Row, Session};
 use crate::driver::unit::UnitError;
@@ -31,7 +31,7 @@ use crate::sql;
 use crate::statement::flag::Flag;
 use crate::table::diagnostic::fitted;
 
-impl Leased {
+impl LeasedSource {
     /// Brings all source rows up to date with their copies. Returns false if more may be left.
     ///
     /// With `frees_edited_dead_rows`, also checks the next page of dead letters, and lets the leader read their
@@ -69,7 +69,7 @@ impl Leased {
         // fault is alone. Rows that are rejected or locked are skipped: recorded, and tried again later.
         let mut groups: VecDeque<_> = updates.chunks(ROWS_MAX).map(<[_]>::to_vec).collect();
         let mut skipped = Vec::new();
-        let mut writer = Writer::new(self);
+        let mut writer = SourceWriter::new(self);
         while let Some(group) = groups.pop_front() {
             let keys: Vec<RowKey> = group.iter().map(|(_, key)| key.clone()).collect();
             let reason = match writer.write(|leased| leased.follow_group(group.clone())).await {

@@ -11,7 +11,7 @@ use super::columns::{Columns, is_binary_uuid};
 use super::expression::SqlExpression;
 use super::filter::{RowFilter, row_filters};
 use super::key::ID_PARTS;
-use super::row::{Field, Origin};
+use super::row::{Field, FieldOrigin};
 use super::table::{ColumnValue, ID_COLUMNS_MAX, SourceTable, TypeSource};
 use crate::findings::status_column;
 use crate::operators::source::contradictions::CLOCK_SKEW_SECONDS_MAX;
@@ -75,7 +75,7 @@ impl Fragments<'_> {
     /// database cannot compute that checksum itself.
     pub(super) fn write(
         &self,
-        fields: &[(Field, Origin)],
+        fields: &[(Field, FieldOrigin)],
         inputs: &[Identifier],
     ) -> Vec<(&'static str, String)> {
         let table = self.table;
@@ -213,19 +213,19 @@ impl Fragments<'_> {
         format!("@computed({})", number.expect("the expression belongs to the table"))
     }
 
-    fn value(&self, origin: &Origin) -> String {
+    fn value(&self, origin: &FieldOrigin) -> String {
         match origin {
-            Origin::Column(name) => self.message_part(name),
-            Origin::Expression { sql, .. } => self.computed(sql),
+            FieldOrigin::Column(name) => self.message_part(name),
+            FieldOrigin::Expression { sql, .. } => self.computed(sql),
         }
     }
 
     /// A standard column or its expression, for the queries of operators. `@unless_skipped` gives NULL for a row
     /// that the relay skips, because the expression may fail on that row.
     fn shown_to_operators(&self, standard: &str) -> String {
-        match Origin::of(self.table, standard) {
-            Some(Origin::Column(name)) => self.message_part(&name),
-            Some(Origin::Expression { sql, .. }) => format!("@unless_skipped({})", self.computed(&sql)),
+        match FieldOrigin::of(self.table, standard) {
+            Some(FieldOrigin::Column(name)) => self.message_part(&name),
+            Some(FieldOrigin::Expression { sql, .. }) => format!("@unless_skipped({})", self.computed(&sql)),
             None => "NULL".into(),
         }
     }
@@ -461,7 +461,7 @@ impl Fragments<'_> {
         let computed = (table.header_expressions.iter())
             .map(|(header, sql)| format!("'{header}', @unless_skipped({})", self.computed(sql)));
         let entries: Vec<String> = stored.chain(computed).collect();
-        let headers = if Origin::of(table, "headers").is_none() && !entries.is_empty() {
+        let headers = if FieldOrigin::of(table, "headers").is_none() && !entries.is_empty() {
             object(entries)
         } else {
             text("headers")

@@ -21,9 +21,9 @@ use consign_core::ports::StoreError;
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 
-use super::copies::{self, Arrival};
+use super::copies::{self, ArrivalState};
 use super::layout::Layout;
-use super::row::Origin;
+use super::row::FieldOrigin;
 use super::state::Intake;
 use super::table::SourceTable;
 use crate::driver::database::{Backend, Purpose};
@@ -133,7 +133,7 @@ impl Intake {
 
                 let ids: Vec<EventId> = found.iter().map(|row| EventId::stored(&*row.key.id)).collect();
                 if !ids.is_empty() {
-                    copies::insert(session, &this, &layout, &retries, found, Arrival::Replayed).await?;
+                    copies::insert(session, &this, &layout, &retries, found, ArrivalState::Replayed).await?;
                     let drafts = ids.iter().map(|id| AuditDraft::new(&audit, "event_replay", id.as_str()));
                     audit::insert_all(session, &drafts.collect::<Vec<_>>()).await?;
                 }
@@ -265,7 +265,7 @@ impl KeptRows {
         Box::pin(async move {
             let mut found = self.retries().search(sought, depth, limit).await?;
             let column = if matches!(sought, Sought::Key(_)) { "business_key" } else { "aggregate_id" };
-            if Origin::of(&self.source.table, column).is_some() {
+            if FieldOrigin::of(&self.source.table, column).is_some() {
                 let kept = self.view.search(sought, depth, limit).await?;
                 found.events.extend(kept.events);
                 found.more |= kept.more || found.events.len() > limit as usize;

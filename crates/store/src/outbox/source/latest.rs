@@ -16,7 +16,7 @@ use consign_core::ports::StoreError;
 use super::expression::SqlExpression;
 use super::layout::Layout;
 use super::page::UNMEASURED_ROWS_MAX;
-use super::row::Found;
+use super::row::DecodedRow;
 use super::state::Intake;
 use super::table::{SourceTable, TypeSource, WhenSent};
 use crate::driver::session::{Row, query};
@@ -55,7 +55,7 @@ pub struct LatestRow {
 }
 
 impl LatestRow {
-    fn from_source(table: &SourceTable, row: Found) -> Self {
+    fn from_source(table: &SourceTable, row: DecodedRow) -> Self {
         let overdue = Duration::from_micros(row.overdue_micros.unsigned_abs());
         let delay = if row.overdue_micros < 0 { row.age + overdue } else { row.age.saturating_sub(overdue) };
         let is_known = table.created_at.is_some() || !table.has_due_times();
@@ -77,7 +77,7 @@ enum ListOrder {
 }
 
 /// The table to read, with its definition: a source table, or an ordinary outbox.
-enum Reader {
+enum LatestReader {
     Source(Intake, Arc<Layout>),
     Outbox(Outbox, Arc<Prepared>),
 }
@@ -89,7 +89,7 @@ pub async fn latest_events(
     source: Option<&SourceTable>,
     id: Option<&str>,
 ) -> Result<LatestEvents, StoreError> {
-    let Some(reader) = Reader::open(outbox, source).await? else { return Ok(LatestEvents::default()) };
+    let Some(reader) = LatestReader::open(outbox, source).await? else { return Ok(LatestEvents::default()) };
     let mut latest = match id {
         Some(id) => LatestEvents { rows: reader.read(&[id]).await?, ..LatestEvents::default() },
         None => reader.search().await?,
@@ -105,7 +105,7 @@ pub async fn latest_events(
     Ok(latest)
 }
 
-impl Reader {
+impl LatestReader {
     /// Returns `None` if `consign migrate` has yet to create the outbox.
     async fn open(outbox: &Outbox, source: Option<&SourceTable>) -> Result<Option<Self>, StoreError> {
         let table = match source {

@@ -19,7 +19,7 @@ use super::flags::table_flags;
 use super::fragments::Fragments;
 use super::indexes::{self, Indexed};
 use super::key::KeyFormat;
-use super::row::{Field, Origin, text_fields};
+use super::row::{Field, FieldOrigin, text_fields};
 use super::sent_index::position_column;
 use super::statements::StatementCache;
 use super::table::SourceTable;
@@ -61,7 +61,7 @@ pub(super) struct Layout {
     /// The column in whose order sent rows are read, to verify that they reached their consumers.
     pub(super) verification_column: Option<Identifier>,
     /// The parts of an event that a read returns as text, such as its type, and where each comes from.
-    pub(super) text_fields: Vec<(Field, Origin)>,
+    pub(super) text_fields: Vec<(Field, FieldOrigin)>,
     /// The config can compute a part of an event with an SQL expression. These are the columns that expressions read.
     pub(super) expression_inputs: Vec<Identifier>,
 

@@ -14,7 +14,7 @@ use consign_core::internal::source::RowKey;
 
 use super::expression::UNEVALUATED;
 use super::layout::Layout;
-use super::row::Found;
+use super::row::DecodedRow;
 use super::statements::ROWS_MAX;
 use crate::driver::session::Session;
 use crate::driver::unit::UnitError;
@@ -28,7 +28,7 @@ impl Layout {
         &self,
         session: &mut Session<'_>,
         rows: &[RowKey],
-    ) -> Result<Vec<Found>, UnitError> {
+    ) -> Result<Vec<DecodedRow>, UnitError> {
         self.fetch_with_flags(session, rows, &[]).await
     }
 
@@ -38,12 +38,13 @@ impl Layout {
         session: &mut Session<'_>,
         rows: &[RowKey],
         flags: &[(Flag, bool)],
-    ) -> Result<Vec<Found>, UnitError> {
+    ) -> Result<Vec<DecodedRow>, UnitError> {
         let found = self.select(session, rows, flags).await?.into_iter();
         let mut found: HashMap<_, _> =
             found.map(|row| ((row.key.id.clone(), row.key.checksum), row)).collect();
-        let unchanged =
-            |key: &RowKey| Some(Found { key: key.clone(), ..found.remove(&(key.id.clone(), key.checksum))? });
+        let unchanged = |key: &RowKey| {
+            Some(DecodedRow { key: key.clone(), ..found.remove(&(key.id.clone(), key.checksum))? })
+        };
         Ok(rows.iter().filter_map(unchanged).collect())
     }
 
@@ -53,7 +54,7 @@ impl Layout {
         session: &mut Session<'_>,
         rows: &[RowKey],
         flags: &[(Flag, bool)],
-    ) -> Result<Vec<Found>, UnitError> {
+    ) -> Result<Vec<DecodedRow>, UnitError> {
         let mut found = Vec::new();
         for rows in rows.chunks(ROWS_MAX) {
             let take = &mut |row| self.decode_row(&row).map(|row| found.push(row));

@@ -20,7 +20,7 @@ use consign_core::internal::source::{Cursor, MEDIUM_BYTES, Page, Read, RowKey};
 use super::expression::UNEVALUATED;
 use super::key::bind_text;
 use super::layout::Layout;
-use super::row::Found;
+use super::row::DecodedRow;
 use super::table::TypeSource;
 use crate::driver::session::{Query, Session};
 use crate::driver::unit::UnitError;
@@ -32,16 +32,16 @@ pub(super) const UNMEASURED_ROWS_MAX: usize = 32;
 
 /// The rows of a page so far.
 #[derive(Default)]
-struct Rows {
-    found: Vec<Found>,
+struct PageRows {
+    found: Vec<DecodedRow>,
     bytes: usize,
     /// Whether the page leaves out rows that the query has found.
     is_cut_short: bool,
 }
 
-impl Rows {
+impl PageRows {
     /// Adds a row if it fits the limit of bytes or is the first. Returns whether it was added.
-    fn push(&mut self, row: Found, bytes_max: usize) -> bool {
+    fn push(&mut self, row: DecodedRow, bytes_max: usize) -> bool {
         self.bytes = self.bytes.saturating_add(row.key.bytes);
         self.is_cut_short = self.bytes > bytes_max && !self.found.is_empty();
         if !self.is_cut_short {
@@ -63,7 +63,7 @@ impl Rows {
             .found
             .last_mut()
             .map(|row| Cursor { id: Arc::clone(&row.key.id), sequence: row.sequence.take() });
-        let rows = self.found.into_iter().map(Found::into_row).collect();
+        let rows = self.found.into_iter().map(DecodedRow::into_row).collect();
         Page { rows, last, is_cut_short: self.is_cut_short, took }
     }
 }
@@ -100,7 +100,7 @@ pub(super) async fn read_isolating(
 ) -> Result<Page, UnitError> {
     let listed = select(session, layout, read, None, &[UNEVALUATED]).await?.expect("no payload is cut");
     let keys: Vec<RowKey> = listed.found.into_iter().map(|row| row.key).collect();
-    let mut rows = Rows::default();
+    let mut rows = PageRows::default();
     for keys in keys.chunks(UNMEASURED_ROWS_MAX) {
         let mut found = layout.select_isolating(session, keys, &[]).await?;
         for key in keys {
@@ -111,11 +111,11 @@ pub(super) async fn read_isolating(
                 rows.push(row, read.bytes_max)
             });
             if !is_added {
-                return Ok(Rows { is_cut_short: true, ..rows }.into_page(Duration::ZERO));
+                return Ok(PageRows { is_cut_short: true, ..rows }.into_page(Duration::ZERO));
             }
         }
     }
-    Ok(Rows { is_cut_short: listed.is_cut_short, ..rows }.into_page(Duration::ZERO))
+    Ok(PageRows { is_cut_short: listed.is_cut_short, ..rows }.into_page(Duration::ZERO))
 }
 
 /// Runs the query. With `truncate_at`, it is unmeasured, and the result is `None` if a payload has that many bytes.
@@ -125,8 +125,8 @@ async fn select(
     read: &Read,
     truncate_at: Option<usize>,
     flags: &[(Flag, bool)],
-) -> Result<Option<Rows>, UnitError> {
-    let mut rows = Rows::default();
+) -> Result<Option<PageRows>, UnitError> {
+    let mut rows = PageRows::default();
     let mut has_truncated_payload = false;
     let take = &mut |row| {
         if !rows.is_cut_short && !has_truncated_payload {

@@ -10,10 +10,10 @@
 use consign_core::internal::source::{Handover, Progress, StoredState};
 use consign_core::ports::StoreError;
 
-use super::writes::Leased;
+use super::writes::LeasedSource;
 use crate::sql;
 
-impl Leased {
+impl LeasedSource {
     /// Returns `None` if an operator has yet to *adopt* the table, that is, to decide about its existing rows.
     pub(super) async fn load_state(&self) -> Result<Option<StoredState>, StoreError> {
         let state = self.source.adopt_if_safe(&self.layout).await?;

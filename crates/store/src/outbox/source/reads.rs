@@ -13,14 +13,14 @@ use futures_util::FutureExt;
 
 use super::expression::failure_of_expression;
 use super::page;
-use super::writes::Leased;
+use super::writes::LeasedSource;
 use crate::driver::database::Purpose;
 use crate::sql;
 
-/// The length from which a list needs a query plan of its own; see [`Leased::read_purpose`].
+/// The length from which a list needs a query plan of its own; see [`LeasedSource::read_purpose`].
 const LONG_LIST: usize = 64;
 
-impl Leased {
+impl LeasedSource {
     /// Returns the *horizon*, at which a scan of the table ends: the highest sequence of a pending row, as text.
     pub(super) async fn find_horizon(&self) -> Result<Option<String>, StoreError> {
         let select = self.layout.query(sql::SOURCE_HORIZON, &[]);

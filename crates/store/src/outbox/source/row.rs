@@ -41,7 +41,7 @@ pub(super) enum Field {
 }
 
 /// A decoded row of a source table.
-pub(super) struct Found {
+pub(super) struct DecodedRow {
     pub(super) key: RowKey,
     /// The event, or why the row cannot be read.
     pub(super) event: Result<Event, String>,
@@ -57,7 +57,7 @@ pub(super) struct Found {
     pub(super) is_partial: bool,
 }
 
-impl Found {
+impl DecodedRow {
     pub(super) fn into_row(self) -> source::Row {
         // The time from the row's creation until it became due.
         let delay = self.age.saturating_sub(Duration::from_micros(count(self.overdue_micros)));
@@ -67,12 +67,12 @@ impl Found {
 
 /// Where the text of a field comes from. It displays as the name that an error gives it.
 #[derive(Clone, Debug)]
-pub(super) enum Origin {
+pub(super) enum FieldOrigin {
     Column(Identifier),
     Expression { setting: String, sql: SqlExpression },
 }
 
-impl Origin {
+impl FieldOrigin {
     /// Returns what the config maps to a `standard` column name, such as `event_type`.
     pub(super) fn of(table: &SourceTable, standard: &str) -> Option<Self> {
         match table.expression(standard) {
@@ -86,7 +86,7 @@ impl Origin {
     }
 }
 
-impl fmt::Display for Origin {
+impl fmt::Display for FieldOrigin {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Column(name) => name.fmt(formatter),
@@ -96,16 +96,18 @@ impl fmt::Display for Origin {
 }
 
 /// Returns the fields that are read as text. Stored checksums depend on their order.
-pub(super) fn text_fields(table: &SourceTable) -> Vec<(Field, Origin)> {
-    let mapped = |(field, standard)| Some((field, Origin::of(table, standard)?));
+pub(super) fn text_fields(table: &SourceTable) -> Vec<(Field, FieldOrigin)> {
+    let mapped = |(field, standard)| Some((field, FieldOrigin::of(table, standard)?));
     let before = [
         (Field::AggregateType, "aggregate_type"),
         (Field::AggregateId, "aggregate_id"),
         (Field::EventType, "event_type"),
     ];
-    let stored = table.header_columns.iter().map(|(name, column)| (name, Origin::Column(column.clone())));
-    let computed = (table.header_expressions.iter())
-        .map(|(name, sql)| (name, Origin::Expression { setting: header_setting(name), sql: sql.clone() }));
+    let stored =
+        table.header_columns.iter().map(|(name, column)| (name, FieldOrigin::Column(column.clone())));
+    let computed = (table.header_expressions.iter()).map(|(name, sql)| {
+        (name, FieldOrigin::Expression { setting: header_setting(name), sql: sql.clone() })
+    });
     let headers = stored.chain(computed).map(|(name, origin)| (Field::Header(name.clone()), origin));
     let after = [
         (Field::Headers, "headers"),
@@ -118,7 +120,7 @@ pub(super) fn text_fields(table: &SourceTable) -> Vec<(Field, Origin)> {
 
 impl Layout {
     /// Decodes a row of `source_read.sql` or `source_read_listed.sql`.
-    pub(super) fn decode_row(&self, row: &Row) -> Result<Found, sqlx::Error> {
+    pub(super) fn decode_row(&self, row: &Row) -> Result<DecodedRow, sqlx::Error> {
         let optional =
             |column, is_read: bool| if is_read { row.get::<Option<i64>>(column) } else { Ok(None) };
         let bytes_max = self.options.payload_bytes_max;
@@ -167,7 +169,7 @@ impl Layout {
             aggregate: aggregate.map(Into::into),
             has_dead_copy: optional("copy_failed", self.has_flag(Flag::COPIES))?.is_some(),
         };
-        Ok(Found {
+        Ok(DecodedRow {
             key,
             age: Duration::from_micros(count(age_micros)),
             overdue_micros: overdue_micros.map_or(age_micros, |overdue| overdue.min(age_micros)),

@@ -35,12 +35,12 @@ const PLAUSIBLE_DISTANCE_SECONDS: i64 = 5 * YEAR_SECONDS;
 pub(crate) struct Sampled {
     pub(crate) name: Identifier,
     pub(crate) column: Column,
-    pub(crate) pending: Vec<Option<Cell>>,
-    pub(crate) sent: Vec<Option<Cell>>,
+    pub(crate) pending: Vec<Option<SampledValue>>,
+    pub(crate) sent: Vec<Option<SampledValue>>,
 }
 
 /// One sampled value other than NULL.
-pub(crate) struct Cell {
+pub(crate) struct SampledValue {
     /// The start of the value. Empty for bytes, and for JSON other than the payload.
     pub(crate) text: String,
     /// `None` if the value does not look like a time.
@@ -127,7 +127,7 @@ impl Sampled {
     }
 
     /// Returns the values other than NULL, those of pending rows first.
-    pub(crate) fn cells(&self) -> impl Iterator<Item = &Cell> {
+    pub(crate) fn cells(&self) -> impl Iterator<Item = &SampledValue> {
         self.pending.iter().chain(&self.sent).flatten()
     }
 }
@@ -175,7 +175,7 @@ fn is_timestamp(column: &Column) -> bool {
 struct SampledRow {
     is_pending: bool,
     is_sent: bool,
-    cells: Vec<Option<Cell>>,
+    cells: Vec<Option<SampledValue>>,
 }
 
 fn decode(layout: &Layout, columns: &[Sampled], row: &Row) -> Result<SampledRow, sqlx::Error> {
@@ -192,7 +192,7 @@ fn decode(layout: &Layout, columns: &[Sampled], row: &Row) -> Result<SampledRow,
             // as the number 0.
             let is_zero_date = !has_loose_types && is_time_column && bytes.starts_with(b"0000-00-00");
             let text = if is_zero_date { "0".into() } else { String::from_utf8_lossy(&bytes).into_owned() };
-            Cell { time: read_time(&text, ahead, now_seconds, is_time_column), text }
+            SampledValue { time: read_time(&text, ahead, now_seconds, is_time_column), text }
         }));
     }
     let is_set = |name: &str| row.get::<i64>(name).map(|number| number == 1);

@@ -22,7 +22,7 @@ use consign_core::ports::StoreError;
 use futures_util::FutureExt;
 
 use super::layout::{Layout, ReadOptions};
-use super::row::Found;
+use super::row::DecodedRow;
 use super::statements::ROWS_MAX;
 use super::table::SourceTable;
 use crate::driver::database::{Backend, Purpose};
@@ -109,7 +109,7 @@ impl StrandedRows {
 
 /// Whether a check of a source table may read all sent rows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Depth {
+pub(crate) enum CheckDepth {
     /// For `init`, `doctor` and the start of a relay.
     Thorough,
     /// For `status` and the dashboard, which run all the time.
@@ -197,23 +197,23 @@ impl Intake {
 
     /// Returns the rows that another program has marked as failed.
     pub async fn failed_rows(&self) -> Result<StrandedRows, StoreError> {
-        self.find_failed_rows(Depth::Thorough).await
+        self.find_failed_rows(CheckDepth::Thorough).await
     }
 
     /// Returns the rows that are neither pending nor sent, failed or ignored, such as those that an earlier poller has
     /// left in its own status for rows in progress. It may read the whole table.
     pub async fn unknown_rows(&self) -> Result<StrandedRows, StoreError> {
-        self.find_unknown_rows(Depth::Thorough).await
+        self.find_unknown_rows(CheckDepth::Thorough).await
     }
 
-    pub(crate) async fn find_failed_rows(&self, depth: Depth) -> Result<StrandedRows, StoreError> {
+    pub(crate) async fn find_failed_rows(&self, depth: CheckDepth) -> Result<StrandedRows, StoreError> {
         if self.table.failed.is_empty() {
             return Ok(StrandedRows::default());
         }
         self.stranded(&*self.layout().await?, Flag::FAILED, depth).await
     }
 
-    pub(crate) async fn find_unknown_rows(&self, depth: Depth) -> Result<StrandedRows, StoreError> {
+    pub(crate) async fn find_unknown_rows(&self, depth: CheckDepth) -> Result<StrandedRows, StoreError> {
         if self.table.has_only_two_states() {
             return Ok(StrandedRows::default());
         }
@@ -227,9 +227,9 @@ impl Intake {
         &self,
         layout: &Layout,
         state: Flag,
-        depth: Depth,
+        depth: CheckDepth,
     ) -> Result<StrandedRows, StoreError> {
-        let is_sampled = depth == Depth::Recurring && layout.samples_stranded_rows();
+        let is_sampled = depth == CheckDepth::Recurring && layout.samples_stranded_rows();
         let file = if is_sampled { sql::SOURCE_RECENT_IDS } else { sql::SOURCE_IDS };
         let flags = [(state, true), (Flag::RANGES, layout.indexed.unsent_rows)];
 
@@ -466,7 +466,7 @@ impl Intake {
         &self,
         layout: &Arc<Layout>,
         keys: Vec<RowKey>,
-    ) -> Result<Vec<Found>, StoreError> {
+    ) -> Result<Vec<DecodedRow>, StoreError> {
         let layout = Arc::clone(layout);
         let reading = self.outbox.store().read(move |session| {
             async move { layout.select_isolating(session, &keys, &[(Flag::ANY_STATE, true)]).await }.boxed()

@@ -7,7 +7,7 @@ use futures_util::FutureExt;
 
 use super::filter::{self, RowFilter};
 use super::layout::Layout;
-use super::state::{Depth, Intake, StrandedRows};
+use super::state::{CheckDepth, Intake, StrandedRows};
 use super::table::SourceTable;
 use crate::driver::database::Database;
 use crate::driver::session::query;
@@ -90,10 +90,10 @@ impl Database {
         let mut survey = SourceSurvey {
             sent: none_on_timeout(source.count(&layout, &[(Flag::SENT, true)], no_limit).await)?,
             pending: none_on_timeout(source.count(&layout, &[], no_limit).await)?,
-            failed: none_on_timeout(source.stranded(&layout, Flag::FAILED, Depth::Thorough).await)?,
-            unknown: none_on_timeout(source.stranded(&layout, Flag::OTHER, Depth::Thorough).await)?,
+            failed: none_on_timeout(source.stranded(&layout, Flag::FAILED, CheckDepth::Thorough).await)?,
+            unknown: none_on_timeout(source.stranded(&layout, Flag::OTHER, CheckDepth::Thorough).await)?,
             missing_index: source
-                .missing_index_of(&layout, Depth::Thorough)
+                .missing_index_of(&layout, CheckDepth::Thorough)
                 .await?
                 .map(|index| index.statement),
             ..SourceSurvey::default()
@@ -220,21 +220,21 @@ pub(crate) struct MissingIndex {
 }
 
 impl Intake {
-    pub(crate) async fn missing_index(&self, depth: Depth) -> Result<Option<MissingIndex>, StoreError> {
+    pub(crate) async fn missing_index(&self, depth: CheckDepth) -> Result<Option<MissingIndex>, StoreError> {
         self.missing_index_of(&*self.layout().await?, depth).await
     }
 
     async fn missing_index_of(
         &self,
         layout: &Layout,
-        depth: Depth,
+        depth: CheckDepth,
     ) -> Result<Option<MissingIndex>, StoreError> {
         if !self.table.keeps_rows() {
             return Ok(None);
         }
         let reason = if !self.finds_pending_rows_by_index(layout).await? {
             "the pending rows have no index, so each poll reads the whole table, and the relay polls less often"
-        } else if depth == Depth::Thorough && self.may_read_many_sent_rows(layout).await? {
+        } else if depth == CheckDepth::Thorough && self.may_read_many_sent_rows(layout).await? {
             "no index has the pending rows in the order of publishing, so if the table is analyzed during a backlog, \
              each read of new events can pass all sent rows"
         } else {

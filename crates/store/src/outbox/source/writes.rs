@@ -19,8 +19,8 @@ use consign_core::ports::StoreError;
 use consign_failpoint as failpoint;
 use futures_util::FutureExt;
 
-use super::Shared;
-use super::copies::{self, Arrival};
+use super::SourceState;
+use super::copies::{self, ArrivalState};
 use super::expression::UNEVALUATED;
 use super::layout::Layout;
 use super::state::Intake;
@@ -53,10 +53,10 @@ pub(super) const LOCKED: &str = "another transaction has locked the row";
 
 /// A source table under one leader lease.
 #[derive(Clone)]
-pub(super) struct Leased {
+pub(super) struct LeasedSource {
     /// Runs statements on the source table. Its `outbox` is the retry table.
     pub(super) source: Intake,
-    pub(super) shared: Arc<Shared>,
+    pub(super) shared: Arc<SourceState>,
     pub(super) layout: Arc<Layout>,
     pub(super) lease: LeaderLease,
     /// The token of the leader lease. A write takes effect only while the lease has this token.
@@ -93,21 +93,21 @@ fn groups(layout: &Layout, rows: &[RowKey], how: WriteKind) -> VecDeque<Vec<RowK
 }
 
 /// Runs the writes of one operation, and finds out whether rows or the table have caused a schema error.
-pub(super) struct Writer {
-    leased: Leased,
+pub(super) struct SourceWriter {
+    leased: LeasedSource,
     /// Whether the database has accepted the table's writes without any row. Later schema errors are then due to
     /// rows.
     has_passed_probe: bool,
 }
 
-impl Writer {
-    pub(super) fn new(leased: &Leased) -> Self {
+impl SourceWriter {
+    pub(super) fn new(leased: &LeasedSource) -> Self {
         Self { leased: leased.clone(), has_passed_probe: false }
     }
 
     /// Runs a write that is safe to repeat. A trigger can raise a schema error for only some rows. If the same write
     /// works without rows, that error becomes a *rejection* ([`is_rejection`]), for which the caller skips rows.
-    pub(super) async fn write<T, F>(&mut self, write: impl Fn(Leased) -> F) -> Result<T, StoreError>
+    pub(super) async fn write<T, F>(&mut self, write: impl Fn(LeasedSource) -> F) -> Result<T, StoreError>
     where
         F: Future<Output = Result<T, StoreError>>,
     {
@@ -131,7 +131,7 @@ impl Writer {
     }
 }
 
-impl Leased {
+impl LeasedSource {
     /// Sets the parameters of `@is_leader`.
     pub(super) fn bind_leader(&self, statement: Query) -> Query {
         statement.set("leased", &self.lease.outbox).set("token", hex(self.token))
@@ -171,7 +171,7 @@ impl Leased {
         mut foreign_marks: Option<&mut u64>,
     ) -> Result<Written, StoreError> {
         let mut groups = groups(&self.layout, rows, how);
-        let mut writer = Writer::new(self);
+        let mut writer = SourceWriter::new(self);
         let mut skipped: Vec<(RowKey, String)> = Vec::new();
         let mut still_pending = Vec::new();
         let keeps_order = how == WriteKind::Transfer(Transfer::Enqueue);
@@ -301,9 +301,9 @@ impl Leased {
                 });
                 return finishing.await;
             }
-            WriteKind::Transfer(Transfer::Claim(token)) => Arrival::Claimed(token),
-            WriteKind::Transfer(Transfer::Inherit) => Arrival::Inherited,
-            WriteKind::Transfer(Transfer::Enqueue) => Arrival::New,
+            WriteKind::Transfer(Transfer::Claim(token)) => ArrivalState::Claimed(token),
+            WriteKind::Transfer(Transfer::Inherit) => ArrivalState::Inherited,
+            WriteKind::Transfer(Transfer::Enqueue) => ArrivalState::New,
         };
         let retries = outbox.prepared().await?;
         let moving = outbox.store().transact(Purpose::Settle, move |session| {
@@ -363,12 +363,12 @@ impl Leased {
         session: &mut Session<'_>,
         retries: &Prepared,
         rows: &[RowKey],
-        arrival: Arrival,
+        arrival: ArrivalState,
     ) -> Result<usize, UnitError> {
         let found = self.layout.fetch(session, rows).await?;
         let keys: Vec<RowKey> = found.iter().map(|row| row.key.clone()).collect();
         // A row that has changed is read again, and must keep its place until then.
-        if keys.is_empty() || arrival == Arrival::New && keys.len() < rows.len() {
+        if keys.is_empty() || arrival == ArrivalState::New && keys.len() < rows.len() {
             return Ok(0);
         }
         copies::insert(session, &self.source, &self.layout, retries, found, arrival).await?;

@@ -1,6 +1,6 @@
 //! Binds event ids to statements and reads them from rows.
 //!
-//! An event id is the config's `id_prefix` followed by the text of the id column's value, the [`Key`]. For
+//! An event id is the config's `id_prefix` followed by the text of the id column's value, the [`StoredId`]. For
 //! example, the id `orders-42` has the key 42 in a BIGINT column. [`Ids`] converts in both directions for one
 //! table. Only the canonical spelling has a key, so `orders-042` matches no row.
 
@@ -26,7 +26,7 @@ pub(crate) struct Ids {
 
 /// An id in the type of its column.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Key<'i> {
+pub(crate) enum StoredId<'i> {
     Text(&'i str),
     Bytes([u8; 16]),
     Number(i128),
@@ -61,11 +61,11 @@ impl Ids {
     }
 
     /// Converts an event id to its column value; `None` if no row of this table can have the id.
-    pub(crate) fn key<'i>(&self, id: &'i str) -> Option<Key<'i>> {
+    pub(crate) fn key<'i>(&self, id: &'i str) -> Option<StoredId<'i>> {
         self.kind.key(id.strip_prefix(self.prefix.as_str())?).filter(|key| match (key, self.storable_max) {
-            (Key::Text(text), Some(_)) => !text.contains('\0'),
-            (Key::Number(number), Some(max)) => (i128::from(-max - 1)..=max.into()).contains(number),
-            (Key::Bytes(_), _) | (_, None) => true,
+            (StoredId::Text(text), Some(_)) => !text.contains('\0'),
+            (StoredId::Number(number), Some(max)) => (i128::from(-max - 1)..=max.into()).contains(number),
+            (StoredId::Bytes(_), _) | (_, None) => true,
         })
     }
 
@@ -114,9 +114,9 @@ impl Ids {
     /// Converts an event id to a bind value. An id that no row can have becomes NULL, which matches nothing.
     pub(crate) fn bind<'i>(&self, id: &'i str) -> Bind<'i> {
         match self.key(id) {
-            Some(Key::Text(text)) => text.into(),
-            Some(Key::Bytes(bytes)) => bytes.to_vec().into(),
-            Some(Key::Number(number)) => Bind::Integer(number),
+            Some(StoredId::Text(text)) => text.into(),
+            Some(StoredId::Bytes(bytes)) => bytes.to_vec().into(),
+            Some(StoredId::Number(number)) => Bind::Integer(number),
             None => Bind::Null,
         }
     }
@@ -200,7 +200,7 @@ impl Ids {
             )));
         };
 
-        if let Key::Text(text) = key
+        if let StoredId::Text(text) = key
             && let Some(length) = column.excess(text)
         {
             let limit = column.length.unwrap_or(length);
@@ -227,17 +227,17 @@ impl IdKind {
     }
 
     /// Returns `None` if the column cannot store `text`, or would return it in another form.
-    fn key(self, text: &str) -> Option<Key<'_>> {
+    fn key(self, text: &str) -> Option<StoredId<'_>> {
         match self {
-            Self::Text => Some(Key::Text(text)),
-            Self::Uuid => is_canonical_uuid(text).then_some(Key::Text(text)),
+            Self::Text => Some(StoredId::Text(text)),
+            Self::Uuid => is_canonical_uuid(text).then_some(StoredId::Text(text)),
             Self::Bytes(order) => {
                 let uuid = Uuid::try_parse(text).ok().filter(|_| is_canonical_uuid(text));
-                uuid.map(|uuid| Key::Bytes(order.write(uuid)))
+                uuid.map(|uuid| StoredId::Bytes(order.write(uuid)))
             }
             Self::Number { .. } => {
                 let is_canonical = text == "0" || !text.trim_start_matches('-').starts_with(['0', '+']);
-                text.parse().ok().filter(|_| is_canonical).map(Key::Number)
+                text.parse().ok().filter(|_| is_canonical).map(StoredId::Number)
             }
         }
     }
@@ -333,8 +333,8 @@ mod tests {
         let bytes = IdKind::Bytes(UuidBytes::default());
         let uuid = "0190a1b2-0000-7000-8000-0000000000ff";
 
-        assert_eq!(ids(numbers, "orders-").key("orders-42"), Some(Key::Number(42)));
-        assert_eq!(ids(numbers, "").key("18446744073709551615"), Some(Key::Number(u64::MAX.into())));
+        assert_eq!(ids(numbers, "orders-").key("orders-42"), Some(StoredId::Number(42)));
+        assert_eq!(ids(numbers, "").key("18446744073709551615"), Some(StoredId::Number(u64::MAX.into())));
         assert!(ids(bytes, "").key(uuid).is_some());
         for (kind, prefix, other) in [
             (numbers, "orders-", "42"),

@@ -17,7 +17,7 @@ use consign_core::json::Json;
 use consign_core::value::Value;
 
 use crate::driver::mysql::DIALECT;
-use crate::driver::mysql::each::{MergedStatement, Target};
+use crate::driver::mysql::each::{MergedStatement, TargetTable};
 use crate::driver::session::query;
 use crate::statement::packet;
 use crate::statement::rendered::Sql;
@@ -48,7 +48,7 @@ enum Accepted {
 
 /// How a placeholder's values are encoded in the JSON array.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Encoding {
+enum JsonEncoding {
     /// As a JSON number, read as BIGINT.
     Integer,
     /// As a JSON string.
@@ -59,7 +59,7 @@ enum Encoding {
 
 impl UpdatePlan {
     /// Returns `None` unless the table's keys guarantee that each operation changes only its own row.
-    pub(super) fn new(shape: &UpdateShape, target: &Target) -> Option<Self> {
+    pub(super) fn new(shape: &UpdateShape, target: &TargetTable) -> Option<Self> {
         let is_exact_number =
             |column: &String| matches!(target.kind(column), Some(ColumnKind::Integer | ColumnKind::Decimal));
         let fits = target.is_key(&shape.key)
@@ -82,7 +82,7 @@ impl UpdatePlan {
     /// Returns the merged statements in order; `None` if the JSON encoding could change a value.
     pub(super) fn merge(&self, values: &[&[Value]]) -> Option<Vec<MergedStatement>> {
         // A column of the `JSON_TABLE` has one type, so all values of a placeholder need the same encoding.
-        let encodings: Vec<Encoding> = self
+        let encodings: Vec<JsonEncoding> = self
             .placeholders
             .iter()
             .enumerate()
@@ -134,12 +134,12 @@ impl UpdatePlan {
 
     /// Builds the merged UPDATE. `shape.parts` is the original text, split at its placeholders. Placeholder N
     /// becomes the column `consign_pN` of the `JSON_TABLE`.
-    fn sql(&self, encodings: &[Encoding]) -> String {
+    fn sql(&self, encodings: &[JsonEncoding]) -> String {
         let mut columns = String::new();
         for (index, encoding) in encodings.iter().enumerate() {
             let kind = match encoding {
-                Encoding::Integer => "BIGINT",
-                Encoding::Text | Encoding::Decimal => "LONGTEXT CHARACTER SET utf8mb4",
+                JsonEncoding::Integer => "BIGINT",
+                JsonEncoding::Text | JsonEncoding::Decimal => "LONGTEXT CHARACTER SET utf8mb4",
             };
             let comma = if index == 0 { "" } else { ", " };
             let _ = write!(
@@ -155,8 +155,10 @@ impl UpdatePlan {
         for (index, part) in self.shape.parts.iter().enumerate() {
             sql.push_str(part);
             let _ = match encodings.get(index) {
-                Some(Encoding::Integer | Encoding::Text) => write!(sql, "consign_each.consign_p{index}"),
-                Some(Encoding::Decimal) => write!(
+                Some(JsonEncoding::Integer | JsonEncoding::Text) => {
+                    write!(sql, "consign_each.consign_p{index}")
+                }
+                Some(JsonEncoding::Decimal) => write!(
                     sql,
                     "CAST(consign_each.consign_p{index} AS DECIMAL({}, {FRACTION_DIGITS}))",
                     WHOLE_DIGITS + FRACTION_DIGITS
@@ -180,7 +182,7 @@ fn rows_that_fit(rows: &[(usize, String)]) -> usize {
 }
 
 /// Chooses the encoding for a value; `None` if no encoding preserves it.
-fn encoding(placeholder: Accepted, value: &Value) -> Option<Encoding> {
+fn encoding(placeholder: Accepted, value: &Value) -> Option<JsonEncoding> {
     let takes_numbers = match placeholder {
         Accepted::Integer | Accepted::Number => true,
         Accepted::Assigned(kind) => {
@@ -189,15 +191,17 @@ fn encoding(placeholder: Accepted, value: &Value) -> Option<Encoding> {
     };
     match (placeholder, value) {
         (_, Value::Integer(_) | Value::Boolean(_)) if takes_numbers => {
-            as_integer(value).map(|_| Encoding::Integer)
+            as_integer(value).map(|_| JsonEncoding::Integer)
         }
         (
             Accepted::Assigned(ColumnKind::Text | ColumnKind::DateTime),
             Value::Text(_) | Value::Timestamp(_),
         )
-        | (Accepted::Assigned(ColumnKind::Text | ColumnKind::Json), Value::Json(_)) => Some(Encoding::Text),
+        | (Accepted::Assigned(ColumnKind::Text | ColumnKind::Json), Value::Json(_)) => {
+            Some(JsonEncoding::Text)
+        }
         (Accepted::Number | Accepted::Assigned(ColumnKind::Decimal), Value::Decimal(digits)) => {
-            fits_decimal(digits).then_some(Encoding::Decimal)
+            fits_decimal(digits).then_some(JsonEncoding::Decimal)
         }
         (Accepted::Integer | Accepted::Number | Accepted::Assigned(_), _) => None,
     }
@@ -240,16 +244,16 @@ mod tests {
         let text = Value::Text("1".into());
         let decimal = Value::Decimal("1.5".into());
 
-        assert_eq!(encoding(Accepted::Integer, &number), Some(Encoding::Integer));
-        assert_eq!(encoding(Accepted::Number, &number), Some(Encoding::Integer));
+        assert_eq!(encoding(Accepted::Integer, &number), Some(JsonEncoding::Integer));
+        assert_eq!(encoding(Accepted::Number, &number), Some(JsonEncoding::Integer));
         assert_eq!(encoding(Accepted::Integer, &Value::Integer(i128::from(i64::MAX) + 1)), None);
         assert_eq!(encoding(Accepted::Number, &text), None);
         assert_eq!(encoding(Accepted::Integer, &decimal), None);
-        assert_eq!(encoding(Accepted::Number, &decimal), Some(Encoding::Decimal));
+        assert_eq!(encoding(Accepted::Number, &decimal), Some(JsonEncoding::Decimal));
         assert_eq!(encoding(Accepted::Number, &Value::Null), None);
-        assert_eq!(encoding(Accepted::Assigned(ColumnKind::Text), &text), Some(Encoding::Text));
+        assert_eq!(encoding(Accepted::Assigned(ColumnKind::Text), &text), Some(JsonEncoding::Text));
         assert_eq!(encoding(Accepted::Assigned(ColumnKind::Integer), &text), None);
-        assert_eq!(encoding(Accepted::Assigned(ColumnKind::Decimal), &decimal), Some(Encoding::Decimal));
+        assert_eq!(encoding(Accepted::Assigned(ColumnKind::Decimal), &decimal), Some(JsonEncoding::Decimal));
         assert_eq!(encoding(Accepted::Assigned(ColumnKind::Float), &decimal), None);
         let long = Value::Decimal("1".repeat(36));
         assert_eq!(encoding(Accepted::Assigned(ColumnKind::Decimal), &long), None);
