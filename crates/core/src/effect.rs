@@ -21,8 +21,6 @@
 //!
 //! The store postpones the record of an event's first push to a consumer's endpoint, if duplicates are harmless
 //! there. It writes the record once that push fails or is slow.
-//!
-//! `is_enabled(Safeguard::..)` is always true in production. Mutation tests switch such checks off.
 
 mod attempt;
 mod earlier_names;
@@ -34,7 +32,7 @@ use crate::event::EventId;
 use crate::outcome::Outcome;
 use crate::ports::StoreError;
 use crate::route::DestinationName;
-use crate::safeguard::{Safeguard, is_enabled};
+use crate::safeguard::Safeguard;
 
 pub use crate::answer::{Answer, Ending, LearntBy, Verdict, key_of};
 pub use attempt::Attempt;
@@ -69,7 +67,7 @@ impl Terms {
             SecondCopy::Harmful => false,
             SecondCopy::Recognised(key_lifetime) => {
                 since_first_call.saturating_add(until_deadline) < key_lifetime
-                    || !is_enabled(Safeguard::DoubtAge)
+                    || Safeguard::DoubtAge.is_disabled_by_test()
             }
         }
     }

@@ -2,13 +2,11 @@
 //!
 //! A marker shows whether this exact operation was already applied. A guard checks whether the operation is
 //! still valid after the others that were applied. Both checks run in the same transaction.
-//!
-//! `is_enabled` is always true in production. Mutation tests switch such checks off.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use crate::safeguard::{Safeguard, is_enabled};
+use crate::safeguard::Safeguard;
 
 /// The ordering check of one operation.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -149,7 +147,9 @@ impl Guard {
         let last = applied.and_then(|progress| progress.version);
         match &self.step {
             Step::ApplyIfNewer { version } => match last {
-                Some(last) if last >= *version && is_enabled(Safeguard::NewerVersion) => Verdict::Stale,
+                Some(last) if last >= *version && !Safeguard::NewerVersion.is_disabled_by_test() => {
+                    Verdict::Stale
+                }
                 Some(_) | None => Verdict::Apply(Progress { version: Some(*version), state: None }),
             },
             Step::Sequential { version, first } => {
@@ -157,7 +157,7 @@ impl Guard {
                 let expected = last.map_or(*first, |last| last.saturating_add(1));
                 if last.is_some_and(|last| *version <= last) || *version < expected {
                     Verdict::Stale
-                } else if *version == expected || !is_enabled(Safeguard::NextVersion) {
+                } else if *version == expected || Safeguard::NextVersion.is_disabled_by_test() {
                     Verdict::Apply(Progress { version: Some(*version), state: None })
                 } else {
                     Verdict::Gap { expected, version: *version }

@@ -23,7 +23,7 @@ use crate::delivery::{AckPermit, Delivery, Message, Receipt, ReceiptLost};
 use crate::operation::Operation;
 use crate::outcome::Proof;
 use crate::ports::{DeadDelivery, InboxStore, ParkDelivery, Parking, StoreError};
-use crate::safeguard::{Safeguard, is_enabled};
+use crate::safeguard::Safeguard;
 
 mod batch;
 pub mod cutoff;
@@ -378,7 +378,7 @@ impl<R: Receipt> Failed<R> {
     ) -> Result<Result<(), ReceiptLost>, (Self, StoreError)> {
         let parked = ParkDelivery { message: &self.message, ..parked };
         match store.park(&parked).await {
-            Err(error) if is_enabled(Safeguard::ParkCommitted) => Err((self, error)),
+            Err(error) if !Safeguard::ParkCommitted.is_disabled_by_test() => Err((self, error)),
             Ok(()) | Err(_) => Ok(self.receipt.ack(AckPermit(())).await),
         }
     }
@@ -394,7 +394,7 @@ impl<R: Receipt> Failed<R> {
         let reason = self.error.to_string();
         let dead = DeadDelivery { consumer, business_key, message: &self.message, reason: &reason };
         match store.record_dead(&dead).await {
-            Err(error) if is_enabled(Safeguard::DeadRecordCommitted) => Err((self, error)),
+            Err(error) if !Safeguard::DeadRecordCommitted.is_disabled_by_test() => Err((self, error)),
             Ok(()) | Err(_) => Ok(self.receipt.put_aside(AckPermit(())).await),
         }
     }

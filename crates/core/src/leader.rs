@@ -10,8 +10,6 @@
 //!
 //! There are two kinds of token. That of the leader lease, the *tenure*, is used by `begin`, `renew` and `receive`.
 //! Each fetch also has its own, [`Held::token`], which `checksum` and `settled` take together with a row's id.
-//!
-//! `is_enabled(Safeguard::..)` is always true in production. Mutation tests switch such checks off.
 
 mod obstacles;
 pub(crate) mod sequence;
@@ -20,7 +18,7 @@ use std::collections::{BTreeSet, HashMap};
 use std::time::Duration;
 
 use crate::ports::Claimed;
-use crate::safeguard::{Safeguard, is_enabled};
+use crate::safeguard::Safeguard;
 use crate::time::Monotonic;
 
 // Earlier names, kept so that existing programs compile.
@@ -161,7 +159,7 @@ impl Leader {
     /// Returns how to fetch the next rows.
     pub fn fetch_mode(&self, now: Monotonic) -> FetchMode {
         match (self.inherited, now < self.fallback_until) {
-            (1.., _) if is_enabled(Safeguard::FirstClaims) => FetchMode::Inherit,
+            (1.., _) if !Safeguard::FirstClaims.is_disabled_by_test() => FetchMode::Inherit,
             (_, true) => FetchMode::Claim,
             (_, false) => FetchMode::Read,
         }
@@ -176,7 +174,7 @@ impl Leader {
 
     /// Returns true if a due row may be fetched. Check before reading: its settle may commit at any time.
     pub fn is_free(&self, id: &str) -> bool {
-        let held = self.held.contains_key(id) && is_enabled(Safeguard::HeldIsNotRead);
+        let held = self.held.contains_key(id) && !Safeguard::HeldIsNotRead.is_disabled_by_test();
         !held && !self.locked.contains_key(id)
     }
 

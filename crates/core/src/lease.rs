@@ -8,7 +8,7 @@ use crate::failure::FailureReason;
 use crate::fencing::Lease;
 use crate::outcome::Proof;
 use crate::route::Route;
-use crate::safeguard::{Safeguard, is_enabled};
+use crate::safeguard::Safeguard;
 use crate::settle::{ReleaseCause, Settlement, Transition, Trial, Tries};
 use crate::time::Monotonic;
 
@@ -294,12 +294,14 @@ impl Pending {
         // With less time than this, the outcome would almost certainly be unknown.
         const LEAST_WAIT: Duration = Duration::from_millis(500);
         let latest = self.lease.ends.minus(limits.margin);
-        if now.plus(LEAST_WAIT.min(limits.deadline)) > latest && is_enabled(Safeguard::LeaseBudget) {
+        if now.plus(LEAST_WAIT.min(limits.deadline)) > latest && !Safeguard::LeaseBudget.is_disabled_by_test()
+        {
             let settlement = self.release(Duration::ZERO, FailureReason::LeaseTooShort);
             return Err(settlement.because(ReleaseCause::LeaseTooShort));
         }
         let timeout = now.plus(limits.deadline);
-        let deadline = if is_enabled(Safeguard::DeadlineInLease) { timeout.min(latest) } else { timeout };
+        let deadline =
+            if Safeguard::DeadlineInLease.is_disabled_by_test() { timeout } else { timeout.min(latest) };
         self.trial = Trial::Tried;
         Ok((Publish { event: Arc::clone(&self.event), route, deadline }, self))
     }

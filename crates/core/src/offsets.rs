@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use crate::delivery::{Position, ReceiptLost};
-use crate::safeguard::{Safeguard, is_enabled};
+use crate::safeguard::Safeguard;
 use crate::time::Monotonic;
 
 /// How long the limits must stay reached before fetching is paused. A pause discards the records that the client has
@@ -55,7 +55,8 @@ struct Partition<T> {
 
 impl<T> Partition<T> {
     fn finished_prefix(&self) -> Option<i64> {
-        let lowest = self.unfinished.keys().next().filter(|_| is_enabled(Safeguard::FinishedPrefix));
+        let lowest =
+            self.unfinished.keys().next().filter(|_| !Safeguard::FinishedPrefix.is_disabled_by_test());
         lowest.copied().or(self.position)
     }
 }
@@ -144,7 +145,7 @@ impl<T: Clone> Offsets<T> {
 
     /// Decides whether to read another record.
     pub fn intake(&mut self, now: Monotonic) -> Intake {
-        if !self.is_full() || !is_enabled(Safeguard::UnfinishedLimit) {
+        if !self.is_full() || Safeguard::UnfinishedLimit.is_disabled_by_test() {
             self.full_since = None;
             return Intake::Read;
         }
@@ -213,7 +214,7 @@ impl<T: Clone> Offsets<T> {
     /// Hands the record out again at `at`. No commit passes the record meanwhile. Fails like [`Offsets::finish`].
     pub fn retry(&mut self, ticket: Ticket, at: Monotonic) -> Result<(), ReceiptLost> {
         self.partition_of_ticket(&ticket)?;
-        if is_enabled(Safeguard::RetryFromMemory) {
+        if !Safeguard::RetryFromMemory.is_disabled_by_test() {
             self.retries.insert((at, ticket));
         }
         Ok(())
@@ -223,7 +224,8 @@ impl<T: Clone> Offsets<T> {
         let number = ticket.position.partition;
         match self.partitions.get_mut(&number) {
             Some(partition)
-                if partition.assignment == ticket.assignment || !is_enabled(Safeguard::AssignmentFence) =>
+                if partition.assignment == ticket.assignment
+                    || Safeguard::AssignmentFence.is_disabled_by_test() =>
             {
                 partition.in_progress = partition.in_progress.saturating_sub(1);
                 Ok(partition)
@@ -243,7 +245,9 @@ impl<T: Clone> Offsets<T> {
 
     /// Makes the next [`Offsets::commits`] return every partition.
     pub fn commit_failed(&mut self) {
-        for partition in self.partitions.values_mut().filter(|_| is_enabled(Safeguard::CommitAgain)) {
+        for partition in
+            self.partitions.values_mut().filter(|_| !Safeguard::CommitAgain.is_disabled_by_test())
+        {
             partition.committed = None;
         }
     }

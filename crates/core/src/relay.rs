@@ -17,9 +17,6 @@
 //! | `order` | ordered mode, and the order under a leader |
 //! | `cooperation` | what several relays agree on |
 //! | `stopping` | pauses and the shutdown |
-//!
-//! `is_enabled(Safeguard::…)` is always true in a shipped binary. Mutation tests switch each safeguard off, to show
-//! that the simulator notices.
 
 pub(crate) mod broker;
 pub(crate) mod cooperation;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::failure::FailureReason;
-use crate::safeguard::{Safeguard, is_enabled};
+use crate::safeguard::Safeguard;
 use crate::time::RandomSource;
 
 /// How failed publishes are retried.
@@ -59,7 +59,7 @@ impl RetryPolicy {
     /// delay grows with the row's `age` instead, up to the cap.
     pub fn refused_delay(&self, attempt: u32, age: Duration, draw: &mut impl RandomSource) -> Duration {
         const FLOOR: Duration = Duration::from_millis(100);
-        if !is_enabled(Safeguard::RetryPause) {
+        if Safeguard::RetryPause.is_disabled_by_test() {
             return Duration::ZERO;
         }
         let doublings = attempt.saturating_sub(1).min(20);
@@ -69,7 +69,7 @@ impl RetryPolicy {
 
     /// Returns true if a row with this attempt count and age has used up its retries.
     pub fn exhausted(&self, attempt: u32, age: Duration) -> bool {
-        let old = age >= self.min_age_before_dead || !is_enabled(Safeguard::MinimumAge);
+        let old = age >= self.min_age_before_dead || Safeguard::MinimumAge.is_disabled_by_test();
         (attempt >= self.attempts_max && old) || self.max_age.is_some_and(|max_age| age >= max_age)
     }
 }

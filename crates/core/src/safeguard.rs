@@ -1,5 +1,15 @@
-//! Named safety checks, which mutation tests disable one at a time to verify that the simulator detects the
-//! bug. Without the feature `mutants`, every safeguard is enabled and costs nothing.
+//! Switches with which mutation tests disable the engines' safety checks.
+//!
+//! A *safeguard* is a named rule, such as "a timeout never makes a row SENT". The code that enforces the rule calls
+//! `is_disabled_by_test` on its variant, and breaks the rule on purpose if the answer is true. `cargo xtask mutants`
+//! disables one safeguard at a time, and fails unless the simulator detects the resulting bug.
+//!
+//! Only a build with the cargo feature `mutants` can disable a safeguard, and no release has that feature. In every
+//! other build, `is_disabled_by_test` is the constant `false`. To learn what the product does, read each call as
+//! `false`, and skip the code under `#[cfg(feature = "mutants")]`.
+//!
+//! Search for a variant to find the code of its rule. A new safeguard goes into `source/safeguard.rs`, because a new
+//! variant of the public [`Safeguard`] would break its users' matches.
 
 macro_rules! safeguards {
     ($($safeguard:ident $name:literal $meaning:literal,)+) => {
@@ -101,15 +111,20 @@ safeguards! {
     CommitAgain "commit-again" "A failed commit of offsets is repeated.",
 }
 
-/// Returns true unless a mutation test has disabled the safeguard.
-#[cfg(not(feature = "mutants"))]
-#[inline]
-pub(crate) const fn is_enabled(_: Safeguard) -> bool {
-    true
+impl Safeguard {
+    #[cfg(feature = "mutants")]
+    pub(crate) fn is_disabled_by_test(self) -> bool {
+        removal::is_removed(self)
+    }
+
+    #[cfg(not(feature = "mutants"))]
+    #[expect(clippy::unused_self, reason = "only mutation tests disable a safeguard")]
+    #[inline]
+    pub(crate) const fn is_disabled_by_test(self) -> bool {
+        false
+    }
 }
 
-#[cfg(feature = "mutants")]
-pub(crate) use removal::is_enabled;
 #[cfg(feature = "mutants")]
 pub use removal::{remove, remove_for_good};
 
@@ -136,7 +151,7 @@ mod removal {
         let _ = REMOVED_FOR_GOOD.set(safeguard);
     }
 
-    pub(crate) fn is_enabled(safeguard: Safeguard) -> bool {
-        REMOVED.get() != Some(safeguard) && REMOVED_FOR_GOOD.get() != Some(&safeguard)
+    pub(super) fn is_removed(safeguard: Safeguard) -> bool {
+        REMOVED.get() == Some(safeguard) || REMOVED_FOR_GOOD.get() == Some(&safeguard)
     }
 }

@@ -14,8 +14,6 @@
 //!
 //! A database error that looks like an outage needs stronger evidence: a delivery of the same type must be
 //! applied strictly after the failure. `Round` and the `outages` fields track that order.
-//!
-//! `is_enabled(Safeguard::..)` is always true in production. Mutation tests switch such checks off.
 
 use std::collections::{HashMap, HashSet};
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -25,7 +23,7 @@ use super::pacing::ParkedCount;
 use crate::delivery::{Message, Receipt};
 use crate::failure::{History, ProbeTimer, Verdict};
 use crate::inbox::{Failed, Processed};
-use crate::safeguard::{Safeguard, is_enabled};
+use crate::safeguard::Safeguard;
 use crate::time::Monotonic;
 
 /// The circuit opens after this many distinct keys fail in a row.
@@ -226,7 +224,7 @@ impl Attribution {
         probing: Probing,
         now: Monotonic,
     ) -> Verdict {
-        if !is_enabled(Safeguard::OthersSucceed) {
+        if Safeguard::OthersSucceed.is_disabled_by_test() {
             return Verdict::Poison;
         }
 

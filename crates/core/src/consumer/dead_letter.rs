@@ -29,7 +29,7 @@ use crate::outcome::Outcome;
 use crate::ports::{Destination, InboxStore, ParkReason, Parking, PublishMode, StoreError};
 use crate::route::Route;
 #[cfg(feature = "mutants")]
-use crate::safeguard::{Safeguard, is_enabled};
+use crate::safeguard::Safeguard;
 
 /// The facts of a dead letter that are needed after its receipt was used.
 struct Letter<'a> {
@@ -176,7 +176,9 @@ where
         let ack = match &outcome {
             Outcome::Confirmed(proof) => failed.dead_lettered(proof).await,
             #[cfg(feature = "mutants")]
-            _ if !is_enabled(Safeguard::DeadLetterProof) => mutants::acknowledge_unproven(failed).await,
+            _ if Safeguard::DeadLetterProof.is_disabled_by_test() => {
+                mutants::acknowledge_unproven(failed).await
+            }
             Outcome::Rejected { reason: why }
             | Outcome::Declined { reason: why, .. }
             | Outcome::Doubtful { reason: why, .. }

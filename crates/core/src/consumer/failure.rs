@@ -13,8 +13,6 @@
 //! A delivery that *stays with the broker* is returned there for its retries, for example to keep the order of a
 //! FIFO group. A [`Round`] is one attempt at a batch. It shows which successes came before a failure, and which
 //! after.
-//!
-//! `is_enabled(Safeguard::..)` is always true in production. Mutation tests switch such checks off.
 
 use std::time::Duration;
 
@@ -28,7 +26,7 @@ use crate::guard::Step;
 use crate::inbox::{Cause, Committed, Failed, ProcessError, Processed, Unit};
 use crate::operation::Operation;
 use crate::ports::{Destination, InboxStore, ParkDelivery, ParkReason, Parking, StoreError};
-use crate::safeguard::{Safeguard, is_enabled};
+use crate::safeguard::Safeguard;
 
 /// Retry delay while a failure's cause is unknown. It is short because the retry may detect a recovery.
 pub(super) const HELD_FOR: Duration = Duration::from_secs(3);
@@ -121,14 +119,15 @@ where
         let now = self.surroundings.now();
         if matches!(failed.error, ProcessError::Gap { .. }) {
             let left = self.attribution().remaining_gap_wait(self.settings.gap_wait, now);
-            if overdue && left.is_zero() && is_enabled(Safeguard::GapEnds) {
+            if overdue && left.is_zero() && !Safeguard::GapEnds.is_disabled_by_test() {
                 return self.dead_letter_or_retry(failed, operation, report).await;
             }
             return self.postpone_delivery(failed, operation, self.plan_for_gap(attempt), report).await;
         }
 
         let verdict = self.attribute_failure(&mut failed, &operation.key, round);
-        let is_last_attempt = attempt >= self.settings.attempts_max && is_enabled(Safeguard::LastAttempt);
+        let is_last_attempt =
+            attempt >= self.settings.attempts_max && !Safeguard::LastAttempt.is_disabled_by_test();
         // A database error does not count as an attempt: the delivery waits for a recovery, a migration or a
         // new release. The delay does not grow, because this same process may receive the delivery again.
         let handler_failed = matches!(failed.error, ProcessError::Handler(_));
@@ -204,7 +203,8 @@ where
 
         // It was no outage if a message of the same type has been applied since this one first had such an error.
         let disproved = attribution.outage_is_disproved(id, round);
-        if verdict == Verdict::Poison && disproved || !is_enabled(Safeguard::OutageNeedsLaterSuccess) {
+        if verdict == Verdict::Poison && disproved || Safeguard::OutageNeedsLaterSuccess.is_disabled_by_test()
+        {
             failed.error = ProcessError::Handler(format!(
                 "the database rejects this message and accepts others: {text}"
             ));

@@ -1,8 +1,7 @@
 //! Processes a batch: runs its transactions, then acknowledges, parks or dead-letters each delivery.
 //!
 //! A delivery that can be neither finished nor parked, as during a database outage, is kept *in memory*: it
-//! stays unacknowledged, and the worker retries it. `is_enabled(Safeguard::..)` is always true in production.
-//! Mutation tests switch such checks off, and only they compile the code under the feature `mutants`.
+//! stays unacknowledged, and the worker retries it.
 //!
 //! A delivery that *stays with the broker* is returned instead of parked after a failure, either to keep the order
 //! of its queue or because the broker counts the attempts.
@@ -25,7 +24,7 @@ use crate::filter::{DuplicateFilter, Hint};
 use crate::inbox::{Cause, Committed, Concluded, Failed, Handler, Inbox, ProcessError, Processed, Unit};
 use crate::operation::Operation;
 use crate::ports::{Destination, InboxStore, ParkReason, Parking, StoreError};
-use crate::safeguard::{Safeguard, is_enabled};
+use crate::safeguard::Safeguard;
 use crate::time::Monotonic;
 
 /// Unacknowledged deliveries are parked after this many consecutive failures, which take 15 minutes at most.
@@ -175,7 +174,7 @@ where
         // True if the deliveries have failed for `STUCK_AFTER` although the database answers.
         let mut stuck = false;
         #[cfg(feature = "mutants")]
-        if !is_enabled(Safeguard::CommitBeforeAck) {
+        if Safeguard::CommitBeforeAck.is_disabled_by_test() {
             mutants::acknowledge_early(&mut units).await;
         }
 
@@ -203,7 +202,7 @@ where
                         ProcessError::Store(_) | ProcessError::CommitUnknown(_) => Some(failed),
                         #[cfg(feature = "mutants")]
                         ProcessError::Handler(_) | ProcessError::Gap { .. }
-                            if report.course.rows > 1 && !is_enabled(Safeguard::AckByDelivery) =>
+                            if report.course.rows > 1 && Safeguard::AckByDelivery.is_disabled_by_test() =>
                         {
                             let _ = mutants::acknowledge_unproven(failed).await;
                             None
@@ -352,7 +351,7 @@ where
 
         let mut concluded = self.inbox.process_all(unknown, look_first).await;
         #[cfg(feature = "mutants")]
-        if !is_enabled(Safeguard::HintIsChecked) {
+        if Safeguard::HintIsChecked.is_disabled_by_test() {
             concluded.extend(likely_duplicates.drain(..).map(Concluded::believed));
         }
         if !likely_duplicates.is_empty() {
@@ -362,7 +361,7 @@ where
         let applied = |concluded: &&Concluded<R, H>| {
             let processed = concluded.result.as_ref().map(|committed| committed.processed);
             matches!(processed, Ok(Processed::Applied | Processed::Duplicate))
-                || !is_enabled(Safeguard::FilterHearsCommits)
+                || Safeguard::FilterHearsCommits.is_disabled_by_test()
         };
         let remembered: Vec<&Operation> =
             concluded.iter().filter(applied).map(|concluded| &concluded.operation).collect();
@@ -436,10 +435,10 @@ where
         let counted_in_memory =
             || key.map_or(0, |key| self.attempts().of(&attempts::key_of(&failed.message, key)));
         let refused = failed.refusals().unwrap_or_else(counted_in_memory);
-        if is_enabled(Safeguard::OnlyRefusalsCount) {
-            refused
-        } else {
+        if Safeguard::OnlyRefusalsCount.is_disabled_by_test() {
             failed.message.delivery_count.max(1) - 1
+        } else {
+            refused
         }
     }
 

@@ -15,7 +15,7 @@ use crate::event::Event;
 use crate::outcome::{Outcome, Proof, answer_reason};
 use crate::ports::StoreError;
 use crate::route::DestinationName;
-use crate::safeguard::{Safeguard, is_enabled};
+use crate::safeguard::Safeguard;
 
 /// One attempt to deliver an event to a provider.
 #[derive(Clone, Debug)]
@@ -104,7 +104,7 @@ impl Attempt {
 
         // A rejected retry says nothing about the earlier calls, so they stay in doubt.
         let stays_in_doubt = effect == Effect::Possible
-            || (has_earlier_call_in_doubt && is_enabled(Safeguard::DoubtOutlivesRefusal));
+            || (has_earlier_call_in_doubt && !Safeguard::DoubtOutlivesRefusal.is_disabled_by_test());
         record_end(log, &call, if stays_in_doubt { Effect::Possible } else { Effect::RuledOut }).await;
         Ok(outcome)
     }
@@ -177,7 +177,7 @@ fn wait_after_empty_lookup(
     let since_call_ended = earlier.quiet.saturating_sub(cache_age);
     let remaining = lookup_delay.saturating_sub(since_call_ended);
     let is_reliable = remaining.is_zero() && !since_call_ended.is_zero();
-    if is_reliable || !is_enabled(Safeguard::SettledLookup) {
+    if is_reliable || Safeguard::SettledLookup.is_disabled_by_test() {
         return None;
     }
     let reason = match cache_age.as_secs() {

@@ -8,15 +8,13 @@
 //! ```
 //!
 //! Operations keep their order, except that a duplicate waits for the first operation with its key.
-//!
-//! `is_enabled(Safeguard::..)` is always true in production. Mutation tests switch such checks off.
 
 use std::collections::{HashMap, VecDeque};
 
 use crate::inbox::transaction::{self, Halt, classify};
 use crate::inbox::{Cause, Failure, Handler, ProcessError, Processed, Success, Work};
 use crate::ports::{InboxStore, StoreError};
-use crate::safeguard::{Safeguard, is_enabled};
+use crate::safeguard::Safeguard;
 
 /// Maximum number of runs of a group that is rolled back because of other transactions.
 const CONTENDED_TRIES: u32 = 5;
@@ -61,7 +59,7 @@ fn rounds<H>(work: &[Work<'_, H>], look_first: bool) -> VecDeque<Group> {
     let mut seen: HashMap<&str, usize> = HashMap::new();
     for (index, work) in work.iter().enumerate() {
         let mut round = *seen.entry(work.operation.key.as_str()).and_modify(|round| *round += 1).or_insert(0);
-        if !is_enabled(Safeguard::CopiesInTurn) {
+        if Safeguard::CopiesInTurn.is_disabled_by_test() {
             round = 0;
         }
         if round == rounds.len() {
@@ -155,10 +153,12 @@ where
             let Work { operation, message, .. } = self.work[index];
             let result = match operation.same_as(&marker) {
                 Ok(true) => Ok(Processed::Duplicate),
-                Ok(false) if !is_enabled(Safeguard::ConflictIsRecorded) => Ok(Processed::Duplicate),
+                Ok(false) if Safeguard::ConflictIsRecorded.is_disabled_by_test() => Ok(Processed::Duplicate),
                 Ok(false) => match self.store.record_conflict(operation, message, &marker).await {
                     Ok(()) => Ok(Processed::Conflict),
-                    Err(_) if !is_enabled(Safeguard::ConflictRecordCommitted) => Ok(Processed::Conflict),
+                    Err(_) if Safeguard::ConflictRecordCommitted.is_disabled_by_test() => {
+                        Ok(Processed::Conflict)
+                    }
                     Err(error) => Err(classify(error)),
                 },
                 // The message is valid. It waits until the config includes that comparison version.

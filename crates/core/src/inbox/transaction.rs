@@ -3,9 +3,6 @@
 //!
 //! If any step fails, the whole transaction is rolled back. The [`Halt`] says as precisely as possible which
 //! operation was the cause, so that the caller can retry the others.
-//!
-//! A [`Safeguard`] is always enabled in production. Mutation tests disable one at a time, to prove that they
-//! detect the resulting bug.
 
 use std::collections::BTreeMap;
 
@@ -16,7 +13,7 @@ use crate::inbox::{
 };
 use crate::internal::REPROCESSED_HEADER;
 use crate::ports::{Advance, CommitError, InboxStore, InboxTransaction, Mark, StoreError};
-use crate::safeguard::{Safeguard, is_enabled};
+use crate::safeguard::Safeguard;
 
 /// Why a transaction was rolled back.
 #[derive(Debug)]
@@ -43,7 +40,7 @@ where
     if let Err(halt) = insert_markers(&mut tx, work).await {
         return Err(roll_back(tx, halt).await);
     }
-    if !is_enabled(Safeguard::MarkerInTransaction) {
+    if Safeguard::MarkerInTransaction.is_disabled_by_test() {
         let _ = tx.commit().await;
         tx = begin(store).await?;
     }
@@ -52,8 +49,8 @@ where
     }
     match tx.commit().await {
         Ok(()) => Ok(()),
-        Err(CommitError::RolledBack(_)) if !is_enabled(Safeguard::RollbackIsNotCommitted) => Ok(()),
-        Err(CommitError::Unknown(_)) if !is_enabled(Safeguard::UnknownIsNotCommitted) => Ok(()),
+        Err(CommitError::RolledBack(_)) if Safeguard::RollbackIsNotCommitted.is_disabled_by_test() => Ok(()),
+        Err(CommitError::Unknown(_)) if Safeguard::UnknownIsNotCommitted.is_disabled_by_test() => Ok(()),
         Err(CommitError::RolledBack(error)) => Err(halt_for_error(work.len(), None, classify(error))),
         Err(CommitError::Unknown(error)) => Err(Halt::Database(ProcessError::CommitUnknown(error))),
     }
@@ -106,7 +103,7 @@ async fn apply_changes<Tx: InboxTransaction, H: Handler<Tx>>(
             ProcessError::Store(
                 StoreError::Unavailable(_) | StoreError::Contended(_) | StoreError::Schema(_)
             )
-        ) && is_enabled(Safeguard::StatementErrorIsIsolated)
+        ) && !Safeguard::StatementErrorIsIsolated.is_disabled_by_test()
             && tx.only_statement_failed().await
         {
             return Err(blame_operation(work.len(), at, Failure { error, cause: Cause::Statement }));
@@ -121,7 +118,8 @@ async fn apply_changes<Tx: InboxTransaction, H: Handler<Tx>>(
 /// purge could otherwise delete one between this check and the insert.
 async fn check_cutoff<Tx: InboxTransaction, H>(tx: &mut Tx, work: &[Work<'_, H>]) -> Result<(), Halt> {
     let with_event_time = work.iter().find(|work| cutoff::event_time(work.message).is_some());
-    let Some(with_event_time) = with_event_time.filter(|_| is_enabled(Safeguard::PurgeCutoff)) else {
+    let Some(with_event_time) = with_event_time.filter(|_| !Safeguard::PurgeCutoff.is_disabled_by_test())
+    else {
         return Ok(());
     };
     let found = tx.purge_cutoff(&with_event_time.operation.consumer).await;
@@ -222,7 +220,8 @@ async fn save_progress<Tx: InboxTransaction, H>(
     work: &[Work<'_, H>],
     advances: &Advances<'_>,
 ) -> Result<(), Halt> {
-    let Some(first) = work.first().filter(|_| !advances.is_empty() && is_enabled(Safeguard::ProgressIsSaved))
+    let Some(first) =
+        work.first().filter(|_| !advances.is_empty() && !Safeguard::ProgressIsSaved.is_disabled_by_test())
     else {
         return Ok(());
     };
@@ -282,7 +281,7 @@ async fn roll_back<Tx: InboxTransaction>(tx: Tx, halt: Halt) -> Halt {
     } else {
         Safeguard::RefusalRollsBack
     };
-    if !is_enabled(safeguard) {
+    if safeguard.is_disabled_by_test() {
         let _ = tx.commit().await;
         return halt;
     }

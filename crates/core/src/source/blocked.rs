@@ -14,8 +14,6 @@
 //!
 //! A *copy* is the retry table's event for a failed row. An aggregate has two identifiers here: its [`OrderKey`] in
 //! the source table, and its [`AggregateName`] in the retry table.
-//!
-//! `is_enabled` is always true in production. Mutation tests switch such checks off.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
@@ -83,7 +81,7 @@ impl Blockers {
     /// Returns the ids of the rows that follow a pending row which is not among `rows`. If A1, A2 and A3 are
     /// pending and the page has A1 and A3, then A2 is a *gap*, and A3 would overtake it.
     fn overtaking(&self, rows: &[Row]) -> HashSet<Arc<str>> {
-        if self.pending.is_empty() || !SourceSafeguard::BehindRow.is_enabled() {
+        if self.pending.is_empty() || SourceSafeguard::BehindRow.is_disabled_by_test() {
             return HashSet::new();
         }
         let in_page: HashSet<_> = rows.iter().map(|row| (&row.key.id, row.key.aggregate.as_ref())).collect();
@@ -259,7 +257,7 @@ impl Aggregates {
             } else if joins_retry_table {
                 admitted.enqueued.push(row);
             } else if let Some(name) =
-                name.filter(|_| retry_state.is_some() && SourceSafeguard::BehindCopy.is_enabled())
+                name.filter(|_| retry_state.is_some() && !SourceSafeguard::BehindCopy.is_disabled_by_test())
             {
                 self.behind_copies.insert(name, Arc::clone(&aggregate));
                 newly_blocked.insert(aggregate, recheck);

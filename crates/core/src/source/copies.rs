@@ -17,8 +17,6 @@
 //!
 //! An edit changes only the claim in memory. The leader remembers which content it has published, so that the settled
 //! copy updates the row. If the leader crashes before that, the next one publishes the row once more.
-//!
-//! `SourceSafeguard::….is_enabled()` is always true in production. Mutation tests switch such checks off.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -223,8 +221,8 @@ fn judge(facts: &CopyFacts, is_out_of_place: bool) -> Verdict {
         );
     }
     match (facts.origin, facts.row) {
-        _ if !SourceSafeguard::RowBeforeRetry.is_enabled() => Verdict::Publish,
-        (_, RowState::Gone) if !SourceSafeguard::VanishedRow.is_enabled() => Verdict::Withdraw,
+        _ if SourceSafeguard::RowBeforeRetry.is_disabled_by_test() => Verdict::Publish,
+        (_, RowState::Gone) if SourceSafeguard::VanishedRow.is_disabled_by_test() => Verdict::Withdraw,
         (CopyOrigin::Leader, RowState::Due | RowState::Scheduled(_)) if is_out_of_place => Verdict::Withdraw,
         (CopyOrigin::Replay | CopyOrigin::InDoubt, _)
         | (CopyOrigin::Requeue, RowState::Due | RowState::Scheduled(_) | RowState::Failed)
@@ -330,7 +328,8 @@ impl SourceLeader {
         edit: Option<(i64, Result<Event, String>)>,
     ) -> Claim {
         let mut checksum = None;
-        if let Some((current, Ok(mut event))) = edit.filter(|_| SourceSafeguard::CurrentContent.is_enabled())
+        if let Some((current, Ok(mut event))) =
+            edit.filter(|_| !SourceSafeguard::CurrentContent.is_disabled_by_test())
         {
             // In ordered mode, the claim has its place among the events of the copy's aggregate. If the row now has
             // another aggregate, it stays pending, and is published again in its place there.

@@ -197,7 +197,7 @@ impl Scan<'_> {
         let earlier_attempt = term.duplicates.take_attempt(&key.id);
         let is_possible_duplicate = term.duplicates.includes_all_rows()
             || key.aggregate.as_ref().is_some_and(|it| term.aggregates.maybe_published.contains(it))
-            || (earlier_attempt.is_some() && SourceSafeguard::ReturnedRowFlag.is_enabled());
+            || (earlier_attempt.is_some() && !SourceSafeguard::ReturnedRowFlag.is_disabled_by_test());
         // A row may have been skipped because it could not be marked after its publish.
         let was_skipped = key.tries > 0;
         if is_possible_duplicate || was_skipped {

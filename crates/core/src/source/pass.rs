@@ -121,7 +121,7 @@ impl<C: Default, H: Default> Pass<C, H> {
             Sequence::Serial => self.horizon.is_some(),
             Sequence::PerAggregate => is_ordered_mode,
         };
-        keeps_order || !SourceSafeguard::Horizon.is_enabled()
+        keeps_order || SourceSafeguard::Horizon.is_disabled_by_test()
     }
 
     /// [`Self::keeps_order`] for a sequence that the database assigns, in any mode.

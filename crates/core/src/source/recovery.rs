@@ -40,7 +40,7 @@ impl Recovery {
 
     /// `held_max` is the most rows that a crashed leader can have held.
     pub(super) fn after(handover: Handover, sequence: Sequence, held_max: usize) -> Self {
-        if !SourceSafeguard::CrashRecovery.is_enabled() {
+        if SourceSafeguard::CrashRecovery.is_disabled_by_test() {
             return Self::Done;
         }
         match sequence {

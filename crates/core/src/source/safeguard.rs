@@ -1,9 +1,4 @@
-//! The safety checks for source tables and refusing routes, which mutation tests disable one at a time. They are not
-//! variants of [`Safeguard`](crate::safeguard::Safeguard), because a new variant of that public enum would break its
-//! users' matches.
-//!
-//! Each entry is a variant, its id, and the rule that it protects. The code that enforces the rule calls `is_enabled`
-//! on the variant, so search for the variant to find the rule's terms and reasons.
+//! The safeguards of source tables and refusing routes. [`crate::safeguard`] explains these switches.
 
 macro_rules! source_safeguards {
     ($($safeguard:ident $name:literal $meaning:literal,)+) => {
@@ -59,16 +54,15 @@ impl SourceSafeguard {
         REMOVED.set(safeguard);
     }
 
-    /// Returns true unless a mutation test has disabled the safeguard.
     #[cfg(feature = "mutants")]
-    pub(crate) fn is_enabled(self) -> bool {
-        REMOVED.get() != Some(self)
+    pub(crate) fn is_disabled_by_test(self) -> bool {
+        REMOVED.get() == Some(self)
     }
 
-    /// Returns true unless a mutation test has disabled the safeguard.
     #[cfg(not(feature = "mutants"))]
     #[expect(clippy::unused_self, reason = "only mutation tests disable a safeguard")]
-    pub(crate) const fn is_enabled(self) -> bool {
-        true
+    #[inline]
+    pub(crate) const fn is_disabled_by_test(self) -> bool {
+        false
     }
 }

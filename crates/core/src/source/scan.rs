@@ -12,8 +12,6 @@
 //!
 //! Within a pass, `continue_pass` goes straight to `plan_read`. The *term* is what the leader remembers while it
 //! has its lease, and a *held* row is one that the relay engine is publishing.
-//!
-//! `SourceSafeguard::….is_enabled()` is always true in production. Mutation tests switch such checks off.
 
 use std::sync::Arc;
 
@@ -54,7 +52,7 @@ impl Scan<'_> {
         term.expire(now);
         // The engine rewinds when it wants the rows again that it has returned unsent.
         if term.returned.clear_if_rewound(self.request.rewinds) {
-            if SourceSafeguard::RewindEndsPass.is_enabled() {
+            if !SourceSafeguard::RewindEndsPass.is_disabled_by_test() {
                 term.pass.rewind();
             }
             term.pacing.next_read = now;
@@ -84,7 +82,7 @@ impl Scan<'_> {
         }
         match self.term.receipts {
             Receipts::Cleared => self.begin_pass(),
-            _ if !SourceSafeguard::ReceiptsBeforePass.is_enabled() => self.begin_pass(),
+            _ if SourceSafeguard::ReceiptsBeforePass.is_disabled_by_test() => self.begin_pass(),
             Receipts::Written => Step::ClearReceipts,
             // No further receipt begins, now that the pass is over.
             Receipts::BeingWritten => self.finish(await_settles()),

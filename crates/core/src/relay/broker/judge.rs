@@ -25,7 +25,7 @@ use crate::relay::path::judge::DeadLetterWhen;
 use crate::relay::{Phase, Relay, Report};
 use crate::retry::UnroutablePolicy;
 use crate::route::DestinationName;
-use crate::safeguard::{Safeguard, is_enabled};
+use crate::safeguard::Safeguard;
 use crate::settle::{ReleaseCause, Transition};
 use crate::source::SourceSafeguard;
 use crate::time::{Monotonic, RandomSource};
@@ -100,7 +100,7 @@ impl<D: RandomSource> Relay<D> {
                 self.totals.refused += 1;
                 match extent {
                     Extent::Partition => self.wait_for_partition(now, publish, name, reason),
-                    Extent::Route if SourceSafeguard::RefusalIsPerRoute.is_enabled() => {
+                    Extent::Route if !SourceSafeguard::RefusalIsPerRoute.is_disabled_by_test() => {
                         self.wait_for_route(now, publish, name);
                     }
                     Extent::Route | Extent::Destination => {
@@ -109,7 +109,7 @@ impl<D: RandomSource> Relay<D> {
                 }
             }
             #[cfg(feature = "mutants")]
-            Outcome::Unknown(_) if !is_enabled(Safeguard::UnknownIsNotSent) => {
+            Outcome::Unknown(_) if Safeguard::UnknownIsNotSent.is_disabled_by_test() => {
                 self.take_for_sent(now, publish);
             }
             Outcome::Unknown(unknown) => {
@@ -199,19 +199,20 @@ impl<D: RandomSource> Relay<D> {
             UnknownReason::ChannelClosed(reason)
                 if publish.mode == PublishMode::Window
                     && self.phase == Phase::Running
-                    && is_enabled(Safeguard::ChannelDeathBlamesNobody) =>
+                    && !Safeguard::ChannelDeathBlamesNobody.is_disabled_by_test() =>
             {
                 return self.quarantine(now, publish, name, reason);
             }
             // On a dedicated channel, only this message can have caused the error.
             UnknownReason::ChannelClosed(_) => {
-                publish.mode == PublishMode::Quarantine || !is_enabled(Safeguard::ChannelDeathBlamesNobody)
+                publish.mode == PublishMode::Quarantine
+                    || Safeguard::ChannelDeathBlamesNobody.is_disabled_by_test()
             }
             // A broker that blocks publishers confirms nothing, and reports the block only after the first
             // publish. Reduced durability also affects every message.
             UnknownReason::ConfirmTimedOut | UnknownReason::Inconclusive(_) => {
                 ((has_answered_others || was_alone) && !unavailable)
-                    || !is_enabled(Safeguard::OutageIsNoFault)
+                    || Safeguard::OutageIsNoFault.is_disabled_by_test()
             }
             // A lost connection fails all publishes, so it counts only against a row that was alone.
             UnknownReason::ConnectionLost(_) => was_alone,
@@ -269,10 +270,10 @@ impl<D: RandomSource> Relay<D> {
 
         let delay =
             retry_after.map_or_else(|| self.refused_delay(&publish.pending, name), capped_retry_after);
-        let to = if is_enabled(Safeguard::RefusalRefunds) {
-            Transition::Release { delay, why }
-        } else {
+        let to = if Safeguard::RefusalRefunds.is_disabled_by_test() {
             Transition::Retry { delay, why }
+        } else {
+            Transition::Release { delay, why }
         };
         self.push_settlement(now, publish.pending.settle(to));
     }

@@ -9,7 +9,7 @@ use crate::relay::destination::{DestinationState, InFlight};
 use crate::relay::failures::circuit::Admission;
 use crate::relay::{Relay, RelaySettings};
 use crate::route::{DestinationName, Route};
-use crate::safeguard::{Safeguard, is_enabled};
+use crate::safeguard::Safeguard;
 use crate::settle::{ReleaseCause, Settlement, Transition};
 use crate::time::{Monotonic, RandomSource};
 
@@ -116,7 +116,7 @@ impl<D: RandomSource> Relay<D> {
         loop {
             self.return_stalled_suspects(now, name);
             let destination = self.destination(name);
-            if destination.is_quarantining() && is_enabled(Safeguard::QuarantineOneByOne) {
+            if destination.is_quarantining() && !Safeguard::QuarantineOneByOne.is_disabled_by_test() {
                 return;
             }
             let Some(InFlight { pending, route, .. }) = destination.suspects.pop_front() else { return };
@@ -152,7 +152,7 @@ impl DestinationState {
         let Some((claim, route)) = self.waiting.get(position) else { return Step::Stop };
         match self.circuit.admission(now) {
             // `start_message` releases the row.
-            Admission::Wait(_) if is_enabled(Safeguard::AwayGoesBack) => return Step::Start,
+            Admission::Wait(_) if !Safeguard::AwayGoesBack.is_disabled_by_test() => return Step::Start,
             Admission::Wait(_) => return Step::Stop,
             Admission::Full if self.is_window_full(claim, settings) => return Step::Stop,
             Admission::Full | Admission::Probe => {}
@@ -180,7 +180,8 @@ impl DestinationState {
         let too_many = self.in_flight.len() >= settings.window;
         let too_large =
             !self.in_flight.is_empty() && self.in_flight_weight + next.weight() > settings.window_bytes;
-        too_many && is_enabled(Safeguard::Window) || too_large && is_enabled(Safeguard::WindowBytes)
+        too_many && !Safeguard::Window.is_disabled_by_test()
+            || too_large && !Safeguard::WindowBytes.is_disabled_by_test()
     }
 
     /// Returns whether the row's route takes it now.

@@ -360,7 +360,7 @@ impl Stall {
         }
 
         self.lanes.insert(lane(event, route).to_owned());
-        if is_events_fault && SourceSafeguard::StallYields.is_enabled() {
+        if is_events_fault && !SourceSafeguard::StallYields.is_disabled_by_test() {
             self.yield_series(now);
         }
     }

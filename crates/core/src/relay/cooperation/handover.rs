@@ -22,7 +22,7 @@ use std::time::Duration;
 use crate::relay::Relay;
 use crate::relay::failures::circuit::Admission;
 use crate::route::{DestinationName, NoRoute, RouteTable};
-use crate::safeguard::{Safeguard, is_enabled};
+use crate::safeguard::Safeguard;
 use crate::systemic::{HANDOVER_MARK, SystemicFailure, SystemicFailureNote, scope};
 use crate::time::{Monotonic, RandomSource};
 
@@ -120,11 +120,11 @@ impl Handover {
         offers.sort_by_key(|(route, _)| *route);
         // The age of an entry comes from the database's clock, so all relays agree on whose turn it is.
         let turns = offers.first().map_or(0, |(_, offer)| offer.since.as_secs() / TURN.as_secs());
-        let turns = usize::try_from(turns).ok().filter(|_| is_enabled(Safeguard::HandoverTurns));
+        let turns = usize::try_from(turns).ok().filter(|_| !Safeguard::HandoverTurns.is_disabled_by_test());
         let current = turns.and_then(|turns| turns.checked_rem(offers.len())).unwrap_or_default();
         self.standby = offers
             .get(current)
-            .filter(|(route, _)| !serves_route(routes, route) && is_enabled(Safeguard::Handover))
+            .filter(|(route, _)| !serves_route(routes, route) && !Safeguard::Handover.is_disabled_by_test())
             .map(|(route, offer)| ((*route).to_owned(), now.plus(offer.paused.unwrap_or_default())));
     }
 }

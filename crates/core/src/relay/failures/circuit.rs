@@ -7,7 +7,7 @@
 use std::time::Duration;
 
 use crate::failure::ProbeTimer;
-use crate::safeguard::{Safeguard, is_enabled};
+use crate::safeguard::Safeguard;
 use crate::time::{Monotonic, RandomSource};
 
 const FAILURES_TO_OPEN: u32 = 5;
@@ -73,7 +73,8 @@ impl Circuit {
     }
 
     pub(crate) fn admission(&self, now: Monotonic) -> Admission {
-        if let Some(since) = self.unavailable_since.filter(|_| is_enabled(Safeguard::Unavailable)) {
+        if let Some(since) = self.unavailable_since.filter(|_| !Safeguard::Unavailable.is_disabled_by_test())
+        {
             return Admission::Wait(ProbeTimer::start(since, now).backoff(now, ROW_WAIT_CAP));
         }
         match self.state {
@@ -83,7 +84,7 @@ impl Circuit {
             State::Open { has_retry_after: false } => {
                 Admission::Wait(self.timer.time_left(now).min(ROW_WAIT_CAP))
             }
-            State::Probing if !is_enabled(Safeguard::OneProbe) => Admission::Probe,
+            State::Probing if Safeguard::OneProbe.is_disabled_by_test() => Admission::Probe,
             State::Probing => Admission::Wait(ProbeTimer::INTERVAL_MIN),
         }
     }

@@ -13,7 +13,7 @@ use std::time::Duration;
 use crate::event::{Event, EventId};
 use crate::failure::{History, ProbeTimer, Verdict};
 use crate::relay::destination::InFlight;
-use crate::safeguard::{Safeguard, is_enabled};
+use crate::safeguard::Safeguard;
 use crate::systemic::SystemicFailure;
 use crate::time::Monotonic;
 
@@ -203,7 +203,7 @@ impl RouteCircuit {
             open.failed_again(now, why);
             return Verdict::Systemic;
         }
-        if event_at_fault || !is_enabled(Safeguard::BlameNeedsSuccess) {
+        if event_at_fault || Safeguard::BlameNeedsSuccess.is_disabled_by_test() {
             return Verdict::Poison;
         }
         // Another relay saw the earlier failure and has the evidence, so this one adds nothing.

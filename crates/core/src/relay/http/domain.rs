@@ -20,7 +20,7 @@ use crate::event::EventId;
 use crate::lease::Claim;
 use crate::relay::failures::circuit::Circuit;
 use crate::relay::failures::recall::RETURN_MARGIN;
-use crate::safeguard::{Safeguard, is_enabled};
+use crate::safeguard::Safeguard;
 use crate::time::Monotonic;
 
 use super::evidence::Evidence;
@@ -326,7 +326,7 @@ impl FailureDomain {
     }
 
     pub(super) fn group(&self, claim: &Claim, lease: Duration) -> Group {
-        if !is_enabled(Safeguard::UntriedProbe) {
+        if Safeguard::UntriedProbe.is_disabled_by_test() {
             Group::New
         } else if claim.attempt > 1 || self.evidence.last_failure(&claim.event.id, claim.attempt).is_some() {
             Group::Retry
@@ -357,7 +357,7 @@ impl FailureDomain {
     pub(super) fn rank(&self, claim: &Claim, group: Group, lease: Duration) -> Rank {
         let id = &claim.event.id;
         match group {
-            _ if self.requested.as_ref() == Some(id) || !is_enabled(Safeguard::UntriedProbe) => {
+            _ if self.requested.as_ref() == Some(id) || Safeguard::UntriedProbe.is_disabled_by_test() => {
                 Rank::Requested
             }
             Group::Retry => {

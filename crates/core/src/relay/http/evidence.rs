@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use crate::event::EventId;
 use crate::failure::{History, Verdict};
-use crate::safeguard::{Safeguard, is_enabled};
+use crate::safeguard::Safeguard;
 use crate::time::Monotonic;
 
 /// Strikes that prove an event to be the cause. An outage adds at most one, so a healthy event would have to
@@ -91,7 +91,7 @@ impl Evidence {
     pub(super) fn provider_works_for_others(&self, event: &EventId, attempt: u32) -> bool {
         self.last_failure(event, attempt).is_some_and(|failed| {
             self.success_started >= Some(failed.at).max(self.failed_first_attempt_started)
-                || !is_enabled(Safeguard::StrikeNeedsSuccess)
+                || Safeguard::StrikeNeedsSuccess.is_disabled_by_test()
         })
     }
 
@@ -118,7 +118,8 @@ impl Evidence {
         // for healthy events, as under a rate limit or while it flaps. The proof must then be much longer
         // than any run of bad luck that was seen: after a recovery from n strikes, it takes 3 * (n + 2).
         let needed = STRIKES_TO_PROVE.saturating_mul(recovered.map_or(1, |most| most.saturating_add(2)));
-        let is_proven = strikes >= needed || (strikes > 0 && !is_enabled(Safeguard::RepeatedStrikes));
+        let is_proven =
+            strikes >= needed || (strikes > 0 && Safeguard::RepeatedStrikes.is_disabled_by_test());
         if is_proven { Verdict::Poison } else { Verdict::Undecided }
     }
 

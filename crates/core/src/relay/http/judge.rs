@@ -28,7 +28,7 @@ use crate::relay::failures::recall::SHORT_WAIT;
 use crate::relay::path::judge::DeadLetterWhen;
 use crate::relay::{Relay, Report};
 use crate::retry::{UnroutablePolicy, exhausted_reason};
-use crate::safeguard::{Safeguard, is_enabled};
+use crate::safeguard::Safeguard;
 use crate::settle::Transition;
 use crate::time::{Monotonic, RandomSource};
 
@@ -83,7 +83,7 @@ struct Blame {
 fn is_final(ending: &Ending, attempt: u32) -> bool {
     let repeated = attempt > 1;
     matches!((ending.answer.status, repeated), (Some(402), _) | (Some(400 | 409 | 413 | 422), true))
-        && is_enabled(Safeguard::DeclineIsFinal)
+        && !Safeguard::DeclineIsFinal.is_disabled_by_test()
 }
 
 /// Returns true if the rejection would be final on a retry.
@@ -308,7 +308,7 @@ impl<D: RandomSource> Relay<D> {
         let is_strike = may_count
             && call.provider_works_for_others
             && domain.new_circuit.is_healthy()
-            && is_enabled(Safeguard::StrikeCounts);
+            && !Safeguard::StrikeCounts.is_disabled_by_test();
         let failed = FailedCall {
             event: &event.id,
             attempt: *attempt,

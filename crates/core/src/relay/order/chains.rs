@@ -21,7 +21,7 @@ use crate::event::EventId;
 use crate::lease::Claim;
 use crate::relay::Relay;
 use crate::relay::settings::{DeadHead, Order};
-use crate::safeguard::{Safeguard, is_enabled};
+use crate::safeguard::Safeguard;
 use crate::settle::{ReleaseCause, Settlement, Transition};
 use crate::time::{Monotonic, RandomSource};
 
@@ -102,7 +102,7 @@ impl Chains {
 
     /// Adds a claim to its aggregate's chain. Returns the claim if it can be published now.
     pub(crate) fn add_claim(&mut self, claim: Claim) -> Option<Claim> {
-        if self.order == Order::Competing || !is_enabled(Safeguard::Chain) {
+        if self.order == Order::Competing || Safeguard::Chain.is_disabled_by_test() {
             return Some(claim);
         }
         let aggregate = &claim.event.aggregate;
@@ -152,14 +152,14 @@ impl Chains {
             | (Transition::Dead { .. }, Order::PerAggregate { dead: DeadHead::Skip })
             | (_, Order::Competing) => return Vec::new(),
             (Transition::Dead { .. }, Order::PerAggregate { dead: DeadHead::Block })
-                if !is_enabled(Safeguard::ChainStopsAtDead) =>
+                if Safeguard::ChainStopsAtDead.is_disabled_by_test() =>
             {
                 return Vec::new();
             }
             (Transition::Dead { .. }, Order::PerAggregate { dead: DeadHead::Block }) => {
                 (BLOCKED_DELAY, BEHIND_DEAD)
             }
-            _ if !is_enabled(Safeguard::ChainGoesBack) => return Vec::new(),
+            _ if Safeguard::ChainGoesBack.is_disabled_by_test() => return Vec::new(),
             (Transition::Retry { delay, .. } | Transition::Release { delay, .. }, _) => {
                 (BLOCKED_DELAY.min(*delay), BEHIND)
             }

@@ -99,7 +99,7 @@ impl<D: RandomSource> Relay<D> {
         let unsettled = self.unsettled.iter().flat_map(|batch| &batch.settlements);
         let is_unsettled = self.settling > 0 && self.rewind.awaits_settle
             || self.settlements.iter().chain(unsettled).any(precedes_rewind);
-        if is_unsettled && SourceSafeguard::RewindAwaitsSettles.is_enabled() {
+        if is_unsettled && !SourceSafeguard::RewindAwaitsSettles.is_disabled_by_test() {
             return;
         }
 

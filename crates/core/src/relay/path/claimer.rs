@@ -18,7 +18,7 @@ use crate::relay::failures::recall::RecallState;
 use crate::relay::settings::{DeadHead, Order, RelaySettings};
 use crate::relay::{Command, Phase, Relay, Report};
 use crate::route::DestinationName;
-use crate::safeguard::{Safeguard, is_enabled};
+use crate::safeguard::Safeguard;
 use crate::settle::{Settlement, Transition};
 use crate::time::{Monotonic, RandomSource};
 
@@ -36,17 +36,18 @@ impl<D: RandomSource> Relay<D> {
         let RelaySettings { batch_bytes, held_bytes: held_bytes_max, .. } = self.settings;
         // A suspected poison message is published while the relay holds no other row.
         let has_suspect = self.alone.is_some() || self.alone_publish.is_some();
-        let draining = self.phase != Phase::Running && is_enabled(Safeguard::NoClaimInDrain);
-        let claiming = self.claiming && is_enabled(Safeguard::OneClaim);
+        let draining = self.phase != Phase::Running && !Safeguard::NoClaimInDrain.is_disabled_by_test();
+        let claiming = self.claiming && !Safeguard::OneClaim.is_disabled_by_test();
         // Do not claim more rows while results cannot be recorded.
-        let unsettled = self.settle_backoff.is_failing() && is_enabled(Safeguard::NoClaimWhileUnsettled);
+        let unsettled =
+            self.settle_backoff.is_failing() && !Safeguard::NoClaimWhileUnsettled.is_disabled_by_test();
         !draining
             && !claiming
             && !unsettled
             && !has_suspect
             // The rows that the rewind will read again must be settled first.
             && !self.rewind.is_pending
-            && (self.has_room_for_batch(self.held()) || !is_enabled(Safeguard::RoomBeforeClaim))
+            && (self.has_room_for_batch(self.held()) || Safeguard::RoomBeforeClaim.is_disabled_by_test())
             // A relay that holds nothing can always claim.
             && held_bytes + batch_bytes <= held_bytes_max.max(batch_bytes)
     }
@@ -88,7 +89,7 @@ impl<D: RandomSource> Relay<D> {
             return;
         }
         let Some(limit) = self.claim_size(now) else { return };
-        let bits = if is_enabled(Safeguard::FreshToken) { self.draw.bits() } else { MUTANT_TOKEN };
+        let bits = if Safeguard::FreshToken.is_disabled_by_test() { MUTANT_TOKEN } else { self.draw.bits() };
         let mut request = ClaimRequest::new(limit, self.settings.batch_bytes, self.settings.lease, bits, now);
         // A new count makes a leader rewind. It need not read the stalled types, whose rows would only wait.
         request.rewinds = self.rewind.count;
@@ -188,7 +189,7 @@ impl<D: RandomSource> Relay<D> {
                 let delay = self.stagger(now, unrouted_delay(claim.age));
                 self.push_settlement(now, claim.release(delay, error.to_string()));
             }
-            Ok(route) if !claim.suspect || !is_enabled(Safeguard::SuspectAlone) => {
+            Ok(route) if !claim.suspect || Safeguard::SuspectAlone.is_disabled_by_test() => {
                 self.queue_claim(now, claim, route);
             }
             Ok(route) if self.alone.is_none() => self.alone = Some((claim, route)),

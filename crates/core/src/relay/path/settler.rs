@@ -18,7 +18,7 @@ use crate::ports::StoreError;
 use crate::relay::order::rewind::precedes_rewind;
 use crate::relay::{Command, Order, Phase, Relay, Report};
 use crate::retry::exhausted_reason;
-use crate::safeguard::{Safeguard, is_enabled};
+use crate::safeguard::Safeguard;
 use crate::settle::{SettleBatch, Settled, Settlement, Transition, Trial};
 use crate::time::{Monotonic, RandomSource};
 
@@ -102,7 +102,7 @@ impl<D: RandomSource> Relay<D> {
 
     /// Emits the command to write the next batch, if one is ready and no write is in progress.
     pub(crate) fn settle(&mut self, now: Monotonic) {
-        if self.settling > 0 && is_enabled(Safeguard::OneSettle) {
+        if self.settling > 0 && !Safeguard::OneSettle.is_disabled_by_test() {
             return;
         }
         let due = self.settle_due.is_some_and(|due| now >= due);
@@ -169,15 +169,15 @@ impl<D: RandomSource> Relay<D> {
                 Settled::Fenced => {
                     self.totals.fenced += 1;
                     self.report(Report::Fenced(settlement.id().clone()));
-                    if is_enabled(Safeguard::ChainStopsAtLoss) {
-                        self.cut_chain(now, settlement);
-                    } else {
+                    if Safeguard::ChainStopsAtLoss.is_disabled_by_test() {
                         self.start_next_in_chain(now, settlement);
+                    } else {
+                        self.cut_chain(now, settlement);
                     }
                 }
             }
 
-            if !is_enabled(Safeguard::ChainGoesBack) {
+            if Safeguard::ChainGoesBack.is_disabled_by_test() {
                 self.start_next_in_chain(now, settlement);
             }
         }
@@ -187,7 +187,8 @@ impl<D: RandomSource> Relay<D> {
     /// backoff.
     pub(crate) fn settle_failed(&mut self, now: Monotonic, mut batch: SettleBatch, error: StoreError) {
         self.settling = 0;
-        batch.repeat |= matches!(error, StoreError::CommitUnknown(_)) && is_enabled(Safeguard::RepeatIsKnown);
+        batch.repeat |=
+            matches!(error, StoreError::CommitUnknown(_)) && !Safeguard::RepeatIsKnown.is_disabled_by_test();
         let next_try = now.plus(self.settle_backoff.record_failure(&error, &mut self.draw));
 
         if self.phase == Phase::Abandoning {
@@ -202,7 +203,7 @@ impl<D: RandomSource> Relay<D> {
                 self.settle_backoff.record_success();
             }
             return;
-        } else if is_enabled(Safeguard::SettleAgain) {
+        } else if !Safeguard::SettleAgain.is_disabled_by_test() {
             // Each failed row can need its own statement, so a distant database may never finish the whole batch in time.
             let rows = batch.settlements.len();
             if rows > 1 && now.since(self.settle_began) >= ClaimLimit::SLOW_FAILURE {

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use crate::ports::StoreError;
 use crate::relay::{Command, Phase, Relay, Report};
-use crate::safeguard::{Safeguard, is_enabled};
+use crate::safeguard::Safeguard;
 use crate::settle::{SweepRequest, Swept};
 use crate::time::{Monotonic, RandomSource};
 
@@ -15,10 +15,10 @@ impl<D: RandomSource> Relay<D> {
         }
         self.sweeping = true;
         // A sweep does not know each row's route, so it uses the most lenient of all retry policies.
-        let (attempts_max, min_age_before_dead) = if is_enabled(Safeguard::SweepCap) {
-            self.routes.most_lenient_limits(&self.settings.retry)
-        } else {
+        let (attempts_max, min_age_before_dead) = if Safeguard::SweepCap.is_disabled_by_test() {
             (1, Duration::ZERO)
+        } else {
+            self.routes.most_lenient_limits(&self.settings.retry)
         };
         self.commands.push_back(Command::Sweep(SweepRequest {
             limit: self.settings.sweep_rows,

@@ -6,7 +6,7 @@ use crate::lease::PublishId;
 use crate::outcome::{Outcome, UnknownReason};
 use crate::relay::destination::InFlight;
 use crate::relay::{Phase, Relay};
-use crate::safeguard::{Safeguard, is_enabled};
+use crate::safeguard::Safeguard;
 use crate::settle::Transition;
 use crate::time::{Monotonic, RandomSource};
 
@@ -17,8 +17,7 @@ impl<D: RandomSource> Relay<D> {
             return;
         }
         self.phase = Phase::Draining { until: now.plus(self.settings.drain) };
-        // Only mutation tests disable a safeguard.
-        if !is_enabled(Safeguard::DrainReleases) {
+        if Safeguard::DrainReleases.is_disabled_by_test() {
             return;
         }
 
