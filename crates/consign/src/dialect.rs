@@ -3,7 +3,7 @@
 //! An application names its database by a sqlx type, such as `Pool<Postgres>`, while the store is generic over a
 //! [`Backend`]. [`Supported`] maps the first to the second, so that the builder can infer the backend from a pool.
 //! [`Dialect`] maps back, so that a handler gets a plain sqlx transaction. [`Change`] is the bound on such a
-//! handler.
+//! handler, and [`ChangeWithState`] on a handler that also takes state.
 
 use consign_core::inbox::HandlerError;
 use consign_core::ports::StoreError;
@@ -104,5 +104,30 @@ where
 
     fn begin(&self, tx: &'a mut Tx, payload: &'a T) -> Running {
         self(tx, payload)
+    }
+}
+
+/// Like [`Change`], for a handler written as `async fn(tx, payload, state)`.
+// Not exported: applications only pass functions, so they need neither name nor implement this trait.
+pub trait ChangeWithState<'a, Tx: 'a, T: 'a, S: 'a>: Send + Sync {
+    /// The handler's future.
+    type Running: Future<Output = Result<(), HandlerError>> + Send + 'a;
+
+    /// Calls the handler.
+    fn begin_with(&self, tx: &'a mut Tx, payload: &'a T, state: &'a S) -> Self::Running;
+}
+
+impl<'a, Tx, T, S, F, Running> ChangeWithState<'a, Tx, T, S> for F
+where
+    Tx: 'a,
+    T: 'a,
+    S: 'a,
+    F: Fn(&'a mut Tx, &'a T, &'a S) -> Running + Send + Sync,
+    Running: Future<Output = Result<(), HandlerError>> + Send + 'a,
+{
+    type Running = Running;
+
+    fn begin_with(&self, tx: &'a mut Tx, payload: &'a T, state: &'a S) -> Running {
+        self(tx, payload, state)
     }
 }

@@ -62,7 +62,9 @@
 //! # }
 //! ```
 //!
-//! # Handlers that capture state
+//! # Handlers with state
+//!
+//! [`Keyed::run_with_state`] passes a value of yours to the handler, such as settings or an outbox.
 //!
 //! [`Keyed::handle`] takes a closure that receives the whole message and returns a boxed future. It gets
 //! consign's transaction type: [`inner`](consign_store::Transaction::inner) returns the sqlx transaction, and
@@ -119,7 +121,7 @@ use futures_util::future::BoxFuture;
 use serde::de::DeserializeOwned;
 
 use crate::consumer::Interpret;
-use crate::dialect::{Change, Dialect};
+use crate::dialect::{Change, ChangeWithState, Dialect};
 
 pub use consign_core::delivery::Message;
 pub use consign_core::guard::{Guard, Step};
@@ -282,6 +284,29 @@ impl<D: Dialect, T: Sync + 'static> Keyed<consign_store::Transaction<D>, T> {
         self.handle(move |tx, event| {
             let change = Arc::clone(&change);
             Box::pin(async move { change.begin(D::inner(tx).await?, &event.payload).await })
+        })
+    }
+
+    /// Like [`run`](Self::run), but the function also receives `&state` as its third argument.
+    ///
+    /// Concurrent runs share the state, and a rollback does not undo changes to it.
+    pub fn run_with_state<S, F>(
+        self,
+        state: S,
+        change: F,
+    ) -> HandledConsumer<consign_store::Transaction<D>, T>
+    where
+        S: Send + Sync + 'static,
+        F: AsyncFn(&mut sqlx::Transaction<'static, D::Sqlx>, &T, &S) -> Result<(), HandlerError>
+            + for<'a> ChangeWithState<'a, sqlx::Transaction<'static, D::Sqlx>, T, S>
+            + 'static,
+    {
+        let change = Arc::new(change);
+        let state = Arc::new(state);
+        self.handle(move |tx, event| {
+            let change = Arc::clone(&change);
+            let state = Arc::clone(&state);
+            Box::pin(async move { change.begin_with(D::inner(tx).await?, &event.payload, &*state).await })
         })
     }
 }

@@ -28,7 +28,7 @@
 //! # #[cfg(all(feature = "mysql", feature = "rabbitmq"))]
 //! # async fn example() -> Result<(), Box<dyn std::error::Error>> {
 //! let pool = sqlx::MySqlPool::connect("mysql://shop:secret@localhost/shop").await?;
-//! let consign = consign::Consign::new(&pool)
+//! let mut consign = consign::Consign::new(&pool)
 //!     .rabbitmq("amqp://guest:guest@localhost", "orders") // the routing key is the event type
 //!     .exclusive() // publishes the events of each aggregate in order; needs a database server
 //!     .create_tables()
@@ -36,7 +36,10 @@
 //!     .start()
 //!     .await?;
 //!
-//! tokio::signal::ctrl_c().await?;
+//! tokio::select! {
+//!     signal = tokio::signal::ctrl_c() => signal?,
+//!     halted = consign.halted() => return Err(halted.into()), // also passes on a panic of the relay
+//! }
 //! consign.drain().await; // finishes the publishes that are in flight
 //! # Ok(())
 //! # }
@@ -45,6 +48,7 @@
 //! # Append an event
 //!
 //! Pass your own transaction to the outbox. The event is published only if that transaction commits.
+//! [`NewEvent::json`] builds an event from a `Serialize` value.
 //!
 //! ```no_run
 //! # #[cfg(all(feature = "mysql", feature = "rabbitmq"))]
@@ -101,6 +105,9 @@
 //! # }
 //! # }
 //! ```
+//!
+//! For a handler that needs settings or appends a follow-up event, use [`Consign::consumer_with_state`].
+//! `examples/order_api.rs` is a complete service on axum.
 //!
 //! # Cargo features
 //!

@@ -1,8 +1,12 @@
 //! Appends events to the outbox inside your own transaction.
 //!
+//! An outbox needs no running relay. Create it once, and clone it where you need it.
+//!
 //! ```no_run
-//! # async fn example(pool: sqlx::MySqlPool, outbox: consign::outbox::MySqlOutbox) -> Result<(), Box<dyn std::error::Error>> {
-//! use consign::outbox::NewEvent;
+//! # async fn example(pool: sqlx::MySqlPool) -> Result<(), Box<dyn std::error::Error>> {
+//! use consign::outbox::{MySqlDatabase, MySqlOutbox, NewEvent, OutboxMapping};
+//!
+//! let outbox = MySqlOutbox::new(MySqlDatabase::beside(&pool), OutboxMapping::default(), "shop");
 //!
 //! let mut tx = pool.begin().await?;
 //! sqlx::query("UPDATE purchase_order SET status = 'PAID' WHERE id = ?").bind(42).execute(&mut *tx).await?;

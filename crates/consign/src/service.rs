@@ -21,7 +21,7 @@ use sqlx::{Pool, Transaction};
 use crate::adapters::OpenError;
 use crate::clock::ProcessClock;
 use crate::consumer::{DuplicateFilter, Interpret};
-use crate::dialect::{Change, Supported};
+use crate::dialect::{Change, ChangeWithState, Supported};
 use crate::inbox::consumer;
 use crate::metrics::Registry;
 use crate::opening::{is_unavailable, retry_while_unavailable};
@@ -300,6 +300,8 @@ impl<DB: Supported> Consign<DB> {
 
     /// Adds a consumer that reads `event_type` from the queue `name`. `key` returns the business key, which
     /// must be the same for all duplicates. The changes of `handler` are committed at most once per key.
+    ///
+    /// `handler` cannot capture variables. Pass them to [`consumer_with_state`](Self::consumer_with_state) instead.
     pub fn consumer<T, F>(
         self,
         name: &str,
@@ -315,6 +317,29 @@ impl<DB: Supported> Consign<DB> {
     {
         let keyed = consumer::<Tx<DB>, T>(name).key(move |event| key(&event.payload));
         self.subscribe(Subscription::new(name, event_type), keyed.run(handler))
+    }
+
+    /// Like [`consumer`](Self::consumer), but `handler` also receives `&state` as its third argument. The state can
+    /// hold settings, or an [outbox](crate::outbox) for follow-up events.
+    ///
+    /// Concurrent runs of the handler share the state, and a rollback does not undo changes to it.
+    pub fn consumer_with_state<T, S, F>(
+        self,
+        name: &str,
+        event_type: &str,
+        key: impl Fn(&T) -> String + Send + Sync + 'static,
+        state: S,
+        handler: F,
+    ) -> Self
+    where
+        T: DeserializeOwned + Send + Sync + 'static,
+        S: Send + Sync + 'static,
+        F: AsyncFn(&mut Transaction<'static, DB>, &T, &S) -> Result<(), HandlerError>
+            + for<'a> ChangeWithState<'a, Transaction<'static, DB>, T, S>
+            + 'static,
+    {
+        let keyed = consumer::<Tx<DB>, T>(name).key(move |event| key(&event.payload));
+        self.subscribe(Subscription::new(name, event_type), keyed.run_with_state(state, handler))
     }
 
     /// Adds a consumer with custom settings. Build it with [`inbox::consumer`](crate::inbox::consumer).
@@ -341,6 +366,7 @@ impl<DB: Supported> Consign<DB> {
         let Self { pool, name, tables, broker, declares, subscriptions, consumers, filter, .. } = self;
         let clock = ProcessClock::start();
         let (trigger, shutdown) = shutdown();
+
         // Open the tables, waiting for the database.
         let is_unavailable =
             |error: &StartError| matches!(error, StartError::Store(error) if is_unavailable(error));
@@ -348,6 +374,7 @@ impl<DB: Supported> Consign<DB> {
         let (outbox, inbox) = retry_while_unavailable("store", shutdown.clone(), is_unavailable, open)
             .await?
             .expect(NO_SHUTDOWN_YET);
+
         // Open the broker. A service that only makes HTTP calls has none.
         let mut destinations = BTreeMap::new();
         let mut routes = RouteTable::default();
@@ -374,6 +401,7 @@ impl<DB: Supported> Consign<DB> {
         #[cfg(feature = "http")]
         let relay = providers::add_to_relay(&self.providers, relay, clock).await?;
         let wakeup = relay.wakeup.clone();
+
         let metrics = Arc::new(Registry::default());
         let mut spec = ServiceSpec::new(clock, metrics.clone());
         spec.relays.push(relay);
@@ -387,6 +415,7 @@ impl<DB: Supported> Consign<DB> {
             }
             spec.inbox = Some(InboxSpec { filter, ..InboxSpec::new(store, described, pauses) });
         }
+
         let service = Service::start(spec, shutdown).await?;
         Ok(Running::new(table, wakeup, metrics, trigger, service))
     }

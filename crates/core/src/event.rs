@@ -231,6 +231,18 @@ impl NewEvent {
         }
     }
 
+    /// Creates an event whose payload is `payload`, serialized as JSON.
+    ///
+    /// Fails if JSON cannot represent the value, such as a map whose keys are tuples. For text that is JSON already,
+    /// use [`new`](Self::new): this function would quote it as a JSON string.
+    pub fn json(
+        event_type: impl Into<String>,
+        aggregate_id: impl fmt::Display,
+        payload: &(impl serde::Serialize + ?Sized),
+    ) -> Result<Self, serde_json::Error> {
+        Ok(Self::new(event_type, aggregate_id, serde_json::to_vec(payload)?))
+    }
+
     /// Sets the event's id.
     #[must_use]
     pub fn with_id(mut self, id: EventId) -> Self {

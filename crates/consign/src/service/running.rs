@@ -16,6 +16,9 @@ use crate::shutdown::ShutdownTrigger;
 use crate::wakeup::Wakeup;
 
 /// A running relay and its consumers. Dropping this starts a graceful shutdown in the background.
+///
+/// Wait for [`halted`](Self::halted) while your service runs. Otherwise the service keeps running without a relay
+/// after the relay has panicked.
 #[must_use = "dropping this shuts down the relay and the consumers"]
 #[derive(Debug)]
 pub struct Running<DB: Supported> {

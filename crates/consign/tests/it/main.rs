@@ -2,6 +2,7 @@
 //! - `outages`: restarts, outages and locks on real servers
 //! - `database_errors`: errors caused by one message, and outages that look the same
 //! - `handler_errors`: boxed and `anyhow` errors; `documentation`: the front page and the guide
+//! - `handler_state`: handlers with state and follow-up events; `json_events`: events from typed values
 //! - `broker_retries`: brokers that redeliver failed messages themselves
 //! - `transaction`: a local transaction and its message in one call
 //! - `publish_timeout`: a destination that never responds
@@ -19,6 +20,8 @@ mod database_errors;
 mod documentation;
 mod first_release_api;
 mod handler_errors;
+mod handler_state;
+mod json_events;
 mod order_api;
 mod outages;
 mod outbox_kinds;
