@@ -5,7 +5,7 @@ use std::time::Duration;
 use consign::{Consign, HandlerError, NewEvent};
 use sqlx::{Sqlite, SqlitePool, Transaction};
 
-#[derive(serde::Deserialize)]
+#[derive(serde::Serialize, serde::Deserialize)]
 struct OrderPaid {
     order: i64,
 }
@@ -33,7 +33,7 @@ async fn main() -> anyhow::Result<()> {
     let mut tx = pool.begin().await?;
     sqlx::query("INSERT INTO payment VALUES (42)").execute(&mut *tx).await?;
     // The event's type, the id of the order that it is about (its aggregate), and its payload.
-    consign.outbox().append(&mut tx, NewEvent::new("OrderPaid", 42, r#"{"order":42}"#)).await?;
+    consign.outbox().append(&mut tx, NewEvent::json("OrderPaid", 42, &OrderPaid { order: 42 })?).await?;
     tx.commit().await?;
     consign.wakeup().wake(); // optional: publish now instead of at the next poll
 

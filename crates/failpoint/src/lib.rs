@@ -1,7 +1,8 @@
 //! Named crash points for tests. They have no effect without the feature `enabled`.
 //!
 //! `CONSIGN_FAILPOINTS=settle.after_commit=abort@3` aborts the process the third time that it reaches that
-//! point. Separate several points with commas. Without `@n`, the process aborts the first time.
+//! point. Separate several points with commas. Without `@n`, the process aborts the first time. The action `panic`
+//! instead of `abort` ends only the task that reaches the point.
 //!
 //! Product code calls [`pass`] at each point. The lists of names are for the tests that crash at every point in
 //! turn.
@@ -51,7 +52,7 @@ pub const POINTS: [&str; 15] = [
 #[inline]
 pub fn pass(_name: &str) {}
 
-/// Aborts the process if `CONSIGN_FAILPOINTS` selects this pass of the crash point `name`.
+/// Aborts the process, or panics, if `CONSIGN_FAILPOINTS` selects this pass of the crash point `name`.
 #[cfg(feature = "enabled")]
 pub fn pass(name: &str) {
     enabled::pass(name);
@@ -64,6 +65,7 @@ mod enabled {
 
     struct Point {
         name: String,
+        panics: bool,
         nth: u64,
         passes: AtomicU64,
     }
@@ -77,14 +79,15 @@ mod enabled {
         let (name, action) =
             text.split_once('=').expect("CONSIGN_FAILPOINTS entries must be name=abort or name=abort@n");
         let (action, nth) = action.split_once('@').unwrap_or((action, "1"));
-        assert_eq!(action, "abort", "the only failpoint action is abort");
+        assert!(matches!(action, "abort" | "panic"), "a failpoint's action must be abort or panic");
         let nth = nth.parse().expect("in CONSIGN_FAILPOINTS, @ must be followed by a number");
-        Point { name: name.into(), nth, passes: AtomicU64::new(0) }
+        Point { name: name.into(), panics: action == "panic", nth, passes: AtomicU64::new(0) }
     }
 
     pub(super) fn pass(name: &str) {
         for point in POINTS.iter().filter(|point| point.name == name) {
             if point.passes.fetch_add(1, Ordering::Relaxed) + 1 == point.nth {
+                assert!(!point.panics, "reached the failpoint {name}");
                 std::process::abort();
             }
         }

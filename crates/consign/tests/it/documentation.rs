@@ -22,3 +22,19 @@ fn the_first_program_of_the_guide_is_a_compiled_example() {
 
     assert!(include_str!("../../examples/first_event.rs").ends_with(program));
 }
+
+#[test]
+fn the_guide_quotes_the_order_service() {
+    let unindented = |code: &str| code.lines().map(str::trim).collect::<Vec<_>>().join("\n");
+    let example = unindented(include_str!("../../examples/order_api.rs"));
+
+    for heading in ["## Give a handler state", "## Stop and supervise the service"] {
+        let (_, rest) = GUIDE.split_once(heading).unwrap();
+        let (section, _) = rest.split_once("\n## ").unwrap();
+        assert!(section.contains("```rust\n"), "{heading}");
+        for block in section.split("```rust\n").skip(1) {
+            let (code, _) = block.split_once("```").unwrap();
+            assert!(example.contains(&unindented(code)), "{code}");
+        }
+    }
+}

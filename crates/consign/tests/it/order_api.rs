@@ -2,36 +2,41 @@
 
 use std::net::SocketAddr;
 use std::path::Path;
-use std::process::Stdio;
 
 use consign_stub::send;
+use consign_testkit::process::{Process, Signal, isolated};
+use consign_testkit::waiting::{wait_for, wait_until};
 use futures_util::future::join_all;
 use sqlx::SqlitePool;
-use tokio::io::{AsyncBufReadExt, BufReader};
-use tokio::process::{Child, Command};
+use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
+use tokio::net::TcpStream;
+
+use crate::service::until;
+use crate::world::{PATIENCE, within};
 
 const ORDER: &str = r#"{"amount":100,"note":"x"}"#;
 
-async fn start(folder: &Path, failpoints: &str) -> (Child, SocketAddr) {
-    let mut command = Command::new(
-        std::env::current_exe().unwrap().parent().unwrap().with_file_name("examples").join("order_api"),
-    );
+async fn start(folder: &Path, failpoints: &str) -> (Process, SocketAddr) {
+    let examples = std::env::current_exe().unwrap().parent().unwrap().with_file_name("examples");
+    let mut command = isolated(examples.join("order_api"));
     command
         .env("ORDER_API_FOLDER", folder)
         .envs([("ORDER_API_LISTEN", "127.0.0.1:0"), ("CONSIGN_FAILPOINTS", failpoints)]);
-    let mut api =
-        command.stdout(Stdio::piped()).kill_on_drop(true).spawn().expect("cargo test builds the examples");
-    let line = BufReader::new(api.stdout.as_mut().unwrap()).lines().next_line().await.unwrap().unwrap();
-    (api, line.rsplit(' ').next().unwrap().parse().unwrap())
+    let api = Process::spawn(&mut command, folder.join("api.log")).expect("cargo test builds the examples");
+
+    let address = async || api.log().split_once('\n')?.0.strip_prefix("Listening at ")?.parse().ok();
+    let address = wait_for("the example's address", address).await;
+    (api, address)
 }
 
 fn shop(folder: &Path) -> SqlitePool {
     SqlitePool::connect_lazy(folder.join("shop.db").to_str().unwrap()).unwrap()
 }
 
-/// Returns the numbers of orders, events and markers.
+/// Returns the numbers of orders, of their `OrderCreated` events, and of idempotency keys.
 async fn rows(folder: &Path) -> (i64, i64, i64) {
-    let sql = "SELECT (SELECT COUNT(*) FROM purchase_order), (SELECT COUNT(*) FROM outbox_event), COUNT(*) FROM consign_idempotency";
+    let sql = "SELECT (SELECT COUNT(*) FROM purchase_order), \
+               (SELECT COUNT(*) FROM outbox_event WHERE event_type = 'OrderCreated'), COUNT(*) FROM consign_idempotency";
     sqlx::query_as(sql).fetch_one(&shop(folder)).await.unwrap()
 }
 
@@ -75,7 +80,7 @@ async fn a_crash_leaves_all_of_a_request_or_nothing() {
         let folder = tempfile::tempdir().unwrap();
         let (mut dying, at) = start(folder.path(), &format!("{point}=abort")).await;
         assert!(send(at, "POST /orders", "k", ORDER).await.is_err());
-        dying.wait().await.unwrap();
+        dying.exit_within(PATIENCE).await.unwrap();
         let (_api, at) = start(folder.path(), "").await;
         assert_eq!(rows(folder.path()).await, (committed, committed, committed), "{point}");
 
@@ -83,6 +88,71 @@ async fn a_crash_leaves_all_of_a_request_or_nothing() {
 
         assert_eq!(rows(folder.path()).await, (1, 1, 1), "{point}");
     }
+}
+
+#[tokio::test]
+async fn an_order_earns_points_and_their_follow_up_event_notifies_the_customer() {
+    let folder = tempfile::tempdir().unwrap();
+    let (mut api, at) = start(folder.path(), "").await;
+    let pool = shop(folder.path());
+
+    send(at, "POST /orders", "k", ORDER).await.unwrap();
+    until(&pool, "SELECT COUNT(*) FROM notification", 1).await;
+    api.signal(Signal::INT).unwrap();
+
+    assert!(api.exit_within(PATIENCE).await.unwrap().success());
+    assert!(api.log().contains("Published 2 events"));
+    let sql = "SELECT points, text FROM award JOIN notification USING (order_id)";
+    let effects: Vec<(i64, String)> = sqlx::query_as(sql).fetch_all(&pool).await.unwrap();
+    assert_eq!(effects, [(10, "You have earned 10 points".to_owned())]);
+}
+
+#[tokio::test]
+async fn the_health_route_fails_if_the_orders_cannot_be_read() {
+    let folder = tempfile::tempdir().unwrap();
+    let (_api, at) = start(folder.path(), "").await;
+    assert_eq!(send(at, "GET /health", "", "").await.unwrap().word(1), "200");
+
+    sqlx::query("DROP TABLE purchase_order").execute(&shop(folder.path())).await.unwrap();
+
+    assert_eq!(send(at, "GET /health", "", "").await.unwrap().word(1), "503");
+}
+
+#[tokio::test]
+async fn sigterm_lets_a_running_request_finish() {
+    let folder = tempfile::tempdir().unwrap();
+    let (mut api, at) = start(folder.path(), "").await;
+    let mut client = BufReader::new(TcpStream::connect(at).await.unwrap());
+    let head = format!(
+        "POST /orders HTTP/1.1\r\nhost: {at}\r\nidempotency-key: k\r\ncontent-type: application/json\r\n\
+         content-length: {}\r\nexpect: 100-continue\r\n\r\n",
+        ORDER.len()
+    );
+    client.write_all(head.as_bytes()).await.unwrap();
+    let mut response = String::new();
+    within(client.read_line(&mut response)).await.unwrap();
+    assert!(response.contains("100 Continue"), "the service must be waiting for the body: {response}");
+
+    api.signal(Signal::TERM).unwrap();
+    wait_until("the shutdown to begin", async || api.log().contains("Shutting down")).await;
+    client.write_all(ORDER.as_bytes()).await.unwrap();
+    within(client.read_to_string(&mut response)).await.unwrap();
+
+    assert!(response.contains("201 Created"), "{response}");
+    assert!(api.exit_within(PATIENCE).await.unwrap().success());
+    assert_eq!(rows(folder.path()).await, (1, 1, 1));
+}
+
+#[tokio::test]
+async fn the_service_exits_with_an_error_if_its_relay_panics() {
+    let folder = tempfile::tempdir().unwrap();
+    let (mut api, at) = start(folder.path(), "publish.after_outcome=panic").await;
+
+    // The process may exit before it responds.
+    let _ = send(at, "POST /orders", "k", ORDER).await;
+
+    assert_eq!(api.exit_within(PATIENCE).await.expect("the service runs without a relay").code(), Some(101));
+    assert!(api.log().contains("reached the failpoint publish.after_outcome"));
 }
 
 #[tokio::test]
