@@ -17,7 +17,7 @@ use consign_core::event::EventId;
 use consign_core::route::DestinationName;
 
 use crate::driver::session::{Bind, Query, Row};
-use crate::outbox::settling::count;
+use crate::outbox::relay::settling::count;
 use crate::table::diagnostic::cut;
 
 mod before_call;

@@ -24,7 +24,7 @@ use crate::driver::session::{Query, Row, Session};
 use crate::driver::unit::{Pending, UnitError};
 use crate::inbox::check::CheckedStatement;
 use crate::inbox::held;
-use crate::outbox::systemic_failures;
+use crate::outbox::relay::systemic_failures;
 use crate::schema::{CONFLICT_ADDED, DEAD_DELIVERY_ADDED, OUTBOX_CONTENT};
 use crate::statement::flag::{Flag, enabled_flags};
 use crate::table::introspection::Index;

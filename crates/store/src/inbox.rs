@@ -30,8 +30,9 @@ use crate::inbox::cutoff::Cutoffs;
 use crate::inbox::marker::PreparedInbox;
 use crate::operators::record::draft::{ConflictDraft, DeadDraft};
 use crate::operators::status::{InboxStatus, OpenDeliveries};
-use crate::outbox::status::Totals;
-use crate::outbox::{Outbox, systemic_failures};
+use crate::outbox::Outbox;
+use crate::outbox::queries::status::Totals;
+use crate::outbox::relay::systemic_failures;
 use crate::table::cache::Cached;
 use crate::table::mapping::{MarkerMapping, OutboxMapping};
 

@@ -42,16 +42,17 @@ pub use crate::operators::{
     criteria, destination, history, pause, reconcile, record, replay, retention, status, trace, walk,
 };
 pub use crate::outbox::exclusive::ExclusiveOutbox;
+pub use crate::outbox::maintenance::postponed::Scan;
 pub use crate::outbox::ordered::OrderedOutbox;
-pub use crate::outbox::postponed::Scan;
 pub use crate::outbox::push::PushCounts;
+pub use crate::outbox::relay::settling;
 pub use crate::outbox::source::{
     ColumnValue, ExistingRows, Intake, IntakeStatus, InvalidSource, PassedBy, SourceOutbox, SourceSurvey,
     SourceTable, SqlExpression, StrandedRows, TypeSource, ValueCounts, WhenSent,
 };
 /// The earlier names of [`SourceOutbox`] and [`SourceTable`].
 pub use crate::outbox::source::{SourceOutbox as AppendOnlyOutbox, SourceTable as AppendOnlyTable};
-pub use crate::outbox::{Outbox, order, row, settling};
+pub use crate::outbox::{Outbox, order, row};
 pub use crate::schema::script::{SCHEMA_VERSION, Script};
 pub use crate::schema::{Migration, PayloadColumn, Rebuilds, Schema, Step};
 pub use crate::table::{append, diagnostic, headers, ids, introspection, mapping};

@@ -29,7 +29,7 @@ use crate::driver::failure::{store_error, with_migration_advice};
 use crate::driver::session::{Bind, Insertion, Query, Row, Session, query};
 use crate::driver::unit::{UnitError, run_uncancelled};
 use crate::operators::clock::check_clocks;
-use crate::outbox::settling::{count, micros};
+use crate::outbox::relay::settling::{count, micros};
 use crate::sql::{
     REQUEST_ANSWER, REQUEST_COUNT, REQUEST_EXPIRE, REQUEST_FORGET, REQUEST_INSERT, REQUEST_SELECT,
     TRANSACTION_NOW,

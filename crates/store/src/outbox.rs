@@ -2,6 +2,17 @@
 //!
 //! This file has the type [`Outbox`], its cached table definition, and the relay's entry points: claim,
 //! settle and sweep. The submodules implement those, and add the methods for producers and operators.
+//!
+//! | Modules | Job |
+//! |---|---|
+//! | `append`, `push` | write the events of producers, and of consumers with `push_to` |
+//! | `relay` | claim, settle and sweep, and the other steps that the relay's modes share |
+//! | `ordered`, `order` | ordered mode: its statements, and its rules |
+//! | `exclusive`, `order_index` | exclusive mode, and the index with which it keeps the order |
+//! | `source` | publish an application's own table |
+//! | `queries` | count, list, trace and scan events for operators |
+//! | `maintenance` | requeue, discard, retry, replay and purge events |
+//! | `prepared`, `row` | read the table's definition, and decode its rows |
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, Ordering};
@@ -21,8 +32,9 @@ use crate::driver::dialect::Dialect;
 use crate::driver::session::query;
 use crate::findings;
 use crate::operators::retention::Keeping;
-use crate::outbox::bookmark::Bookmark;
 use crate::outbox::prepared::{ClaimOptions, Prepared};
+use crate::outbox::relay::bookmark::Bookmark;
+use crate::outbox::relay::{claim, idle, settle, sweep, systemic_failures};
 use crate::outbox::source::Intake;
 use crate::outbox::source::kept::KeptRows;
 use crate::statement::rendered::Sql;
@@ -31,41 +43,17 @@ use crate::table::introspection::TableShape;
 use crate::table::mapping::OutboxMapping;
 
 pub(crate) mod append;
-pub(crate) mod attempts;
-mod bookmark;
-pub(crate) mod claim;
-mod dead;
-pub(crate) mod decide;
-pub(crate) mod duplicate_ids;
 pub(crate) mod exclusive;
-mod find;
-pub(crate) mod idle;
-mod leader_lease;
-mod leadership;
-mod list;
+pub(crate) mod maintenance;
 pub mod order;
 pub(crate) mod order_index;
 pub(crate) mod ordered;
-pub(crate) mod postponed;
 pub(crate) mod prepared;
 pub(crate) mod push;
-mod read_back;
-pub(crate) mod recall;
-pub(crate) mod rejected_rows;
-mod replay;
-pub(crate) mod resend;
-pub(crate) mod retention;
+pub(crate) mod queries;
+pub(crate) mod relay;
 pub mod row;
-mod sample;
-pub(crate) mod sent_index;
-mod settle;
-pub mod settling;
 pub(crate) mod source;
-pub(crate) mod status;
-mod sweep;
-pub(crate) mod systemic_failures;
-mod trace;
-mod walk;
 
 /// After this many empty claims in a row, a cheap poll runs before each claim. One is too few: a busy relay
 /// also has an empty claim now and then, and the poll would add latency.
@@ -102,7 +90,7 @@ struct OutboxState {
     bookmark: Arc<Bookmark>,
     /// The number of consecutive claims that returned no row, or [`IDLE`].
     empty_claims: AtomicU8,
-    /// Whether a query that watches many outboxes has found this one without work; see `idle.rs`.
+    /// Whether a query that watches many outboxes has found this one without work; see `outbox/relay/idle.rs`.
     activity: idle::Activity,
     /// Set after a claim's schema error, and cleared by `look_again`. Meanwhile, claims fetch payloads in a
     /// separate query on a database that would otherwise have to sort them.

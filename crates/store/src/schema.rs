@@ -16,10 +16,10 @@ use crate::driver::dialect::Dialect;
 use crate::driver::session::Session;
 use crate::driver::unit::{UnitError, run_uncancelled};
 use crate::findings::missing_columns_fix;
-use crate::outbox::attempts::INLINE_COLUMNS;
 use crate::outbox::order::{index_flag, index_holds_type};
 use crate::outbox::ordered::aggregate_index;
 use crate::outbox::prepared::PADDING_COLUMN;
+use crate::outbox::relay::attempts::INLINE_COLUMNS;
 use crate::outbox::source::{self, SourceTable};
 use crate::sql::{
     self, CREATE_CONSIGN_ATTEMPT, CREATE_CONSIGN_AUDIT, CREATE_CONSIGN_CONFLICT,

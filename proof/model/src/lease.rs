@@ -22,7 +22,7 @@
 //! | `SettleUnanswered` | `Relay::settle_failed` with `CommitUnknown`: the batch is retried with `repeat` |
 //! | `Expire` | `locked_until <= NOW(6)` |
 //! | `Sweep`, `SweepStatus`, `SweepLeaseEnd` | `sweep_select.sql`, `sweep_return.sql` |
-//! | `SweepCap` | `attempts >= attempts_max` before `sweep_dead.sql` (`store/src/outbox/sweep.rs`) |
+//! | `SweepCap` | `attempts >= attempts_max` before `sweep_dead.sql` (`store/src/outbox/relay/sweep.rs`) |
 //! | `Requeue`, `Discard`, `Replay` | `dead_event_requeue.sql`, `event_discard.sql`, `event_replay.sql`, each with a status check |
 //!
 //! Safely omitted: `available_at` (a NEW row is always due, which only allows more behaviour), batches (each

@@ -1,9 +1,9 @@
 //! The name and the key that each queue's consumers last ran with, and their changes.
 //!
 //! A consumer finds its markers by its name and key, so after a change to either it could apply an old event again.
-//! When a consumer starts, its [`ConsumerIdentity`] is compared with the stored ones. If it replaces an identity that has
-//! markers, the history gains an [`IdentityChange`]. The parent module warns of that change until an operator confirms it,
-//! and [`super::crossing`] checks replays against it, also after the confirmation.
+//! When a consumer starts, its [`ConsumerIdentity`] is compared with the stored ones. If it replaces an identity
+//! that has markers, the history gains an [`IdentityChange`]. The parent module warns of that change until an
+//! operator confirms it, and [`super::crossing`] checks replays against it, also after the confirmation.
 //!
 //! All services of a database share one history, which is an entry of `consign_process`.
 

@@ -1,7 +1,8 @@
 //! Finds the events for `consign trace` by business key or aggregate, and passes each id to [`super::by_id`].
 //!
-//! A key is searched both in the outboxes and in the consumers' markers and conflicts ([`RecordsOfKey`]), because either
-//! may have been purged. If nothing is found, the report says where it searched, and when those rows are deleted.
+//! A key is searched both in the outboxes and in the consumers' markers and conflicts ([`RecordsOfKey`]), because
+//! either may have been purged. If nothing is found, the report says where it searched, and when those rows are
+//! deleted.
 //!
 //! Each line of the report belongs to a [`Handoff`], a step on the event's path: `Intent` is the outbox row, and
 //! `Effect` is the consumer's change.

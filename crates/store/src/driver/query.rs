@@ -1,6 +1,7 @@
 //! Binds values to a statement by name, and runs it within the limits of the database.
 //!
-//! All portable SQL runs this way. `statement.rs` describes the template syntax, and parses it into a [`ParsedTemplate`].
+//! All portable SQL runs this way. `statement.rs` describes the template syntax, and parses it into a
+//! [`ParsedTemplate`].
 //!
 //! ```text
 //! query(&sql).set("token", token).list("ids", ids).execute(session)

@@ -121,7 +121,8 @@ pub(super) struct Pooled<S: Server> {
     pub(super) opened: Instant,
     /// From this time on, the next use of the connection starts its replacement.
     pub(super) renew_at: Instant,
-    /// The task that opens the replacement. It returns the permit of [`ServerLogin::begin_renewal`] with the connection.
+    /// The task that opens the replacement. It returns the permit of [`ServerLogin::begin_renewal`] with the
+    /// connection.
     pub(super) successor: Option<JoinHandle<Option<(Self, OwnedSemaphorePermit)>>>,
     /// When the connection was last returned.
     pub(super) returned_at: Instant,

@@ -15,7 +15,7 @@ use super::tables::{CallTable, CallTables, RequestOrigin, StoredCalls};
 use crate::driver::session::{Session, query};
 use crate::driver::unit::UnitError;
 use crate::outbox::prepared::Prepared;
-use crate::outbox::settling::micros;
+use crate::outbox::relay::settling::micros;
 use crate::sql::{EFFECT_SAME_OUTBOX, IN_DOUBT_ADOPT, IN_DOUBT_INSERT, RESULT_ADOPT};
 use crate::table::introspection::catalog;
 use crate::table::mapping::{Identifier, OutboxMapping};

@@ -23,7 +23,7 @@ use crate::driver::database::{Backend, Purpose};
 use crate::driver::failure::with_migration_advice;
 use crate::driver::session::{Query, query};
 use crate::outbox::Outbox;
-use crate::outbox::settling::micros;
+use crate::outbox::relay::settling::micros;
 use crate::sql::{IN_DOUBT_ATTEMPT_ENDED, IN_DOUBT_RETRY};
 use crate::statement::flag::Flag;
 use crate::statement::rendered::Sql;

@@ -10,7 +10,7 @@ use crate::driver::session::{Session, query};
 use crate::driver::unit::UnitError;
 use crate::findings::{ids, run_sample, subject};
 use crate::operators::status::{UNTAKEN_MAX, UntakenRows};
-use crate::outbox::duplicate_ids::NAMED_MAX;
+use crate::outbox::relay::duplicate_ids::NAMED_MAX;
 use crate::sql::SAMPLE_DUPLICATE_IDS;
 use crate::statement::flag::Flag;
 use crate::statement::rendered::Sql;

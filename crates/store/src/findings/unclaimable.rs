@@ -17,7 +17,7 @@ use crate::driver::unit::UnitError;
 use crate::findings::{duplicate_ids, fix_sql, status_column, subject};
 use crate::inbox::demand::Typing;
 use crate::operators::status::{UNTAKEN_MAX, UntakenRows};
-use crate::outbox::settling::count;
+use crate::outbox::relay::settling::count;
 use crate::sql::{self, File};
 use crate::statement::flag::Flag;
 use crate::statement::rendered::Sql;

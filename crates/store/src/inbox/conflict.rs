@@ -13,7 +13,7 @@ use crate::inbox::{Inbox, cutoff, parking};
 use crate::operators::audit;
 use crate::operators::record::draft::{AuditDraft, ParkedDraft};
 use crate::operators::record::{Audit, ConflictFilter, ConflictRecord, LIST_PAYLOAD_BYTES};
-use crate::outbox::settling::count;
+use crate::outbox::relay::settling::count;
 use crate::sql::{CONFLICT_LOCK, CONFLICT_RESOLVE, CONFLICT_SELECT, MARKER_DELETE};
 use crate::statement::flag::Flag;
 use crate::statement::rendered::Sql;

@@ -24,7 +24,7 @@ use crate::driver::session::{Row, Session, query};
 use crate::driver::unit::UnitError;
 use crate::inbox::record::read_without_aborting;
 use crate::operators::clock::read_clock;
-use crate::outbox::settling::count;
+use crate::outbox::relay::settling::count;
 use crate::sql::{CUTOFF_FUTURE, CUTOFF_RECORD, CUTOFF_SELECT};
 use crate::statement::rendered::Sql;
 

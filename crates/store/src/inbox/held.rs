@@ -15,7 +15,7 @@ use crate::driver::unit::UnitError;
 use crate::inbox::Inbox;
 use crate::operators::record::draft::reason_of;
 use crate::operators::status::{HeldDeliveries, ParkedMessage};
-use crate::outbox::settling::count;
+use crate::outbox::relay::settling::count;
 use crate::sql::{DEAD_DELIVERY_SAMPLE, PARKED_CONSUMERS, PARKED_HELD, PARKED_SAMPLE};
 use crate::statement::rendered::Sql;
 

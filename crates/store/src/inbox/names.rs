@@ -9,7 +9,7 @@ use consign_core::ports::StoreError;
 
 use crate::driver::session::{Row, query};
 use crate::inbox::Inbox;
-use crate::outbox::settling::count;
+use crate::outbox::relay::settling::count;
 use crate::sql::{MARKER_SAMPLE, PARKED_CONSUMERS, PARKED_OVERDUE};
 use crate::statement::rendered::Sql;
 

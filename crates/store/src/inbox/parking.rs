@@ -26,7 +26,7 @@ use crate::inbox::message_row::MessageRow;
 use crate::inbox::record::check_packet;
 use crate::operators::record::draft::identity::MessageIdentity;
 use crate::operators::record::draft::{ParkedDraft, reason_of, reason_word};
-use crate::outbox::settling::micros;
+use crate::outbox::relay::settling::micros;
 use crate::sql::{
     DEAD_DELIVERY_FIND, PARK, PARKED_ADOPT, PARKED_COUNT_OWN, PARKED_DELETE, PARKED_FETCH, PARKED_FIND,
     PARKED_GIVE_BACK, PARKED_LEASE, PARKED_LOCK, PARKED_LOOK, PARKED_RELEASE, PARKED_SELECT, UNPARK,

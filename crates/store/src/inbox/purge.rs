@@ -20,7 +20,7 @@ use crate::inbox::demand::Typing;
 use crate::inbox::{Inbox, cutoff};
 use crate::operators::clock::check_clocks;
 use crate::operators::record::{PurgeMarkers, PurgePlan, PurgeReport};
-use crate::outbox::settling::micros;
+use crate::outbox::relay::settling::micros;
 use crate::sql::{MARKER_PAGE, MARKER_PURGE, MARKER_PURGE_LIMIT};
 use crate::statement::flag::Flag;
 use crate::statement::rendered::Sql;

@@ -19,7 +19,7 @@ use crate::driver::failure::is_missing;
 use crate::driver::session::query;
 use crate::inbox::cutoff::{TRUSTED_FOR, release_time};
 use crate::operators::clock::database_time;
-use crate::outbox::settling::count;
+use crate::outbox::relay::settling::count;
 use crate::sql::{CUTOFF_SELECT, PUSH_RELEASE_RECORD, PUSH_RELEASE_SELECT};
 use crate::statement::rendered::Sql;
 

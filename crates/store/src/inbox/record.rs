@@ -19,8 +19,8 @@ use crate::operators::record::draft::{
     ConflictDraft, DeadDraft, MessageDraft, PAYLOAD_BYTES_MAX, part_digest,
 };
 use crate::operators::status::{InboxStatus, OpenDeliveries};
-use crate::outbox::settling::count;
-use crate::outbox::status::{RowCounter, Totals};
+use crate::outbox::queries::status::{RowCounter, Totals};
+use crate::outbox::relay::settling::count;
 use crate::sql::{
     CONFLICT_COUNT, CONFLICT_RECORD, DEAD_DELIVERY_COUNT, DEAD_DELIVERY_FIND, DEAD_DELIVERY_RECORD,
     EVENT_PAYLOAD, INBOX_OPEN, MARKER_COUNT, MARKER_PROBE, PARKED_COUNT,

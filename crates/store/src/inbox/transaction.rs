@@ -274,8 +274,8 @@ impl TransactionState {
         step.await.map_err(|error| self.classify(&error))
     }
 
-    /// Like [`TransactionState::classify`], but also checks whether the handler's failed statement ended the transaction.
-    /// Later statements would otherwise be autocommitted.
+    /// Like [`TransactionState::classify`], but also checks whether the handler's failed statement ended the
+    /// transaction. Later statements would otherwise be autocommitted.
     pub(crate) async fn classify_statement(&mut self, error: &UnitError) -> StoreError {
         let error = self.classify(error);
         if matches!(error, StoreError::Data(_)) {

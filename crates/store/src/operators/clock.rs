@@ -12,7 +12,7 @@ use futures_util::FutureExt;
 use crate::driver::database::Database;
 use crate::driver::session::{Session, query};
 use crate::driver::unit::UnitError;
-use crate::outbox::settling::count;
+use crate::outbox::relay::settling::count;
 use crate::sql::TRANSACTION_NOW;
 
 /// Large enough that a host with a wrong time zone does not stop purges.

@@ -1,7 +1,7 @@
 //! The filter with which operators select events, to list them or to act on them.
 //!
-//! `outbox/find.rs` runs the queries. Most fields have no index, so each query examines at most [`EXAMINED_MAX`]
-//! rows. A [`Page`] can therefore be short or empty although more events match.
+//! `outbox/queries/find.rs` runs the queries. Most fields have no index, so each query examines at most
+//! [`EXAMINED_MAX`] rows. A [`Page`] can therefore be short or empty although more events match.
 
 use std::time::Duration;
 

@@ -14,7 +14,7 @@ use crate::driver::session::{Insertion, Row, query};
 use crate::operators::audit;
 use crate::operators::record::Audit;
 use crate::operators::record::draft::AuditDraft;
-use crate::outbox::settling::{count, micros};
+use crate::outbox::relay::settling::{count, micros};
 use crate::sql::{ENTRY_SELECT, ENTRY_UPDATE, PROCESS_INSERT};
 use crate::statement::rendered::Sql;
 

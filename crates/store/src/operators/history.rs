@@ -13,7 +13,7 @@ use futures_util::FutureExt;
 use crate::driver::database::{Database, Purpose};
 use crate::driver::failure::with_migration_advice;
 use crate::driver::session::{Row, query};
-use crate::outbox::settling::micros;
+use crate::outbox::relay::settling::micros;
 use crate::sql::{HISTORY_ADD, HISTORY_SELECT};
 use crate::statement::rendered::Sql;
 

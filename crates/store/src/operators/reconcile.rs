@@ -14,7 +14,7 @@ use crate::driver::database::{Database, Purpose};
 use crate::driver::failure::with_migration_advice;
 use crate::driver::session::{Bind, Row, Session, query};
 use crate::driver::unit::UnitError;
-use crate::outbox::settling::count;
+use crate::outbox::relay::settling::count;
 use crate::sql::{
     DISCREPANCY_FORGET, DISCREPANCY_INSERT, DISCREPANCY_SELECT, RECONCILE_FORGET, RECONCILE_INSERT,
     RECONCILE_SELECT,

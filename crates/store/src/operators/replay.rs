@@ -1,7 +1,7 @@
 //! The filter and the pages of a replay, which publishes sent events again.
 //!
 //! A replay scans the table once, by `sequence` or else by `event_id`. It can stop at any position and resume
-//! from there. `outbox/replay.rs` has the queries.
+//! from there. `outbox/maintenance/replay.rs` has the queries.
 
 use std::time::Duration;
 

@@ -1,8 +1,8 @@
 //! Settings and interfaces for retaining and purging sent events and publish attempts.
 //!
 //! [`Keeping`] says what a relay records when it settles. A purge later deletes those records in short *steps*:
-//! it calls [`Retention`] in a loop, and lets [`StepSize`] choose the number of rows. `outbox/retention.rs` has
-//! the queries.
+//! it calls [`Retention`] in a loop, and lets [`StepSize`] choose the number of rows.
+//! `outbox/maintenance/retention.rs` has the queries.
 
 use std::future::Future;
 use std::time::Duration;

@@ -1,5 +1,6 @@
 //! The results of the queries behind `consign trace`. That command follows one event from its outbox row to each
-//! consumer. The queries, in `outbox/trace.rs` and `inbox/trace.rs`, take no locks and need only the SELECT privilege.
+//! consumer. The queries, in `outbox/queries/trace.rs` and `inbox/trace.rs`, take no locks and need only the SELECT
+//! privilege.
 //!
 //! Timestamps are text, as in [`record`](crate::operators::record).
 

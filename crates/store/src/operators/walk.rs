@@ -11,7 +11,7 @@
 //! A result row has: whether the row matches, its age, the key's columns, and the requested columns. `walk/cell.rs`
 //! selects and decodes the values.
 //!
-//! The scan of an outbox, in `outbox/walk.rs`, shares [`Page`] and [`Position`], and returns [`OutboxRow`]s.
+//! The scan of an outbox, in `outbox/queries/walk.rs`, shares [`Page`] and [`Position`], and returns [`OutboxRow`]s.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -24,7 +24,7 @@ use crate::driver::database::Database;
 use crate::driver::dialect::Dialect;
 use crate::driver::session::{Bind, ColumnKey, Query, Row, Session, query};
 use crate::driver::unit::UnitError;
-use crate::outbox::settling::count;
+use crate::outbox::relay::settling::count;
 use crate::sql::ROW_WALK;
 use crate::statement::LIST_MAX;
 use crate::statement::flag::{Flag, enabled_flags};

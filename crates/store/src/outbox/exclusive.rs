@@ -2,7 +2,7 @@
 //! the publish.
 //!
 //! The relay engine still sees ordinary claims and settles. `sequence` reads the rows of a table with the order index,
-//! `take` those of any other table, and `unclaimed` settles them. `leadership.rs` elects the leader.
+//! `take` those of any other table, and `unclaimed` settles them. `relay/leadership.rs` elects the leader.
 //!
 //! An *unclaimed* row stays NEW while it is published, and the leader remembers its checksum to detect a change. If
 //! there are signs of another writer, the leader falls back to real claims for a minute. The *order index* lists
@@ -23,10 +23,11 @@ use consign_core::time::Monotonic;
 use futures_util::FutureExt;
 
 use super::Outbox;
-use super::leader_lease::LeaderLease;
-use super::leadership::Leadership;
 use super::prepared::Prepared;
-use super::settling::BatchSelection;
+use super::relay::leader_lease::LeaderLease;
+use super::relay::leadership::Leadership;
+use super::relay::settle;
+use super::relay::settling::BatchSelection;
 use crate::SourceOutbox;
 use crate::driver::database::{Backend, Database};
 use crate::sql;
@@ -67,7 +68,8 @@ struct ClaimSchedule {
 pub(super) struct LeaderTable {
     prepared: Arc<Prepared>,
     leader_lease: LeaderLease,
-    /// Selects due ids, with a full scan (0) or from the *bookmark* (1), where the last read ended; see `bookmark.rs`.
+    /// Selects due ids, with a full scan (0) or from the *bookmark* (1), where the last read ended; see
+    /// `relay/bookmark.rs`.
     select_ids: [Sql; 2],
     /// Locks the listed rows, and reads them with their checksums.
     lock_rows: Sql,
@@ -216,8 +218,7 @@ impl<D: Backend> ExclusiveOutbox<D> {
         let unclaimed =
             Unclaimed::of(batch, &self.leadership, Arc::clone(&table), self.outbox.shared.keeping.lease);
         let settled =
-            super::settle::settle(self.outbox.store(), Arc::clone(&table.prepared), batch, unclaimed.clone())
-                .await;
+            settle::settle(self.outbox.store(), Arc::clone(&table.prepared), batch, unclaimed.clone()).await;
         if matches!(settled, Err(StoreError::Data(_) | StoreError::Mismatch(_))) {
             self.leadership.fall_back_to_claims(
                 "the database rejected an update of a row, which a claim would detect before publishing",

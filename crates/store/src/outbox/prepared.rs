@@ -12,12 +12,12 @@ use crate::driver::unit::UnitError;
 use crate::effect::tables::MigrationCache;
 use crate::findings::{ids, missing_columns_fix, names, status_column};
 use crate::operators::retention::{Keeping, OnSent};
-use crate::outbox::attempts::AttemptLogger;
-use crate::outbox::duplicate_ids::RepeatedIds;
-use crate::outbox::leader_lease::LeaderLease;
 use crate::outbox::order_index::OrderIndex;
-use crate::outbox::read_back::ReadBack;
-use crate::outbox::rejected_rows::RejectedRows;
+use crate::outbox::relay::attempts::AttemptLogger;
+use crate::outbox::relay::duplicate_ids::RepeatedIds;
+use crate::outbox::relay::leader_lease::LeaderLease;
+use crate::outbox::relay::read_back::ReadBack;
+use crate::outbox::relay::rejected_rows::RejectedRows;
 use crate::sql;
 use crate::statement::flag::Flag;
 use crate::statement::rendered::Sql;
@@ -55,7 +55,7 @@ pub(crate) struct Prepared {
     /// all.
     pub(crate) claims_whole: bool,
     /// Whether claimed events get a label that lets a deduplicating broker tell a replay from a retry; see
-    /// `claim.rs`.
+    /// `relay/claim.rs`.
     pub(crate) labels_publications: bool,
     pub(crate) claim_mark: Sql,
     pub(crate) claim_read: Sql,

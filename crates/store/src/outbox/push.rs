@@ -15,7 +15,7 @@ use crate::driver::session::Session;
 use crate::operators::criteria::Criteria;
 use crate::outbox::Outbox;
 use crate::outbox::prepared::Prepared;
-use crate::outbox::settling::count;
+use crate::outbox::relay::settling::count;
 use crate::sql::PUSH_COUNT;
 use crate::statement::flag::status_flags;
 use crate::table::append::{AppendError, Appended};

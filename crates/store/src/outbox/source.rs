@@ -62,10 +62,10 @@ use consign_failpoint as failpoint;
 
 use super::Outbox;
 use super::exclusive::ExclusiveOutbox;
-use super::leadership::Leadership;
 use super::order::OrderSettings;
 use super::ordered::OrderedOutbox;
-use super::settling::BatchSelection;
+use super::relay::leadership::Leadership;
+use super::relay::settling::BatchSelection;
 use crate::driver::database::{Backend, Database};
 use crate::driver::session::Session;
 use crate::driver::unit::UnitError;

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use consign_core::event::{EventId, InvalidEvent, NewEvent};
 use consign_core::ports::StoreError;
 
-use crate::outbox::settling::micros;
+use crate::outbox::relay::settling::micros;
 use crate::table::headers;
 use crate::table::introspection::{ColumnKind, TableShape};
 

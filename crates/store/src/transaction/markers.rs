@@ -25,7 +25,7 @@ use crate::driver::database::{Backend, Database, Purpose};
 use crate::driver::failure::with_migration_advice;
 use crate::driver::session::{Insertion, Row, Session, query};
 use crate::driver::unit::UnitError;
-use crate::outbox::settling::micros;
+use crate::outbox::relay::settling::micros;
 use crate::sql::{
     File, TRANSACTION_CONFIRM, TRANSACTION_ENDED, TRANSACTION_FENCE, TRANSACTION_FORGET, TRANSACTION_LOOK,
     TRANSACTION_MARK, TRANSACTION_NOW, TRANSACTION_PUT_OFF, TRANSACTION_STANDING, TRANSACTION_UNCONFIRMED,

@@ -10,8 +10,8 @@
 //! A round trip costs ten times as much as changing a row. Statements that cannot be proved safe run one by
 //! one.
 //!
-//! [`execute_batch`] is the entry point. It gets the consumer's transaction ([`TransactionState`]) and the statement, which
-//! the core has already parsed into a [`SetShape`] if it is a simple INSERT or UPDATE.
+//! [`execute_batch`] is the entry point. It gets the consumer's transaction ([`TransactionState`]) and the
+//! statement, which the core has already parsed into a [`SetShape`] if it is a simple INSERT or UPDATE.
 
 use std::sync::Arc;
 

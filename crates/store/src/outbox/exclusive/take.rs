@@ -11,7 +11,7 @@
 //! A row needs a real claim, which makes it SENDING, if it was not read in full or was swept before. All rows need one
 //! unless the mode is [`FetchMode::Read`]: another relay is claiming too, or the last leader may have published them.
 //!
-//! `skipped` has the ids of rows whose update the database rejects; see `rejected_rows.rs`. The [`Bookmark`] is the
+//! `skipped` has the ids of rows whose update the database rejects; see `outbox/relay/rejected_rows.rs`. The [`Bookmark`] is the
 //! position at which the last fetch ended.
 
 use std::collections::HashMap;
@@ -28,12 +28,12 @@ use super::{ClaimSchedule, ExclusiveOutbox, LeaderTable};
 use crate::driver::database::{Backend, Purpose};
 use crate::driver::session::{Bind, Session, query};
 use crate::driver::unit::UnitError;
-use crate::outbox::bookmark::Bookmark;
-use crate::outbox::claim::{DueRow, find, into_claims, mark, rows_that_fit};
-use crate::outbox::duplicate_ids;
-use crate::outbox::leader_lease::hex;
-use crate::outbox::leadership::Leadership;
-use crate::outbox::rejected_rows::{NO_ROW, SkippedIds};
+use crate::outbox::relay::bookmark::Bookmark;
+use crate::outbox::relay::claim::{DueRow, find, into_claims, mark, rows_that_fit};
+use crate::outbox::relay::duplicate_ids;
+use crate::outbox::relay::leader_lease::hex;
+use crate::outbox::relay::leadership::Leadership;
+use crate::outbox::relay::rejected_rows::{NO_ROW, SkippedIds};
 use crate::statement::padded;
 
 const OTHER_RELAYS_CHECK_INTERVAL: Duration = Duration::from_secs(1);

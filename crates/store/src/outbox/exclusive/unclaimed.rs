@@ -5,7 +5,7 @@
 //! checksum that the leader read, and the leader lease must still be valid. An [`Order`] is one requested
 //! change of a row.
 //!
-//! `outbox/settle.rs` first tries [`Unclaimed::settle`]. If either check fails, it rolls back, locks the rows, and
+//! `outbox/relay/settle.rs` first tries [`Unclaimed::settle`]. If either check fails, it rolls back, locks the rows, and
 //! calls [`Unclaimed::is_leader`] and [`Unclaimed::claim`]. A row that stays unclaimed is then not updated.
 
 use std::collections::BTreeMap;
@@ -18,10 +18,10 @@ use consign_core::ports::StoreError;
 use super::LeaderTable;
 use crate::driver::session::{Query, Session, query};
 use crate::driver::unit::UnitError;
-use crate::outbox::leader_lease::hex;
-use crate::outbox::leadership::Leadership;
-use crate::outbox::rejected_rows::{NO_ROW, caused_by_rows};
-use crate::outbox::settling::{BatchSelection, Change, Order, micros};
+use crate::outbox::relay::leader_lease::hex;
+use crate::outbox::relay::leadership::Leadership;
+use crate::outbox::relay::rejected_rows::{NO_ROW, caused_by_rows};
+use crate::outbox::relay::settling::{BatchSelection, Change, Order, micros};
 use crate::statement::padded;
 
 /// The most rows that one statement lists, if each needs its own parameter.

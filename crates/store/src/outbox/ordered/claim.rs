@@ -20,15 +20,15 @@ use super::{ChainStatements, OrderedStatements};
 use crate::driver::database::{Database, Purpose};
 use crate::driver::session::{Row, Session, query};
 use crate::driver::unit::UnitError;
-use crate::outbox::claim::{RowHistory, SUSPECT_ATTEMPTS, decode_row, mark};
-use crate::outbox::duplicate_ids::{self, POSTPONEMENT};
 use crate::outbox::order::plan::{Limits, Planned, Waiting, chains_wanted, plan, unbroken};
 use crate::outbox::order::{DEAD_DELAY, OrderSettings};
 use crate::outbox::prepared::Prepared;
-use crate::outbox::rejected_rows::SkippedIds;
+use crate::outbox::relay::claim::{RowHistory, SUSPECT_ATTEMPTS, decode_row, mark};
+use crate::outbox::relay::duplicate_ids::{self, POSTPONEMENT};
+use crate::outbox::relay::rejected_rows::SkippedIds;
+use crate::outbox::relay::settling::count;
+use crate::outbox::relay::settling::micros;
 use crate::outbox::row::StoredRow;
-use crate::outbox::settling::count;
-use crate::outbox::settling::micros;
 
 /// Maximum number of chains that one statement reads.
 const CHAINS_MAX: usize = 32;

@@ -20,8 +20,8 @@ use crate::driver::session::{Query, Session, query};
 use crate::driver::unit::UnitError;
 use crate::outbox::order::share::{Holder, Rebalance, Slot, rebalance};
 use crate::outbox::order::{Holdings, OrderSettings};
-use crate::outbox::settling::count;
-use crate::outbox::settling::micros;
+use crate::outbox::relay::settling::count;
+use crate::outbox::relay::settling::micros;
 use crate::sql::{
     File, PARTITION_GIVE, PARTITION_HELD, PARTITION_INSERT, PARTITION_LOCK, PARTITION_RENEW, PARTITION_TAKE,
     RELAY_LEAVE, RELAY_LIVE, RELAY_SEEN,

@@ -12,7 +12,7 @@ use super::followers::SHORT_DELAY_MAX;
 use crate::driver::database::Backend;
 use crate::driver::session::Row;
 use crate::outbox::Outbox;
-use crate::outbox::settling::micros;
+use crate::outbox::relay::settling::micros;
 use crate::outbox::source::SourceTable;
 use crate::sql::SCHEDULED_SAMPLE;
 use crate::statement::flag::Flag;

@@ -11,7 +11,7 @@ use crate::driver::failure::with_migration_advice;
 use crate::driver::session::{Session, query};
 use crate::driver::unit::UnitError;
 use crate::outbox::order::{BLOCKED_MAX, BlockedAggregate, OrderStatus, RelayShare};
-use crate::outbox::settling::count;
+use crate::outbox::relay::settling::count;
 use crate::sql::{BLOCKED_SELECT, PARTITION_STATUS};
 use crate::statement::flag::Flag;
 use crate::statement::rendered::Sql;

@@ -17,7 +17,7 @@ use consign_failpoint as failpoint;
 use super::SourceOutbox;
 use super::writes::{LeasedSource, WriteKind};
 use crate::driver::database::Backend;
-use crate::outbox::settling::BatchSelection;
+use crate::outbox::relay::settling::BatchSelection;
 
 /// A *receipt* lists sent rows that are not deleted yet. A claim deletes the rows of at most this many receipts, so
 /// that publishing goes on meanwhile.

@@ -25,7 +25,7 @@ use super::state::Intake;
 use super::statements::ROWS_MAX;
 use crate::driver::failure::is_missing;
 use crate::driver::session::{Row, query};
-use crate::outbox::settling::count;
+use crate::outbox::relay::settling::count;
 use crate::statement::flag::Flag;
 use crate::statement::rendered::Sql;
 use crate::{Backend, Outbox, sql};

@@ -17,7 +17,7 @@ use super::row::{DecodedRow, checksum};
 use super::table::{InvalidSource, SourceTable};
 use crate::driver::session::{Session, query};
 use crate::driver::unit::UnitError;
-use crate::outbox::rejected_rows::bisect;
+use crate::outbox::relay::rejected_rows::bisect;
 use crate::sql;
 use crate::statement::flag::Flag;
 use crate::statement::rendered::Sql;

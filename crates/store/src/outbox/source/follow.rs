@@ -26,7 +26,7 @@ use crate::driver::database::Purpose;
 use crate::driver::session::{Bind, Row, Session};
 use crate::driver::unit::UnitError;
 use crate::outbox::prepared::Prepared;
-use crate::outbox::rejected_rows::{bisect, check_count, is_rejection};
+use crate::outbox::relay::rejected_rows::{bisect, check_count, is_rejection};
 use crate::sql;
 use crate::statement::flag::Flag;
 use crate::table::diagnostic::fitted;

@@ -39,7 +39,7 @@ use crate::operators::walk::{self, OutboxRow};
 use crate::outbox::Outbox;
 use crate::outbox::order::BlockedAggregate;
 use crate::outbox::prepared::{OptionalColumns, Prepared};
-use crate::outbox::settling::count;
+use crate::outbox::relay::settling::count;
 use crate::sql;
 use crate::statement::flag::Flag;
 use crate::statement::padded;

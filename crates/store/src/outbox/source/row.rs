@@ -19,8 +19,8 @@ use super::expression::{SqlExpression, hash_expressions};
 use super::layout::Layout;
 use super::table::{SourceTable, TypeSource, header_setting};
 use crate::driver::session::Row;
+use crate::outbox::relay::settling::count;
 use crate::outbox::row::StoredRow;
-use crate::outbox::settling::count;
 use crate::statement::flag::Flag;
 use crate::table::mapping::Identifier;
 

@@ -1,7 +1,7 @@
 //! Reads the sent rows of a source table in the order of its *position column*, for continuous verification. That is an
 //! indexed column which grows with time: a serial number, the time of sending, or the time of creation.
 //!
-//! These methods are the source-table half of `SentIndex` in `outbox/sent_index.rs`, which documents them. A
+//! These methods are the source-table half of `SentIndex` in `outbox/queries/sent_index.rs`, which documents them. A
 //! [`Position`] is a row's value in that column together with its event id. The layout stores the column as
 //! `verification_column`.
 
@@ -17,8 +17,8 @@ use super::layout::Layout;
 use super::state::Intake;
 use super::table::SourceTable;
 use crate::driver::session::{Query, Row};
-use crate::outbox::sent_index::{PAGE_BYTES, SentRow, advise_index};
-use crate::outbox::settling::count;
+use crate::outbox::queries::sent_index::{PAGE_BYTES, SentRow, advise_index};
+use crate::outbox::relay::settling::count;
 use crate::sql::{self, File};
 use crate::statement::LIST_MAX;
 use crate::statement::flag::Flag;

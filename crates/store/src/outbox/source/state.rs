@@ -33,7 +33,7 @@ use crate::operators::record::Audit;
 use crate::operators::record::draft::AuditDraft;
 use crate::operators::retention::OnSent;
 use crate::outbox::Outbox;
-use crate::outbox::read_back::ReadBack;
+use crate::outbox::relay::read_back::ReadBack;
 use crate::sql;
 use crate::statement::flag::Flag;
 use crate::statement::rendered::Sql;

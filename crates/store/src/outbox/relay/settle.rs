@@ -27,8 +27,8 @@ use crate::effect::follow_up::Detail;
 use crate::effect::results::Endings;
 use crate::outbox::exclusive::unclaimed::Unclaimed;
 use crate::outbox::prepared::Prepared;
-use crate::outbox::rejected_rows::{NO_ROW, caused_by_rows, check_count, is_rejection};
-use crate::outbox::settling::{BatchSelection, Change, Groups, Order, groups};
+use crate::outbox::relay::rejected_rows::{NO_ROW, caused_by_rows, check_count, is_rejection};
+use crate::outbox::relay::settling::{BatchSelection, Change, Groups, Order, groups};
 use crate::statement::rendered::Sql;
 
 /// Settles a batch. If the database rejects a single settlement with a provider's response, retries with less
@@ -213,9 +213,9 @@ fn build_update(prepared: &Prepared, token: &str, change: &Change, ids: &[&str])
 }
 
 /// The current state of a row that this transaction has locked.
-pub(super) struct LockedRow {
+pub(in crate::outbox) struct LockedRow {
     /// The standard status, or the raw value if it is unknown.
-    pub(super) status: String,
+    pub(in crate::outbox) status: String,
     token: Option<Vec<u8>>,
     /// The column `last_outcome`, if the table has it.
     outcome: Option<Vec<u8>>,
@@ -274,7 +274,7 @@ async fn lock_rows(
 }
 
 /// Returns the state of rows that this transaction has written, and so has locked already.
-pub(super) async fn inspect_own_rows(
+pub(in crate::outbox) async fn inspect_own_rows(
     session: &mut Session<'_>,
     prepared: &Prepared,
     ids: BTreeSet<&str>,

@@ -1,6 +1,6 @@
 //! Looks up events and their attempts, for `consign trace`.
 //!
-//! The *attempt log* is the table `consign_attempt`; see `attempts.rs`. If this outbox is the retry table of a
+//! The *attempt log* is the table `consign_attempt`; see `outbox/relay/attempts.rs`. If this outbox is the retry table of a
 //! source table that keeps its rows, `self.source_rows` answers for both tables.
 
 use std::time::Duration;
@@ -14,9 +14,9 @@ use crate::driver::session::{Query, Row, Session, query};
 use crate::driver::unit::UnitError;
 use crate::operators::trace::{Searched, Sought, TracedAttempt, TracedEvent};
 use crate::outbox::Outbox;
-use crate::outbox::attempts::has_inline_columns;
-use crate::outbox::claim::decode_row;
 use crate::outbox::prepared::Prepared;
+use crate::outbox::relay::attempts::has_inline_columns;
+use crate::outbox::relay::claim::decode_row;
 use crate::outbox::row::StoredRow;
 use crate::sql::{ATTEMPT_FIND, ATTEMPT_INLINE, EVENT_SEARCH, EVENT_TRACE};
 use crate::statement::flag::{Flag, status_flags};

@@ -8,7 +8,7 @@ use crate::operators::record::{EventFilter, ListedEvent};
 use crate::operators::walk::age;
 use crate::outbox::Outbox;
 use crate::outbox::prepared::Prepared;
-use crate::outbox::settling::count;
+use crate::outbox::relay::settling::count;
 use crate::sql::{EVENT_LIST, File};
 use crate::statement::flag::{Flag, status_flags};
 use crate::statement::rendered::Sql;
@@ -40,7 +40,7 @@ impl<D: Backend> Outbox<D> {
 
     /// Renders a read-only query on the outbox table for an operator's input. A value that its column cannot hold,
     /// such as a malformed UUID, [finds no rows](Query::searching) instead of failing.
-    pub(super) fn search_query(
+    pub(in crate::outbox) fn search_query(
         &self,
         file: File,
         prepared: &Prepared,

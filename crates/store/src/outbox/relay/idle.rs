@@ -17,11 +17,11 @@ use std::time::{Duration, Instant};
 use futures_util::FutureExt;
 use tokio::time::{sleep, timeout};
 
-use super::Outbox;
-use super::source::{Intake, SourceOutbox};
 use crate::driver::database::{Backend, Database, Purpose};
 use crate::driver::session::{Row, Session, query};
 use crate::driver::unit::Pending;
+use crate::outbox::Outbox;
+use crate::outbox::source::{Intake, SourceOutbox};
 use crate::sql::BRIEF_LOCK_WAIT;
 use crate::statement::rendered::Sql;
 
@@ -45,7 +45,7 @@ const QUIET_FAILURE_INTERVAL: Duration = Duration::from_mins(1);
 
 /// What the watch knows about one outbox.
 #[derive(Debug, Default)]
-pub(super) struct Activity(Mutex<ActivityState>);
+pub(in crate::outbox) struct Activity(Mutex<ActivityState>);
 
 #[derive(Debug, Default)]
 struct ActivityState {
@@ -72,7 +72,7 @@ impl Activity {
     }
 
     /// Returns whether the sweep that is due now has to run.
-    pub(super) fn needs_sweep(&self) -> bool {
+    pub(in crate::outbox) fn needs_sweep(&self) -> bool {
         let is_quiet = self.quiet_since().is_some();
         let mut state = self.state();
         let skips = is_quiet && state.last_sweep.is_some_and(|at| at.elapsed() < QUIET_SWEEP_INTERVAL);
@@ -83,13 +83,13 @@ impl Activity {
     }
 
     /// Returns whether the outbox has had no work since a recent read found no systemic failure.
-    pub(super) fn is_still_without_failures(&self) -> bool {
+    pub(in crate::outbox) fn is_still_without_failures(&self) -> bool {
         let quiet = self.quiet_since();
         let both = quiet.zip(self.state().without_failures_at);
         both.is_some_and(|(quiet, read)| quiet <= read && read.elapsed() < QUIET_FAILURE_INTERVAL)
     }
 
-    pub(super) fn record_failures(&self, read_at: Instant, has_failures: bool) {
+    pub(in crate::outbox) fn record_failures(&self, read_at: Instant, has_failures: bool) {
         self.state().without_failures_at = (!has_failures).then_some(read_at);
     }
 }

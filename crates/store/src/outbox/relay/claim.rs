@@ -25,13 +25,13 @@ use futures_util::future::BoxFuture;
 use crate::driver::database::{Database, Purpose};
 use crate::driver::session::{Query, Row, Session, query};
 use crate::driver::unit::UnitError;
-use crate::outbox::bookmark::{Bookmark, ClaimPosition};
-use crate::outbox::duplicate_ids;
 use crate::outbox::prepared::Prepared;
-use crate::outbox::rejected_rows::{RowUpdate, SkippedIds, check_count};
+use crate::outbox::relay::bookmark::{Bookmark, ClaimPosition};
+use crate::outbox::relay::duplicate_ids;
+use crate::outbox::relay::rejected_rows::{RowUpdate, SkippedIds, check_count};
+use crate::outbox::relay::settle::inspect_own_rows;
+use crate::outbox::relay::settling::{count, micros};
 use crate::outbox::row::{StoredRow, cut};
-use crate::outbox::settle::inspect_own_rows;
-use crate::outbox::settling::{count, micros};
 use crate::statement::rendered::Sql;
 
 /// Number of earlier attempts from which a swept row is a suspected poison message.
@@ -103,7 +103,7 @@ async fn claim_in(
 
 /// Returns how many of the due rows one claim can take: they must fit the request's byte limit, and a suspect is
 /// claimed alone.
-pub(super) fn rows_that_fit<'d>(
+pub(in crate::outbox) fn rows_that_fit<'d>(
     due: impl IntoIterator<Item = &'d DueRow>,
     prepared: &Prepared,
     request: &ClaimRequest,
@@ -116,7 +116,7 @@ pub(super) fn rows_that_fit<'d>(
 
 /// Converts rows into claims, fetching those that were not read in full, which must already be marked
 /// SENDING. `repeats` flags every event as a possible duplicate.
-pub(super) async fn into_claims(
+pub(in crate::outbox) async fn into_claims(
     session: &mut Session<'_>,
     prepared: &Prepared,
     request: &ClaimRequest,
@@ -149,8 +149,8 @@ pub(super) async fn into_claims(
 }
 
 /// A due row, as [`find`] selected it.
-pub(super) struct DueRow {
-    pub(super) id: String,
+pub(in crate::outbox) struct DueRow {
+    pub(in crate::outbox) id: String,
     /// The full row; `None` if it must be read separately, because its payload is large or the table lacks
     /// the index for claims.
     stored: Option<StoredRow>,
@@ -166,7 +166,7 @@ pub(super) struct DueRow {
 
 impl DueRow {
     /// Returns `None` if the row's id is unusable.
-    pub(super) fn read(row: &Row, prepared: &Prepared) -> Result<Option<Self>, sqlx::Error> {
+    pub(in crate::outbox) fn read(row: &Row, prepared: &Prepared) -> Result<Option<Self>, sqlx::Error> {
         let Some(id) = prepared.ids.find(row, "event_id")? else { return Ok(None) };
         let attempts: i64 = row.get("attempts")?;
         let swept = row.get("swept")?;
@@ -189,12 +189,12 @@ impl DueRow {
     }
 
     /// Returns whether even a leader must claim this row: it was not read in full, or it was swept before.
-    pub(super) const fn needs_claim(&self) -> bool {
+    pub(in crate::outbox) const fn needs_claim(&self) -> bool {
         self.stored.is_none() || self.swept
     }
 
     /// Returns the row's position in claim order, for the bookmark.
-    pub(super) fn place(&self) -> Option<ClaimPosition> {
+    pub(in crate::outbox) fn place(&self) -> Option<ClaimPosition> {
         let available_at = self.available_at.clone()?;
         Some(ClaimPosition { available_at, event_id: self.id.clone() })
     }
@@ -202,7 +202,7 @@ impl DueRow {
 
 /// Selects due rows from the bookmark, or with a full scan if one is due or the bookmark yields nothing.
 /// `select` sets the parameters that the two statements share.
-pub(super) async fn find(
+pub(in crate::outbox) async fn find(
     session: &mut Session<'_>,
     prepared: &Prepared,
     [full_scan, from_bookmark]: [&Sql; 2],
@@ -270,7 +270,7 @@ impl RowUpdate for MarkSending<'_> {
 }
 
 /// Reads the payloads that are missing from locked rows, so that a leader need not claim them.
-pub(super) async fn read_unclaimed(
+pub(in crate::outbox) async fn read_unclaimed(
     session: &mut Session<'_>,
     prepared: &Prepared,
     select: &Sql,

@@ -21,10 +21,10 @@ use crate::operators::record::Audit;
 use crate::operators::record::draft::AuditDraft;
 use crate::operators::walk::{LackingEvent, OutboxRow, Page, Position, TableWalk, WalkedEvent, age};
 use crate::outbox::Outbox;
-use crate::outbox::claim::decode_row;
 use crate::outbox::prepared::Prepared;
+use crate::outbox::relay::claim::decode_row;
+use crate::outbox::relay::settling::count;
 use crate::outbox::row::StoredRow;
-use crate::outbox::settling::count;
 use crate::sql::{EVENT_REVISIT, EVENT_WALK};
 use crate::statement::flag::Flag;
 use crate::statement::rendered::Sql;
@@ -58,7 +58,7 @@ impl<D: Backend> Outbox<D> {
 
     /// Like `walk_rows`, without the rows of a source table. The position `after` holds the id of the last
     /// row read, and is empty for the first page.
-    pub(super) async fn walk_own_rows<T: Send + 'static>(
+    pub(in crate::outbox) async fn walk_own_rows<T: Send + 'static>(
         &self,
         after: &Position,
         limit: u32,

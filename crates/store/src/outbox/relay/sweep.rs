@@ -17,8 +17,8 @@ use crate::driver::database::{Database, Purpose};
 use crate::driver::session::{Session, query};
 use crate::driver::unit::UnitError;
 use crate::outbox::prepared::Prepared;
-use crate::outbox::rejected_rows::{RowUpdate, SkippedIds, check_count};
-use crate::outbox::settling::{Expired, micros};
+use crate::outbox::relay::rejected_rows::{RowUpdate, SkippedIds, check_count};
+use crate::outbox::relay::settling::{Expired, micros};
 use crate::statement::rendered::Sql;
 
 /// The error that is stored in a swept row.

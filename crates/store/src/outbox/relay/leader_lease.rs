@@ -12,7 +12,7 @@ use consign_core::ports::StoreError;
 
 use crate::driver::session::{Session, query};
 use crate::driver::unit::UnitError;
-use crate::outbox::settling::micros;
+use crate::outbox::relay::settling::micros;
 use crate::sql::{OWNER_CHANGE, OWNER_COPY, OWNER_INSERT, OWNER_SELECT};
 use crate::statement::rendered::Sql;
 use crate::table::introspection::catalog;
@@ -20,9 +20,9 @@ use crate::table::mapping::{Identifier, OutboxMapping};
 
 /// Reads and writes the lease row of one outbox.
 #[derive(Clone, Debug)]
-pub(super) struct LeaderLease {
+pub(in crate::outbox) struct LeaderLease {
     /// The table's name as the server spells it.
-    pub(super) outbox: String,
+    pub(in crate::outbox) outbox: String,
     /// The table's name as the config spells it.
     configured_name: String,
     select: Sql,
@@ -30,21 +30,21 @@ pub(super) struct LeaderLease {
 
 /// The lease row. `token` is `None` after a leader has resigned cleanly.
 #[derive(Clone, Debug, Default)]
-pub(super) struct LeaseRow {
-    pub(super) relay: Option<String>,
-    pub(super) token: Option<String>,
+pub(in crate::outbox) struct LeaseRow {
+    pub(in crate::outbox) relay: Option<String>,
+    pub(in crate::outbox) token: Option<String>,
     /// Whether the lease has not expired, by the database's clock.
-    pub(super) live: bool,
+    pub(in crate::outbox) live: bool,
 }
 
 /// Formats a lease token as the tables store it.
-pub(super) fn hex(token: u128) -> String {
+pub(in crate::outbox) fn hex(token: u128) -> String {
     format!("{token:032x}")
 }
 
 impl LeaderLease {
     /// Returns `None` if `consign_partition` does not exist. SQLite has that table only for a source table.
-    pub(super) async fn read(
+    pub(in crate::outbox) async fn read(
         session: &mut Session<'_>,
         mapping: &OutboxMapping,
     ) -> Result<Option<Self>, UnitError> {
@@ -61,7 +61,7 @@ impl LeaderLease {
     }
 
     /// Reads the current lease. The row under the configured name counts only if it alone is live.
-    pub(super) async fn lease(&self, session: &mut Session<'_>) -> Result<LeaseRow, UnitError> {
+    pub(in crate::outbox) async fn lease(&self, session: &mut Session<'_>) -> Result<LeaseRow, UnitError> {
         let mut own = LeaseRow::default();
         let mut copy = LeaseRow::default();
         for row in query(&self.select)
@@ -101,7 +101,7 @@ impl LeaderLease {
 
     /// Gives the lease to the relay name and token in `to` for `length`, or clears it. This is a
     /// compare-and-set: it returns false if the row no longer matches `expected`.
-    pub(super) async fn change(
+    pub(in crate::outbox) async fn change(
         &self,
         session: &mut Session<'_>,
         expected: &LeaseRow,

@@ -11,7 +11,7 @@ use crate::driver::session::{Row, query};
 use crate::operators::status::{Due, WaitingEvent, WaitingEvents};
 use crate::outbox::Outbox;
 use crate::outbox::prepared::Prepared;
-use crate::outbox::settling::count;
+use crate::outbox::relay::settling::count;
 use crate::sql::{ATTEMPT_ERRORS, OUTBOX_SAMPLE};
 use crate::statement::flag::Flag;
 use crate::statement::rendered::Sql;

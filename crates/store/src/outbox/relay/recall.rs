@@ -14,11 +14,11 @@ use consign_core::ports::StoreError;
 use consign_core::relay::{BEHIND, Order};
 use futures_util::FutureExt;
 
-use super::Outbox;
-use super::prepared::Prepared;
-use super::settling::micros;
 use crate::driver::database::{Backend, Purpose};
 use crate::driver::session::{Query, Row, query};
+use crate::outbox::Outbox;
+use crate::outbox::prepared::Prepared;
+use crate::outbox::relay::settling::micros;
 use crate::sql::{EVENT_RETRY, File, SURPLUS_SELECT, WAITING_PAGE, WAITING_WAKE};
 use crate::statement::flag::Flag;
 use crate::statement::rendered::Sql;

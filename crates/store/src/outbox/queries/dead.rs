@@ -13,7 +13,7 @@ use crate::operators::destination;
 use crate::operators::record::{DeadEvent, DeadFilter, LIST_PAYLOAD_BYTES};
 use crate::outbox::Outbox;
 use crate::outbox::prepared::Prepared;
-use crate::outbox::settling::{count, micros};
+use crate::outbox::relay::settling::{count, micros};
 use crate::sql::{ATTEMPTS_UNKNOWN, DEAD_EVENT_FIND, DEAD_EVENT_SELECT};
 use crate::statement::flag::Flag;
 use crate::statement::rendered::Sql;

@@ -16,7 +16,7 @@ use crate::operators::destination;
 use crate::operators::replay::{ReplayEvent, ReplayFilter, ReplayPage};
 use crate::outbox::Outbox;
 use crate::outbox::prepared::Prepared;
-use crate::outbox::settling::{count, micros};
+use crate::outbox::relay::settling::{count, micros};
 use crate::sql::{MOMENT, REPLAY_PAGE};
 use crate::statement::flag::Flag;
 use crate::statement::rendered::Sql;

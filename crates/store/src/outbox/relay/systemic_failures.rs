@@ -19,8 +19,8 @@ use crate::driver::failure::with_migration_advice;
 use crate::driver::session::{Bind, Row, Session, query};
 use crate::driver::unit::UnitError;
 use crate::operators::status::route_name;
-use crate::outbox::settling::{count, micros};
-use crate::outbox::status::{count_waiting_by_type, waiting_on_route};
+use crate::outbox::queries::status::{count_waiting_by_type, waiting_on_route};
+use crate::outbox::relay::settling::{count, micros};
 use crate::sql::{
     OUTBOX_WAITING, SYSTEMIC_FAILED, SYSTEMIC_PROBE, SYSTEMIC_PURGE, SYSTEMIC_SELECT, SYSTEMIC_SUCCEEDED,
 };

@@ -10,8 +10,8 @@ use std::time::Duration;
 use crate::driver::session::{Session, query};
 use crate::driver::unit::UnitError;
 use crate::outbox::prepared::Prepared;
-use crate::outbox::rejected_rows::RowUpdate;
-use crate::outbox::settling::micros;
+use crate::outbox::relay::rejected_rows::RowUpdate;
+use crate::outbox::relay::settling::micros;
 use crate::statement::rendered::Sql;
 
 pub(crate) const POSTPONEMENT: Duration = Duration::from_secs(30);
@@ -24,8 +24,8 @@ const REASON: &str = "not published: another unsent row has the same event_id, b
 
 #[derive(Debug)]
 pub(crate) struct RepeatedIds {
-    pub(super) select: Sql,
-    pub(super) postpone: Sql,
+    pub(in crate::outbox) select: Sql,
+    pub(in crate::outbox) postpone: Sql,
 }
 
 /// Postpones all unsent rows that share one of `ids`. Returns the shared ids in every spelling found.

@@ -1,6 +1,6 @@
 //! Reads sent events for `consign reconcile --repair`, which may publish them without a relay.
 //!
-//! `outbox.source_rows` is set if the events are in a source table that keeps its sent rows; see `source/kept.rs`.
+//! `outbox.source_rows` is set if the events are in a source table that keeps its sent rows; see `outbox/source/kept.rs`.
 
 use std::collections::HashMap;
 

@@ -13,7 +13,7 @@ use crate::operators::criteria::{Count, Criteria, EXAMINED_MAX, FoundEvent, Page
 use crate::operators::walk::age;
 use crate::outbox::Outbox;
 use crate::outbox::prepared::Prepared;
-use crate::outbox::settling::count;
+use crate::outbox::relay::settling::count;
 use crate::sql::{EVENT_COUNT, EVENT_EDGE, EVENT_FIND, EVENT_PREFIX, File};
 use crate::statement::flag::Flag;
 use crate::table::ids::IdKind;

@@ -22,7 +22,7 @@ use crate::findings::unclaimable;
 use crate::operators::status::{OutboxStatus, PENDING_MAX, Stuck, UnsentRows, UntakenRows, route_name};
 use crate::outbox::Outbox;
 use crate::outbox::prepared::Prepared;
-use crate::outbox::settling::count;
+use crate::outbox::relay::settling::count;
 use crate::sql::{
     ATTEMPT_COUNT, ATTEMPTS_FENCED, EVENTS_STANDING, OUTBOX_EXPIRED, OUTBOX_PENDING, OUTBOX_STATUS,
     OUTBOX_WAITING,

@@ -12,7 +12,7 @@ use consign_core::settle::Trial;
 use crate::driver::session::{Bind, Query, Session, query};
 use crate::driver::unit::UnitError;
 use crate::operators::retention::{AttemptLog, Keeping, OnSent};
-use crate::outbox::settling::{Change, Order, micros};
+use crate::outbox::relay::settling::{Change, Order, micros};
 use crate::sql::{ATTEMPT_INSERT, ATTEMPT_MOVE, ATTEMPT_SETTLE, ATTEMPT_SWEEP};
 use crate::statement::flag::Flag;
 use crate::statement::rendered::Sql;
@@ -32,7 +32,7 @@ const DETAIL_BYTES_MAX: usize = 1024;
 /// consign's own outbox columns that record a success inline, together with `sent_at`.
 pub(crate) const INLINE_COLUMNS: [&str; 2] = ["consign_sent_by", "consign_claimed_at"];
 
-pub(super) fn has_inline_columns(shape: &TableShape) -> bool {
+pub(in crate::outbox) fn has_inline_columns(shape: &TableShape) -> bool {
     shape.has("sent_at") && INLINE_COLUMNS.iter().all(|&column| shape.others.contains_key(column))
 }
 
@@ -100,23 +100,23 @@ impl AttemptLogger {
     }
 
     /// Returns the SQL template flag that makes a settle record its success inline.
-    pub(super) const fn inline_flag(&self) -> (Flag, bool) {
+    pub(in crate::outbox) const fn inline_flag(&self) -> (Flag, bool) {
         (Flag::INLINE, self.inline)
     }
 
     /// Starts a query that records an attempt, in the log or inline.
-    pub(super) fn attempt_query(&self, text: &Sql) -> Query {
+    pub(in crate::outbox) fn attempt_query(&self, text: &Sql) -> Query {
         query(text).set("relay", Bind::lossy(&self.relay)).set("lease", self.lease_micros)
     }
 
     /// Returns the SQL template flag that tells a replay that `log_before_replay` has moved the inline
     /// success.
-    pub(super) fn moved_flag(&self) -> (Flag, bool) {
+    pub(in crate::outbox) fn moved_flag(&self) -> (Flag, bool) {
         (Flag::MOVED, self.statements.as_ref().is_some_and(|statements| statements.move_inline.is_some()))
     }
 
     /// Moves inline successes into the log. Call it before a replay, whose next success would overwrite them.
-    pub(super) async fn log_before_replay(
+    pub(in crate::outbox) async fn log_before_replay(
         &self,
         session: &mut Session<'_>,
         ids: &[EventId],
@@ -192,7 +192,7 @@ impl AttemptLogger {
     }
 
     /// Returns whether `change` gets a row in the log. A release without a publish attempt never does.
-    pub(super) fn logs(&self, change: &Change) -> bool {
+    pub(in crate::outbox) fn logs(&self, change: &Change) -> bool {
         match (self.log, change) {
             (AttemptLog::Off, _)
             | (AttemptLog::Failures, Change::Sent)

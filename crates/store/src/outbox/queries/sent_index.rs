@@ -1,7 +1,7 @@
 //! Reads the sent events of an outbox in the order of an index, for continuous verification.
 //!
 //! An ordinary outbox is read by `(available_at, event_id)`. A retry, a requeue and a replay move `available_at` to the
-//! present, so such an event appears as a new one. `source/sent_index.rs` reads source tables.
+//! present, so such an event appears as a new one. `outbox/source/sent_index.rs` reads source tables.
 //!
 //! Verification checks that each sent event has its markers, and stores how far it has come as a [`Position`]: a
 //! value of the indexed column, and an event id. A [`Range`] starts after one position and includes another.
@@ -18,8 +18,8 @@ use crate::Intake;
 use crate::driver::session::{Query, Row, query};
 use crate::outbox::Outbox;
 use crate::outbox::prepared::Prepared;
-use crate::outbox::settling::count;
-use crate::outbox::walk::decode_outbox_row;
+use crate::outbox::queries::walk::decode_outbox_row;
+use crate::outbox::relay::settling::count;
 use crate::sql::{self, File};
 use crate::statement::flag::Flag;
 use crate::statement::rendered::Sql;
@@ -30,7 +30,7 @@ use crate::table::new_index::NewIndex;
 const FIRST_PAGE_ROWS: usize = 32;
 const PAGE_ROWS_MAX: usize = 500;
 /// A page ends early once its payloads have this size.
-pub(super) const PAGE_BYTES: usize = 4 << 20;
+pub(in crate::outbox) const PAGE_BYTES: usize = 4 << 20;
 
 /// A sent row of an outbox.
 #[derive(Debug)]
@@ -44,7 +44,7 @@ pub struct SentRow {
 }
 
 impl SentRow {
-    pub(super) fn payload_bytes(&self) -> usize {
+    pub(in crate::outbox) fn payload_bytes(&self) -> usize {
         self.event.as_ref().and_then(|event| event.payload.as_ref()).map_or(0, bytes::Bytes::len)
     }
 }
@@ -165,7 +165,7 @@ async fn own_identity(outbox: &Outbox) -> Result<Result<String, String>, StoreEr
 }
 
 /// Returns advice on how to create an index on `columns`.
-pub(super) async fn advise_index(
+pub(in crate::outbox) async fn advise_index(
     outbox: &Outbox,
     table: &Identifier,
     columns: &[&Identifier],

@@ -23,20 +23,20 @@ use consign_core::time::Monotonic;
 use futures_util::FutureExt;
 use uuid::Uuid;
 
-use super::Outbox;
-use super::leader_lease::{LeaderLease, LeaseRow, hex};
 use crate::driver::database::Purpose;
 use crate::driver::session::Session;
 use crate::driver::unit::{Pending, UnitError};
+use crate::outbox::Outbox;
+use crate::outbox::relay::leader_lease::{LeaderLease, LeaseRow, hex};
 
 /// How often a draining leader checks whether the results of its publishes are written.
 const DRAIN_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 #[derive(Debug)]
-pub(super) struct Leadership {
+pub(in crate::outbox) struct Leadership {
     outbox: Outbox,
     /// This relay's name, which the lease shows to operators.
-    pub(super) relay: String,
+    pub(in crate::outbox) relay: String,
     lease_length: Duration,
     /// The zero of the clock that `now` reads.
     origin: Instant,
@@ -77,13 +77,18 @@ enum LeaseChange {
 }
 
 /// While a turn exists, no other task of this relay can claim or start to drain.
-pub(super) struct ClaimTurn<'l> {
+pub(in crate::outbox) struct ClaimTurn<'l> {
     claims: tokio::sync::MutexGuard<'l, Claims>,
 }
 
 impl Leadership {
     /// Creates a standby. No relay holds more than `held_max` rows in memory.
-    pub(super) fn new(outbox: Outbox, relay: String, lease_length: Duration, held_max: usize) -> Self {
+    pub(in crate::outbox) fn new(
+        outbox: Outbox,
+        relay: String,
+        lease_length: Duration,
+        held_max: usize,
+    ) -> Self {
         Self {
             outbox,
             relay,
@@ -95,32 +100,32 @@ impl Leadership {
         }
     }
 
-    pub(super) fn now(&self) -> Monotonic {
+    pub(in crate::outbox) fn now(&self) -> Monotonic {
         Monotonic::new(self.origin.elapsed())
     }
 
-    pub(super) fn leader(&self) -> MutexGuard<'_, Leader> {
+    pub(in crate::outbox) fn leader(&self) -> MutexGuard<'_, Leader> {
         self.leader.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Returns the token of the leader lease; `None` if this relay is not the leader.
-    pub(super) fn token(&self) -> Option<u128> {
+    pub(in crate::outbox) fn token(&self) -> Option<u128> {
         self.leader().token(self.now())
     }
 
     /// Waits until no other claim is running. Returns `None` if the relay is draining or has resigned.
-    pub(super) async fn turn(&self) -> Option<ClaimTurn<'_>> {
+    pub(in crate::outbox) async fn turn(&self) -> Option<ClaimTurn<'_>> {
         let turn = self.exclude_claims().await;
         (*turn.claims == Claims::Allowed).then_some(turn)
     }
 
     /// Waits until no claim is running, and keeps further ones from starting.
-    pub(super) async fn exclude_claims(&self) -> ClaimTurn<'_> {
+    pub(in crate::outbox) async fn exclude_claims(&self) -> ClaimTurn<'_> {
         ClaimTurn { claims: self.claims.lock().await }
     }
 
     /// Returns the handle that reads and writes the lease's row. Fails if the database has no table for that row.
-    pub(super) async fn lease(&self) -> Result<LeaderLease, StoreError> {
+    pub(in crate::outbox) async fn lease(&self) -> Result<LeaderLease, StoreError> {
         let lease = self.outbox.prepared().await?.leader_lease.clone().ok_or_else(|| {
             StoreError::Schema(
                 "exclusive mode needs a database server with the table consign_partition: run `consign migrate`".into(),
@@ -131,7 +136,7 @@ impl Leadership {
     }
 
     /// Returns the token of the leader lease, after acquiring the lease if it is free or has expired.
-    pub(super) async fn acquire(self: &Arc<Self>) -> Result<Option<u128>, StoreError> {
+    pub(in crate::outbox) async fn acquire(self: &Arc<Self>) -> Result<Option<u128>, StoreError> {
         if let Some(token) = self.token() {
             return Ok(Some(token));
         }
@@ -168,7 +173,7 @@ impl Leadership {
     }
 
     /// Extends the lease of a leader, and makes a relay that has resigned a standby again.
-    pub(super) async fn renew(&self) -> Result<(), StoreError> {
+    pub(in crate::outbox) async fn renew(&self) -> Result<(), StoreError> {
         // A slow claim must not delay the renewal. If a claim holds the lock, a later call does this.
         if let Ok(mut claims) = self.claims.try_lock() {
             *claims = Claims::Allowed;
@@ -178,7 +183,7 @@ impl Leadership {
 
     /// Stops claims, and keeps the lease until this relay has finished the rows that it is publishing. The rows of a
     /// source table are tracked elsewhere, so `holds_source_rows` reports on those.
-    pub(super) async fn drain(
+    pub(in crate::outbox) async fn drain(
         &self,
         holds_source_rows: impl Fn(Monotonic) -> bool,
     ) -> Result<(), StoreError> {
@@ -193,7 +198,7 @@ impl Leadership {
     }
 
     /// Gives up the lease after [`Self::drain`].
-    pub(super) async fn resign(&self) -> Result<(), StoreError> {
+    pub(in crate::outbox) async fn resign(&self) -> Result<(), StoreError> {
         // A leader *inherits* the rows that a crashed predecessor may have published. If some are left, the next
         // leader must see a crash too, so that it flags those rows as possible duplicates.
         let has_inherited_rows = InSequence(&mut self.leader()).leaves_duplicates(self.now());
@@ -238,19 +243,19 @@ impl Leadership {
     }
 
     /// Returns whether this relay should resign instead of renewing the lease.
-    pub(super) fn is_yielding(&self) -> bool {
+    pub(in crate::outbox) fn is_yielding(&self) -> bool {
         let yielding = self.yielding();
         yielding.lacks_route || self.now() < yielding.rebalances_until
     }
 
     /// Yields for `duration` from now, to spread the outboxes evenly over the relays.
-    pub(super) fn yield_for(&self, duration: Duration) {
+    pub(in crate::outbox) fn yield_for(&self, duration: Duration) {
         self.yielding().rebalances_until = self.now().plus(duration);
         self.end_idle_state();
     }
 
     /// Starts or stops yielding to a relay that has a route which this one lacks.
-    pub(super) fn set_lacks_route(&self, lacks_route: bool) {
+    pub(in crate::outbox) fn set_lacks_route(&self, lacks_route: bool) {
         self.yielding().lacks_route = lacks_route;
         self.end_idle_state();
     }
