@@ -167,6 +167,7 @@ impl Database {
         let object = self.either("JSON_OBJECT", "jsonb_build_object");
         let micros = self.either("INTERVAL number MICROSECOND", "number * INTERVAL '1 microsecond'");
         let due = format!("CURRENT_TIMESTAMP(6) + INTERVAL '{due_seconds}' SECOND");
+
         for first in (0..rows).step_by(CHUNK as usize) {
             let count = CHUNK.min(rows - first);
             self.sql(format!(
@@ -177,6 +178,7 @@ impl Database {
                 self.series(first, count)
             ))
             .await?;
+
             let filled = first + count;
             if last_printed.elapsed() >= PRINT_INTERVAL && filled < rows {
                 let left = started.elapsed().mul_f64(f64::from(rows - filled) / f64::from(filled));

@@ -124,6 +124,7 @@ impl Bench<'_> {
         self.clear().await?;
         self.schema().apply().await?;
         self.fill().await?;
+
         let stub = Stub::start(0, &self.folder.join(path)).await?;
         let sections = format!(
             "[[outbox]]\ntable = \"{TABLE}\"\n[relay]\nname = \"{TABLE}\"\nattempt_days = 36500\n{}\n\
@@ -133,6 +134,7 @@ impl Bench<'_> {
             if kill { SHORT_LEASES } else { "" },
             stub.address
         );
+
         let mut charges = stub.charges();
         let mut progress = Progress::start();
         let mut kills = 0;
@@ -147,6 +149,7 @@ impl Bench<'_> {
                 .map(drop)
                 .context("the relay stopped sending calls")
         };
+
         while kill && kills < KILLS {
             more(each).await?;
             relay.kill().await?;
@@ -154,6 +157,7 @@ impl Bench<'_> {
             progress.update(|| format!("/{path}: {kills} relays killed"));
             relay = RelayProcess::with_sections(self.config, &sections)?;
         }
+
         more(1).await?;
         let began = Instant::now();
         let mut moved = Instant::now();
@@ -170,6 +174,7 @@ impl Bench<'_> {
         }
         let per_second = f64::from(self.effects) / began.elapsed().as_secs_f64();
         relay.stop().await?;
+
         let dead = self.outbox.dead(&DeadFilter { limit: self.effects, ..DeadFilter::default() }).await?;
         let mut known: BTreeSet<i64> =
             stub.ledger("SELECT order_id FROM charge").await?.into_iter().collect();

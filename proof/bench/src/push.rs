@@ -82,6 +82,7 @@ impl Bench<'_> {
         self.clear().await?;
         self.schema()?.apply().await?;
         self.fill().await?;
+
         let stub = Stub::start(0, &folder.join("ledger.db")).await?;
         let url = format!("http://{}/refunds", stub.address);
         let mut process = if is_push {
@@ -99,6 +100,7 @@ impl Bench<'_> {
             );
             self.start("relay", &destination)?
         };
+
         let mut charges = stub.charges();
         let events = u64::from(self.events);
         let timing = async {
@@ -114,6 +116,7 @@ impl Bench<'_> {
             error = process.ended() => return Err(error),
         };
         process.stop().await?;
+
         let orders = stub.ledger("SELECT DISTINCT order_id FROM charge").await?.len();
         ensure!(orders == self.events as usize, "the endpoint received {orders} of {events} events");
         Ok(rate)

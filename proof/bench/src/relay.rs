@@ -76,6 +76,7 @@ fn report(arguments: &Arguments, figures: &Figures) -> Report {
     let memory = figures.drains.iter().flatten().map(|drain| drain.peak_rss_mib).fold(0.0, f64::max);
     let logged = &figures.logged_per_second;
     let unlogged = &figures.unlogged_per_second;
+
     let mut report = Report::default()
         .detail("rows", arguments.rows)
         .detail("payload_bytes", arguments.payload_bytes)
@@ -102,6 +103,7 @@ fn report(arguments: &Arguments, figures: &Figures) -> Report {
     if let Some(requests) = figures.requests_per_event {
         report = report.figure("requests_per_event", rounded(requests));
     }
+
     let mut costs = Table::new(std::iter::once("per event").chain(MODES.map(|(name, ..)| name)));
     for &name in figures.drains[0].iter().take(1).flat_map(|drain| drain.per_event.keys()) {
         let each = figures.drains.each_ref().map(|drains| cost(drains, name));

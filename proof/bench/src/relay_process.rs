@@ -109,9 +109,11 @@ pub fn on_store(name: &str, config: &Config, sections: &str) -> anyhow::Result<(
     if let Some(time_zone) = time_zone {
         let _ = writeln!(text, "time_zone = {}", toml::Value::String(time_zone));
     }
+
     let folder = tempfile::tempdir()?;
     let file = folder.path().join("consign.toml");
     std::fs::write(&file, text + sections)?;
+
     let mut command = Command::new(std::env::current_exe()?);
     // Overrides of the benchmark's config do not apply to the generated one.
     for (name, _) in std::env::vars_os().filter(|(name, _)| name.to_string_lossy().starts_with("CONSIGN__")) {

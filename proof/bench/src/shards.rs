@@ -125,6 +125,7 @@ pub(crate) async fn run(config: &Config, arguments: &Arguments) -> anyhow::Resul
     } else {
         Err(String::new())
     };
+
     let plan: Vec<_> = selected.map(|&setup| (setup, obstacle(setup, config, &server))).collect();
     for (setup, obstacle) in &plan {
         match obstacle {
@@ -138,12 +139,14 @@ pub(crate) async fn run(config: &Config, arguments: &Arguments) -> anyhow::Resul
             "no setup can run with this config: use a PostgreSQL server in [store], and a role with CREATEDB"
         );
     }
+
     // The keys of this setup are at the top of the document. It handles Ctrl-C itself.
     let report = if plan.contains(&(Setup::Throughput, None)) {
         Box::pin(throughput::run(config, &arguments.throughput)).await?
     } else {
         Report::default()
     };
+
     let server = server.ok();
     let report = interruptible(run_plan(report, plan, server.as_ref(), arguments)).await;
     if let Some(server) = &server {

@@ -42,9 +42,11 @@ pub fn document(report: &Report<'_>, language: Language) -> String {
         escaped(words.introduction),
         escaped(words.counted)
     );
+
     let (class, verdict) = if report.passed() { ("good", words.passed) } else { ("bad", words.failed) };
     let _ = writeln!(page, "<p class=\"{class}\"><strong>{}</strong></p>", escaped(verdict));
     overview(&mut page, report, language);
+
     let mut previous = None;
     for compared in report.compared {
         if previous != Some(compared.id) {
@@ -53,6 +55,7 @@ pub fn document(report: &Report<'_>, language: Language) -> String {
         }
         sides(&mut page, compared, language);
     }
+
     page.push_str("</body>\n</html>\n");
     page
 }

@@ -134,6 +134,7 @@ async fn compare(arguments: &Arguments) -> anyhow::Result<Vec<Comparison>> {
     let chosen = choose(&arguments.only, &servers)?;
     let provisioner = &Provisioner::new(servers)?;
     provisioner.reach(&chosen.iter().map(|(_, backend)| *backend).collect::<Vec<_>>()).await?;
+
     let (mut waiting, busy): (Vec<_>, Vec<_>) = chosen.into_iter().partition(|(_, backend)| backend.waits());
     // Every crash adds a wait, so start the scenarios with the most crashes first.
     waiting.sort_by_key(|(id, _)| Reverse(id.crashes(Side::Naive)));
@@ -148,6 +149,7 @@ async fn compare(arguments: &Arguments) -> anyhow::Result<Vec<Comparison>> {
         });
         anyhow::Ok(compared)
     };
+
     let compared = tokio::select! {
         compared = running => compared,
         _ = tokio::signal::ctrl_c() => Err(anyhow!("interrupted")),
@@ -200,6 +202,7 @@ fn choose(only: &[String], servers: &Servers) -> anyhow::Result<Vec<(Scenario, B
             }
         }
     }
+
     let available = servers.backends();
     if let Some(missing) = backends.iter().find(|backend| !available.contains(backend)) {
         let needs = match missing {
@@ -216,6 +219,7 @@ fn choose(only: &[String], servers: &Servers) -> anyhow::Result<Vec<(Scenario, B
             ),
         ));
     }
+
     let chosen: Vec<_> = Scenario::ALL
         .iter()
         .filter(|id| ids.is_empty() || ids.contains(id))

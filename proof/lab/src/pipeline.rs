@@ -185,6 +185,7 @@ pub async fn run_with(
     let IdleTiming { longest, redelivery_time, poll_interval } = IdleTiming::of(process);
     let started = Instant::now();
     let queue = process.queue().await?;
+
     let mut running = Running::default();
     for relay in &relays {
         running.start_relay(process, &outbox, relay).await?;
@@ -193,6 +194,7 @@ pub async fn run_with(
         running.start_consumer(process, &inbox, consumer).await?;
     }
     script.await?;
+
     let idle_check = IdleCheck {
         process,
         queue: &queue,
@@ -212,6 +214,7 @@ pub async fn run_with(
             idle_check.reached().await? && (consumers.is_empty() || started.elapsed() >= redelivery_time);
         quiet_since = if idle { quiet_since.or(Some(Instant::now())) } else { None };
     }
+
     running.drain().await
 }
 
@@ -261,6 +264,7 @@ impl Running {
             let http = AnyDestination::Http(Effects::new(provider, &table, clock));
             routes.insert(0, (CHARGE, DestinationName::new("provider"), http));
         }
+
         let key = Template::parse(process.sandbox.route()).expect("the route key is a valid template");
         let mut rules = Vec::new();
         let mut destinations = BTreeMap::new();
@@ -273,6 +277,7 @@ impl Running {
             });
             destinations.insert(name, Arc::new(Watched::for_relay(inner, process, relay)));
         }
+
         let runtime = RelayRuntime {
             name: "outbox".into(),
             store: Arc::new(store),
@@ -384,6 +389,7 @@ where
     let effect = setup.effect;
     let process = process.clone();
     let actor = setup.actor;
+
     let keyed = match effect {
         Effect::Award => inbox.consumer::<Paid>(AWARD_CONSUMER).key(move |event| {
             on_read(event.payload);
@@ -400,6 +406,7 @@ where
     let keyed = keyed.compare(|event| {
         vec![column("user_id", event.payload.user_id), column("amount", event.payload.amount)]
     });
+
     keyed.handle(move |tx, event| {
         let paid = event.payload;
         let before_commit = Arc::clone(&before_commit);

@@ -73,6 +73,7 @@ impl Provisioner {
         if backends.iter().any(|backend| backend.needs_servers()) {
             self.execute("SELECT 1".into()).await?;
         }
+
         if backends.iter().any(|backend| matches!(backend, Backend::RabbitMq | Backend::Redis)) {
             let options = needed(self.servers.rabbitmq.as_ref(), "RabbitMQ")?.rabbitmq()?;
             let connection = Connection::open(&options).await.with_context(|| {
@@ -80,6 +81,7 @@ impl Provisioner {
             })?;
             connection.close(Duration::from_secs(5)).await;
         }
+
         if backends.contains(&Backend::RocketMq) {
             let cluster = self.cluster()?;
             let asking = cluster.admin()?;
@@ -90,11 +92,13 @@ impl Provisioner {
                 )
             })?;
         }
+
         if backends.contains(&Backend::Kafka)
             && let Some(reason) = self.kafka(&self.name, 1)?.unreachable().await?
         {
             bail!("cannot reach Kafka: check --kafka: {reason}");
         }
+
         if backends.contains(&Backend::Redis) {
             let address = needed(self.servers.redis.as_ref(), "Redis")?;
             super::cache::connect(address).await.context("cannot reach Redis: check --redis")?;
@@ -210,6 +214,7 @@ impl Provisioner {
             Store::Server(_) => schema.with_transactions().apply().await?,
         };
         database.close().await;
+
         match &sandbox.broker {
             Broker::File(path) => {
                 embedded::Queue::open(path).await?.declare(&sandbox.name, &[]).await?;

@@ -82,6 +82,7 @@ async fn run_once(
     let mut errors = child.stderr.take().context("cannot read the child process's stderr")?;
     let mut lines = BufReader::new(out).lines();
     let mut text = String::new();
+
     let listening = async {
         let reading_steps = async {
             while let Some(line) = lines.next_line().await? {
@@ -96,6 +97,7 @@ async fn run_once(
         read?;
         Ok(child.wait().await?)
     };
+
     let ended: anyhow::Result<ExitStatus> = tokio::time::timeout(RUN_TIMEOUT, listening)
         .await
         .with_context(|| format!("process run {number} did not finish within {RUN_TIMEOUT:?}"))?;

@@ -67,9 +67,11 @@ impl Servers {
             Some(file) => Self::of_config(&Config::load(file, &environment)?, file)?,
             None => Self::default(),
         };
+
         let named = [mysql, postgres, rabbitmq, redis, rocketmq, kafka].iter().any(|url| url.is_some())
             || config.is_some();
         let test_server = |name: &str| if asked && !named { variable(name) } else { None };
+
         let (flag, given, schemes) = match postgres {
             Some(_) => ("--postgres", postgres, ["postgres", "postgresql"]),
             None => ("--mysql", mysql, ["mysql", "mariadb"]),
@@ -90,6 +92,7 @@ impl Servers {
             warn_of_password(flag, given.as_deref());
             *address = Some(Address::plain(checked(flag, &text, schemes, variable)?));
         }
+
         let flag = "--rocketmq";
         if let Some(text) = rocketmq.clone().or_else(|| test_server("CONSIGN_TEST_ROCKETMQ_URL")) {
             let url = checked(flag, &text, &["rocketmq", "rocketmqs"], variable)?;
@@ -100,6 +103,7 @@ impl Servers {
                 .ok_or_else(|| usage_error("--rocketmq-name-servers", "is needed with --rocketmq"))?;
             servers.rocketmq = Some(Cluster::new(options, name_servers));
         }
+
         if let Some(text) = kafka.clone().or_else(|| test_server("CONSIGN_TEST_KAFKA_URL")) {
             warn_of_password("--kafka", kafka.as_deref());
             match Scratch::server("kafka", checked("--kafka", &text, &["kafka", "kafkas"], variable)?) {
@@ -109,6 +113,7 @@ impl Servers {
                 Err(error) => return Err(usage_error("--kafka", error.to_string())),
             }
         }
+
         servers.validate()
     }
 
@@ -140,6 +145,7 @@ impl Servers {
             ));
         };
         let database = Some(Address::plain(url.expose()));
+
         let broker = |destination: &DestinationConfig| match destination {
             DestinationConfig::RabbitMq(broker) => Some(broker.clone()),
             _ => None,
@@ -149,11 +155,13 @@ impl Servers {
             ca: broker.tls.ca.clone(),
             client: broker.tls.client_cert.clone().zip(broker.tls.client_key.clone()),
         });
+
         let redis = config.filter.as_ref().map(|filter| Address {
             url: filter.url.expose(),
             ca: filter.tls_ca_file.clone(),
             client: None,
         });
+
         let cluster = |destination: &DestinationConfig| match destination {
             DestinationConfig::RocketMq(cluster) if !cluster.name_servers.is_empty() => Some(cluster.clone()),
             _ => None,
@@ -162,6 +170,7 @@ impl Servers {
             let name_servers: Vec<String> = cluster.name_servers.iter().map(ToString::to_string).collect();
             anyhow::Ok(Cluster::new(parts::rocketmq::connect_options(&cluster)?, name_servers.join(";")))
         });
+
         let kafka = config.destinations.values().find(|destination| destination.kind() == "kafka").cloned();
         Ok(Self { database, rabbitmq, redis, rocketmq: rocketmq.transpose()?, kafka })
     }

@@ -272,6 +272,7 @@ where
             ..ServiceSettings::default()
         },
     };
+
     let (trigger, asked) = shutdown();
     let running = tokio::spawn(service.run(asked));
     let ended = script(answers.subscribe()).await;

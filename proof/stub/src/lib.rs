@@ -192,6 +192,7 @@ impl Shared {
             *seen = (seen.0 + 1, request.head.clone());
             charge.quirks.get(seen.0 - 1).copied().unwrap_or_default()
         };
+
         match quirk {
             Quirk::Drop => return Ok(stream.shutdown().await?),
             Quirk::Moved => return wire::answer(stream, 308, "location: /messages\r\n", "{}").await,
@@ -201,6 +202,7 @@ impl Shared {
             Quirk::Closed => return wire::answer(stream, 429, "retry-after: 3600\r\n", "{}").await,
             _ => {}
         }
+
         if path == "/refunds" && !key.is_empty() && quirk != Quirk::Forget {
             let known = {
                 let keys = &mut self.memory().keys;
@@ -217,6 +219,7 @@ impl Shared {
                 None => {}
             }
         }
+
         if quirk == Quirk::Slow {
             stream.shutdown().await?;
             self.asked.subscribe().wait_for(|asked| asked.iter().any(|asked| asked == key)).await?;
@@ -232,6 +235,7 @@ impl Shared {
         };
         self.memory().keys.insert(key.into(), Some((status, body.clone())));
         self.charges.send_modify(|charges| *charges += 1);
+
         match quirk {
             Quirk::HangUp | Quirk::Slow => Ok(stream.shutdown().await?),
             Quirk::Gateway => wire::answer(stream, 503, "", "<h1>upstream reset</h1>").await,

@@ -93,6 +93,7 @@ pub async fn consume(
     // Use fewer deliveries for the slow configurations.
     let few = (per_round / 10).max(500);
     let some = (per_round / 4).max(500);
+
     if let Some(against) = against {
         against.queue.create().await?;
     }
@@ -102,10 +103,12 @@ pub async fn consume(
             run(scratch, &declared("bench")?, &plain, batched, (per_round, 0.0), &mut figures).await?;
         }
     }
+
     for round in 1..=ROUNDS {
         eprintln!("bench: round {round} of {ROUNDS}: {few} deliveries, one transaction each");
         let speed = run(scratch, &declared("bench")?, &plain, single, (few, 0.0), &mut figures).await?;
         figures.single.push(speed);
+
         eprintln!("bench: round {round} of {ROUNDS}: {per_round} deliveries in batches");
         let mut sides = [Some((true, scratch)), against.map(|it| (false, it))];
         sides.rotate_left(round as usize % 2);
@@ -114,11 +117,13 @@ pub async fn consume(
                 run(scratch, &declared("bench")?, &plain, batched, (per_round, 0.0), &mut figures).await?;
             if is_configured { &mut figures.batched } else { &mut figures.against }.push(speed);
         }
+
         eprintln!("bench: round {round} of {ROUNDS}: {per_round} deliveries in batches, with duplicates");
         let speed =
             run(scratch, &declared("bench")?, &plain, batched, (per_round, arguments.repeats), &mut figures)
                 .await?;
         figures.repeats.push(speed);
+
         if let Some(filter) = &filter {
             eprintln!(
                 "bench: round {round} of {ROUNDS}: {per_round} deliveries in batches, with duplicates and \
@@ -131,6 +136,7 @@ pub async fn consume(
                     .await?;
             figures.filtered.push(speed);
         }
+
         eprintln!("bench: round {round} of {ROUNDS}: {some} deliveries in batches, with a Rust handler");
         let inbox = Inbox::new(scratch.inbox()?);
         let speed =
@@ -170,6 +176,7 @@ async fn publish(scratch: &Scratch, deliveries: u32, repeats: f64) -> anyhow::Re
     const IN_FLIGHT: usize = 256;
     let clock = ProcessClock::start();
     let destination = scratch.queue.destination(clock).await?;
+
     let mut distinct = 0_u32;
     let mut owed = 0.0;
     let orders: Vec<u32> = (0..deliveries)
@@ -184,6 +191,7 @@ async fn publish(scratch: &Scratch, deliveries: u32, repeats: f64) -> anyhow::Re
             distinct - 1
         })
         .collect();
+
     let outcomes = stream::iter(orders).map(|order| {
         let deadline = clock.now().plus(Duration::from_mins(1));
         let route = Route { destination: DestinationName::new(NAME), key: NAME.into() };
@@ -268,6 +276,7 @@ where
         Arc::new(Counter { processed: AtomicU64::new(0), wanted: deliveries, complete: Notify::new() });
     let mut source = scratch.queue.source(batching.prefetch).await?;
     let first = tokio::time::timeout(DEADLINE, source.next()).await.context("no message was delivered")?;
+
     let reader = Reader::from_source(NAME, Joined { first, source });
     let mut consumer = ConsumerSpec::new(reader, AnyConsumer::new(Arc::clone(consumer)), settings(batching));
     consumer.observer = Some(counter.clone());
@@ -275,6 +284,7 @@ where
     inbox.filter = SharedFilter::new(Arc::clone(filter));
     let mut spec = ServiceSpec::new(ProcessClock::start(), Arc::new(Registry::default()));
     spec.inbox = Some(inbox);
+
     let (trigger, asked) = shutdown();
     let started = Instant::now();
     let service = start_service(spec, asked).await?;
@@ -285,6 +295,7 @@ where
         );
     }
     let elapsed = started.elapsed();
+
     trigger.request();
     service.join_all().await?;
     Ok(elapsed)

@@ -28,6 +28,7 @@ pub async fn cost(server: Option<Database>, outbox: &Outbox) -> anyhow::Result<C
     let id = server.as_ref().map_or("?", |server| server.either("?", "$1"));
     let insert =
         || sqlx::AssertSqlSafe(format!("INSERT INTO consign_bench_order (id, amount) VALUES ({id}, 100)"));
+
     // A macro, because each dialect has its own transaction type.
     macro_rules! rounds {
         ($database:expr, $begin:expr) => {{
@@ -42,6 +43,7 @@ pub async fn cost(server: Option<Database>, outbox: &Outbox) -> anyhow::Result<C
                     tx.commit().await?;
                 }
                 plain.push(millis(began));
+
                 let began = Instant::now();
                 for order in orders.by_ref().take(REQUESTS as usize) {
                     let fingerprint = Fingerprint::of("POST", "/orders", "application/json", BODY.as_bytes());
@@ -57,6 +59,7 @@ pub async fn cost(server: Option<Database>, outbox: &Outbox) -> anyhow::Result<C
             }
         }};
     }
+
     match (server, outbox.database()) {
         (Some(server), _) => on_server!(server, |store, pool| rounds!(store, pool.begin())),
         (None, consign_store::Database::Sqlite(file)) => rounds!(file, file.begin()),

@@ -184,6 +184,7 @@ impl Producers {
                 }
                 tokio::time::sleep_until(timeline.due(event)).await;
                 timeline.begun(event);
+
                 let order = i64::from(first_order + event);
                 let mut tx = connection.begin().await?;
                 sqlx::query(AssertSqlSafe(Arc::clone(&insert))).bind(order).execute(&mut *tx).await?;

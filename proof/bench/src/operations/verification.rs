@@ -71,6 +71,7 @@ impl Bench<'_> {
     async fn deliver(&self, first: u32, events: u32) -> anyhow::Result<Duration> {
         let (mut run, _folder) = self.start("run", &[])?;
         self.wait_until_serving().await?;
+
         let before = machine_cpu_time()?;
         let mut ticks = interval(Duration::from_secs(EVENTS_PER_TRANSACTION.into()) / EVENTS_PER_SECOND);
         for start in (first..first + events).step_by(EVENTS_PER_TRANSACTION as usize) {
@@ -87,6 +88,7 @@ impl Bench<'_> {
                 ))
                 .await?;
         }
+
         let applied = format!("SELECT COUNT(*) FROM {NAME}_awards WHERE id >= {first}");
         let deadline = Instant::now() + START_WITHIN;
         while self.database.number(applied.clone()).await? < events.into() {
@@ -97,6 +99,7 @@ impl Bench<'_> {
             sleep(POLL_INTERVAL).await;
         }
         let cpu = machine_cpu_time()?.saturating_sub(before);
+
         while !self.database.is_drained(SENT).await? {
             ensure!(Instant::now() < deadline, "the relay has not marked all events as sent");
             sleep(POLL_INTERVAL).await;

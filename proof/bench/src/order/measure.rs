@@ -48,6 +48,7 @@ pub async fn order(config: &Config, scratch: &Scratch, arguments: &Arguments) ->
     let mut figures = Figures::default();
     let rounds = 2 * ROUNDS + u32::from(arguments.kill);
     let events = (arguments.events / rounds).max(1);
+
     for round in 1..=ROUNDS {
         for mode in ["competing", "ordered"] {
             eprintln!("bench: round {round} of {ROUNDS}: {events} events in {mode} mode");
@@ -56,6 +57,7 @@ pub async fn order(config: &Config, scratch: &Scratch, arguments: &Arguments) ->
             let mut relay = start(config, scratch, &format!("mode = \"{mode}\""))?;
             let elapsed = drained(scratch, &mut relay).await?;
             relay.stop().await?;
+
             let audit = consumer.finish(u64::from(events)).await?;
             let per_second = f64::from(events) / elapsed.as_secs_f64();
             if mode == "ordered" {
@@ -66,6 +68,7 @@ pub async fn order(config: &Config, scratch: &Scratch, arguments: &Arguments) ->
             }
         }
     }
+
     if arguments.kill {
         eprintln!("bench: {events} events through {RELAYS} ordered relays, with {KILLS} kills");
         scratch.fill(arguments.aggregates, events).await?;

@@ -50,6 +50,7 @@ pub async fn draining(scratch: &Scratch) -> anyhow::Result<((Duration, u32), Pos
     let source = source(scratch)?;
     let outbox = scratch.database.outbox(OUTBOX)?;
     let last = database.text(&format!("SELECT id FROM {APPEND_ONLY} ORDER BY id DESC LIMIT 1")).await?;
+
     let asked = Instant::now();
     let mut polls = 0;
     let mut pause = async || {
@@ -58,6 +59,7 @@ pub async fn draining(scratch: &Scratch) -> anyhow::Result<((Duration, u32), Pos
         tokio::time::sleep(POLL_INTERVAL).await;
         Ok(())
     };
+
     while outbox.owner().await?.is_none() {
         pause().await?;
     }
@@ -65,6 +67,7 @@ pub async fn draining(scratch: &Scratch) -> anyhow::Result<((Duration, u32), Pos
     while source.is_waiting(last.as_deref().context("the backlog is empty")?).await? {
         pause().await?;
     }
+
     let (sent, rows) = loop {
         let at = started.elapsed();
         let status = source.status(1).await?;
@@ -73,6 +76,7 @@ pub async fn draining(scratch: &Scratch) -> anyhow::Result<((Duration, u32), Pos
         }
         pause().await?;
     };
+
     while database.text(&format!("SELECT id FROM {APPEND_ONLY} LIMIT 1")).await?.is_some() {
         pause().await?;
     }

@@ -49,6 +49,7 @@ pub async fn drain(shards: &[Scratch], relays: u32, mode: Mode, rows: u32) -> an
         cfg!(target_os = "linux"),
         "this benchmark reads CPU time and memory from /proc: run it on Linux"
     );
+
     let first = shards.first().context("there is no database to drain")?;
     first.queue.renew().await?;
     let has_order_index = matches!(mode.0, "exclusive" | "exclusive_delete");
@@ -62,6 +63,7 @@ pub async fn drain(shards: &[Scratch], relays: u32, mode: Mode, rows: u32) -> an
         "source_table" => source_table::take_rows(first).await?,
         _ => {}
     }
+
     let before = counters(first).await?;
     let each = shards.iter().flat_map(|scratch| (0..relays).map(move |_| start(scratch, mode)));
     let mut relays = each.collect::<anyhow::Result<Vec<_>>>()?;
@@ -77,6 +79,7 @@ pub async fn drain(shards: &[Scratch], relays: u32, mode: Mode, rows: u32) -> an
         drained = watching => drained?,
         (error, ..) = select_all(relays.iter_mut().map(|relay| relay.ended().boxed())) => return Err(error),
     };
+
     let mut per_event = counters(first).await?;
     let mut peak_rss_mib = 0.0;
     for relay in &relays {
@@ -88,6 +91,7 @@ pub async fn drain(shards: &[Scratch], relays: u32, mode: Mode, rows: u32) -> an
         peak_rss_mib = peak.max(peak_rss_mib);
     }
     try_join_all(relays.into_iter().map(RelayProcess::stop)).await?;
+
     let mut events = 0.0;
     for scratch in shards {
         let unsent =
@@ -102,6 +106,7 @@ pub async fn drain(shards: &[Scratch], relays: u32, mode: Mode, rows: u32) -> an
     if first.queue.is_kafka {
         first.queue.expect(shards.len() * rows as usize).await?;
     }
+
     let (_, polls) = drained[0];
     per_event.entry("statements").and_modify(|statements| *statements -= f64::from(polls));
     for (name, count) in &mut per_event {

@@ -74,6 +74,7 @@ pub async fn relay(
             drain(scratch, MODES[EXCLUSIVE]).await?;
         }
     }
+
     for round in 1..=ROUNDS {
         eprintln!(
             "bench: round {round} of {ROUNDS}: {per_round} rows without a broker, in sequence and pipelined"
@@ -83,6 +84,7 @@ pub async fn relay(
         let backlog = scratch.fill(OUTBOX, per_round).await?;
         let elapsed = pipelined(config, scratch, AttemptLog::default(), &backlog).await?;
         figures.pipelined_per_second.push(f64::from(per_round) / elapsed.as_secs_f64());
+
         eprintln!("bench: round {round} of {ROUNDS}: {per_round} rows through a relay process to the broker");
         for turn in 0..MODES.len() {
             let mode = (turn + round as usize) % MODES.len();
@@ -98,10 +100,12 @@ pub async fn relay(
                 }
             }
         }
+
         eprintln!("bench: round {round} of {ROUNDS}: {ONE_BY_ONE_ROWS} rows one by one");
         scratch.fill(OUTBOX, ONE_BY_ONE_ROWS).await?;
         figures.one_by_one_per_second.push(one_by_one(scratch).await?);
         scratch.queue.renew().await?;
+
         eprintln!("bench: round {round} of {ROUNDS}: {per_round} rows with and without the attempt log");
         // Alternate the order, because the second run benefits from warm caches.
         let logs = [AttemptLog::All, AttemptLog::Off];
@@ -118,6 +122,7 @@ pub async fn relay(
         }
         scratch.database.sql(format!("TRUNCATE TABLE {OUTBOX}")).await?;
     }
+
     if let Some(count_requests) = scratch.queue.request_counter {
         eprintln!("bench: {per_round} rows to the broker, counting the requests");
         let backlog = scratch.fill(OUTBOX, per_round).await?;
@@ -128,6 +133,7 @@ pub async fn relay(
         let requests = u32::try_from(count_requests() - before)?;
         figures.requests_per_event = Some(f64::from(requests) / f64::from(per_round));
     }
+
     eprintln!("bench: claims with {sent_rows} SENT rows and with none");
     figures.claim_ratio = claim_ratio(scratch, sent_rows).await?;
     Ok(figures)

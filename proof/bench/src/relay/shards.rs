@@ -74,6 +74,7 @@ async fn measure(config: &Config, shards: &mut Vec<Scratch>, sizes: &Sizes) -> a
             shards.push(Scratch::create(&own, PAYLOAD_BYTES).await?);
         }
     }
+
     let mut layouts = Vec::new();
     for mode in &MODES[..2] {
         let spread = (shards.len() > 1).then_some((shards.len(), 1));
@@ -81,6 +82,7 @@ async fn measure(config: &Config, shards: &mut Vec<Scratch>, sizes: &Sizes) -> a
             layouts.push(Layout { mode: *mode, shards, relays, drains: Vec::new() });
         }
     }
+
     for round in 1..=ROUNDS {
         eprintln!(
             "bench: round {round} of {ROUNDS}: {} rows in each of {} layouts",

@@ -59,6 +59,7 @@ pub async fn draining(scratch: &Scratch) -> anyhow::Result<(Duration, u32)> {
         .text(&format!("SELECT MAX(id) FROM {SOURCE_TABLE}"))
         .await?
         .context("the backlog is empty")?;
+
     let asked = Instant::now();
     let mut polls = 0;
     let mut pause = async || {
@@ -67,6 +68,7 @@ pub async fn draining(scratch: &Scratch) -> anyhow::Result<(Duration, u32)> {
         tokio::time::sleep(POLL_INTERVAL).await;
         Ok(())
     };
+
     while outbox.owner().await?.is_none() {
         pause().await?;
     }

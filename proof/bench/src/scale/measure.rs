@@ -62,6 +62,7 @@ async fn fill(scratch: &Scratch, sent: u32, backlog: u32, locked: u32) -> anyhow
     let old = sent.min(PURGED);
     let new = |table, rows| Fill { table, prefix: "event", status: "NEW", rows, due_seconds: -HOUR };
     let backlog_claimed = taken.min(backlog);
+
     // Insert the rows to claim last, so that they are cached in every table, as they are in production.
     let behind =
         Fill { due_seconds: -HOUR + 60, prefix: "waiting", ..new(BACKLOG, backlog - backlog_claimed) };
@@ -78,6 +79,7 @@ async fn fill(scratch: &Scratch, sent: u32, backlog: u32, locked: u32) -> anyhow
     ] {
         scratch.database.fill(fill).await?;
     }
+
     for table in [EMPTY, SENT, BACKLOG, LOCKED] {
         scratch.database.analyze(table).await?;
     }

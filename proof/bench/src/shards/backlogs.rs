@@ -25,6 +25,7 @@ pub(super) async fn measure(server: &Server, arguments: &Arguments) -> anyhow::R
     let events = outboxes * arguments.events;
     let deployment = Deployment::create(server, Layout::SchemaPerOutbox, outboxes).await?;
     let mut connection = server.connect(1).await?;
+
     let mut progress = Progress::start();
     for outbox in 1..=outboxes {
         progress.update(|| format!("inserting backlog {outbox} of {outboxes}"));
@@ -32,11 +33,13 @@ pub(super) async fn measure(server: &Server, arguments: &Arguments) -> anyhow::R
         deployment.insert(&mut connection, outbox, backlog).await?;
     }
     drop(progress);
+
     let mut queue = deployment.queue().await?;
     let began = Instant::now();
     let mut relay = deployment.start_relay("")?;
     queue.wait_for(events, &mut relay).await?;
     let seconds = began.elapsed().as_secs_f64();
+
     let published = queue.events().await?;
     if published == events {
         until_all_sent(&deployment, &mut connection, outboxes).await?;
@@ -44,6 +47,7 @@ pub(super) async fn measure(server: &Server, arguments: &Arguments) -> anyhow::R
     connection.close().await?;
     let peak = peak_mib(relay.process.id()?).context("cannot read the relay's memory from /proc")?;
     relay.stop().await?;
+
     let duplicates = queue.messages().await? - queue.events().await?;
     let figures = Report::default()
         .figure("outboxes", outboxes)

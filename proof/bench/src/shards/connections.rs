@@ -65,6 +65,7 @@ async fn measure(server: &Server, databases: u32, arguments: &Arguments) -> anyh
     let deployment = Deployment::create(server, Layout::DatabasePerOutbox, databases).await?;
     let mut queue = deployment.queue().await?;
     let events = databases * arguments.events;
+
     let mut relay = deployment.start_relay("")?;
     let idle = observe(server, stay_idle(&mut relay, arguments.seconds)).await?;
     let publishing = observe(server, async {
@@ -73,6 +74,7 @@ async fn measure(server: &Server, databases: u32, arguments: &Arguments) -> anyh
     })
     .await?;
     relay.stop().await?;
+
     let published = queue.events().await?;
     let max_connections = server.max_connections().await?;
     let refused_logins = idle.refused_logins + publishing.refused_logins;
@@ -87,6 +89,7 @@ async fn measure(server: &Server, databases: u32, arguments: &Arguments) -> anyh
         .detail("logins", idle.logins + publishing.logins)
         .detail("refused_logins", refused_logins)
         .figure("application_could_log_in", could_log_in);
+
     Ok(Outcome {
         figures,
         peak_connections: idle.peak_connections.max(publishing.peak_connections),

@@ -29,16 +29,19 @@ pub(super) async fn measure(server: &Server, arguments: &Arguments) -> anyhow::R
     deployment.declare_consumer().await?;
     let proxy = CountingProxy::start(server.unencrypted_address()?).await?;
     proxy.redirect(&mut deployment.store_url);
+
     let started = Instant::now();
     let mut relay = deployment.start_relay("")?;
     relay.until_ready().await?;
     let ready_seconds = started.elapsed().as_secs_f64();
+
     count_statements(&proxy, "warming up", WARM_UP_SECONDS.min(arguments.seconds)).await;
     let began = Instant::now();
     let counts = count_statements(&proxy, "counting statements", arguments.seconds).await;
     let per_second = counts.iter().copied().map(f64::from).sum::<f64>() / began.elapsed().as_secs_f64();
     let delays = time_first_events(server, &deployment, schemas, &mut relay).await?;
     relay.stop().await?;
+
     let longest = delays.iter().copied().fold(0.0, f64::max);
     let figures = Report::default()
         .figure("schemas", schemas)
@@ -86,6 +89,7 @@ async fn time_first_events(
     let mut connection = server.connect(1).await?;
     let mut progress = Progress::start();
     let mut delays = Vec::new();
+
     for sample in 1..=samples {
         progress.update(|| format!("timing first event {sample} of {samples}"));
         // The pauses differ, so that the events do not all arrive at the same point between two polls.
@@ -104,6 +108,7 @@ async fn time_first_events(
         }
         delays.push(rounded(began.elapsed().as_secs_f64() * 1000.0));
     }
+
     connection.close().await?;
     Ok(delays)
 }

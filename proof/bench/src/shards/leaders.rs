@@ -23,6 +23,7 @@ pub(super) async fn measure(server: &Server, arguments: &Arguments) -> anyhow::R
     let outboxes = arguments.outboxes.unwrap_or(OUTBOXES);
     let deployment = Deployment::create(server, Layout::SchemaPerOutbox, outboxes).await?;
     let total = outboxes as usize;
+
     let mut relays = Vec::new();
     let mut last_start = Instant::now();
     for name in RELAYS {
@@ -36,11 +37,13 @@ pub(super) async fn measure(server: &Server, arguments: &Arguments) -> anyhow::R
             ensure!(leads_all, "a single relay leads only {} of {total} outboxes", leaders[0]);
         }
     }
+
     // One more than an even share.
     let most = total.div_ceil(RELAYS.len()) + 1;
     let (leaders, is_spread) = until_spread(&deployment, &mut relays, total, most).await?;
     let elapsed = is_spread.then(|| last_start.elapsed());
     try_join_all(relays.into_iter().map(Relay::stop)).await?;
+
     let figures = Report::default()
         .figure("outboxes", outboxes)
         .figure("leaders_per_relay", leaders.to_vec())

@@ -42,6 +42,7 @@ pub async fn transactions(scratch: &Scratch, arguments: &Arguments) -> anyhow::R
     for side in [Side::Local, Side::Producer] {
         run(&shop, side, 0..WARM_UP, arguments.concurrency, &mut Measured::default()).await?;
     }
+
     let per_round = arguments.transactions / ROUNDS;
     let mut local = Measured::default();
     let mut producer = Measured::default();
@@ -59,9 +60,11 @@ pub async fn transactions(scratch: &Scratch, arguments: &Arguments) -> anyhow::R
             run(&shop, side, orders.clone(), arguments.concurrency, measured).await?;
         }
     }
+
     eprintln!("bench: auditing the topic");
     let findings = audit(scratch, &mut reader).await?;
     Arc::into_inner(shop).context("a transaction is still running")?.close().await?;
+
     let local_times = Durations::of(local.durations);
     let producer_times = Durations::of(producer.durations);
     Ok(Report::default()

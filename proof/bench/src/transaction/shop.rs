@@ -57,12 +57,14 @@ impl Shop {
         let connect = parts::rocketmq::connect_options(&scratch.cluster)?;
         let halves = RocketMqHalves::start(&connect, [scratch.topic.clone()], first_check).await?;
         let halves = Arc::new(halves);
+
         let keeping = MarkerKeeping { first_look: NEVER, ..MarkerKeeping::default() };
         let settings = ServiceSettings { spans, forget_every: NEVER, ..ServiceSettings::default() };
         let (trigger, asked) = shutdown();
         let mut answering = JoinSet::new();
         let topic = scratch.topic.clone();
         let id = scratch.database.either("?", "$1");
+
         let sell: Sell = on_server!(scratch.database, |store, pool| {
             let markers = TransactionMarkers::new(store.clone(), StoreName::new("consign-bench")?, keeping);
             let broker = Arc::clone(&halves);
@@ -71,6 +73,7 @@ impl Shop {
                 .spawn(TransactionService { markers: markers.clone(), broker, ledger, settings }.run(asked));
             let producer = TransactionProducer::new(markers, Arc::clone(&halves), spans);
             await_broker(&producer, &topic).await?;
+
             let pool = service_pool(pool, connections);
             let shared = Arc::new((producer, pool, topic));
             Box::new(move |side, order| {

@@ -33,6 +33,7 @@ pub fn picture(page: &mut String, title: &str, timeline: &[TimedStep], language:
     let top = actors.len() * 16 + 12;
     let lanes = TIME + actors.len() * LANE;
     let height = top + shown * ROW + 8;
+
     let _ = writeln!(
         page,
         "<svg viewBox=\"0 0 {WIDTH} {height}\" width=\"{WIDTH}\" height=\"{height}\" role=\"img\"><title>{}</title>",
@@ -50,6 +51,7 @@ pub fn picture(page: &mut String, title: &str, timeline: &[TimedStep], language:
             height - 6
         );
     }
+
     let mut y = top + ROW / 2;
     for (index, row) in rows.iter().enumerate() {
         if left_out > 0 && (ROWS_MAX - LAST_ROWS..ROWS_MAX - LAST_ROWS + left_out).contains(&index) {
@@ -76,6 +78,7 @@ pub fn picture(page: &mut String, title: &str, timeline: &[TimedStep], language:
 fn draw(page: &mut String, row: &Row, (x, text_x, y): (usize, usize, usize), language: Language) {
     let seconds = format!("{:.3} s", row.at.as_secs_f64());
     let _ = write!(page, "<text class=\"time\" x=\"0\" y=\"{}\">{seconds}</text>", y + 4);
+
     let tone = row.action.tone();
     let class = match tone {
         Tone::Good => " good",
@@ -94,6 +97,7 @@ fn draw(page: &mut String, row: &Row, (x, text_x, y): (usize, usize, usize), lan
     } else {
         let _ = write!(page, "<circle class=\"dot{class}\" cx=\"{x}\" cy=\"{y}\" r=\"5\"/>");
     }
+
     let words = language.words();
     let orders = match row.orders.as_slice() {
         [] => String::new(),

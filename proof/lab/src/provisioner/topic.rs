@@ -37,6 +37,7 @@ pub async fn make(sandbox: &Sandbox, cluster: &Cluster) -> anyhow::Result<()> {
         transactions: None,
     };
     topology.apply(&cluster.admin()?).await?;
+
     let producer = Producer::start(&cluster.options(), [name.clone()]).await?;
     let deadline = Instant::now() + TIMEOUT;
     loop {

@@ -14,10 +14,12 @@ pub async fn naive(process: &Process) -> anyhow::Result<()> {
         producer.expect_no_check_back(process, 1).await?;
         return transactional::consume(process).await;
     }
+
     let _half = producer.half(process, 1).await?;
     let mut tx = process.database.begin().await?;
     insert_order(&mut tx, Paid::order(1)).await?;
     process.record(Actor::Shop, Action::NotYetCommitted, 1);
+
     let mut answered = 0;
     // A busy broker may check back again before it has recorded the answer.
     while let Some(check_back) = producer.next_check_back(process).await? {
@@ -29,6 +31,7 @@ pub async fn naive(process: &Process) -> anyhow::Result<()> {
         answered += 1;
     }
     ensure!(answered > 0, "the broker sent no check-back");
+
     tx.commit().await?;
     process.record(Actor::Shop, Action::OrderCommitted, 1);
     // The broker would still accept a final commit, but the producer crashes before sending it.

@@ -23,6 +23,7 @@ pub async fn naive(process: &Process) -> anyhow::Result<()> {
             }
         };
         record(Action::Delivered);
+
         let mut tx = process.database.begin().await?;
         if award(&mut tx, paid).await.is_err() {
             drop(tx);
@@ -36,6 +37,7 @@ pub async fn naive(process: &Process) -> anyhow::Result<()> {
         queue.ack(delivery).await?;
         record(Action::Acknowledged);
     }
+
     process.record(Actor::Consumer, Action::StillBlocked, None);
     Ok(())
 }
