@@ -25,10 +25,10 @@ use toml::Spanned;
 use toml::de::DeValue;
 
 use crate::checker::Checker;
-use crate::order::OrderPromise;
+use crate::parsing::shape::{Shape, Shaped};
+use crate::parsing::source::Source;
 use crate::scratch::description::Scratch;
-use crate::shape::{Shape, Shaped};
-use crate::source::Source;
+use crate::section::order::OrderPromise;
 use crate::topology::publish_path::TargetProbe;
 use crate::{Config, Problem};
 

@@ -15,13 +15,14 @@ use consign_core::finding::Finding;
 
 use consign_store::mapping::Identifier;
 
-use super::Database;
-use super::file_permissions;
-use super::problem::{Place, Problem, SHOWN_MAX};
-use super::secret::Secret;
-use super::source::Source;
-use super::text::{self, Limit};
-use super::url::{ConnectionUrl, InvalidUrl, dialect, whole_placeholder, writes_password};
+use crate::Database;
+use crate::connection::secret::Secret;
+use crate::parsing::problem::{Place, Problem, SHOWN_MAX};
+use crate::parsing::source::Source;
+use crate::parsing::text::{self, Limit};
+use crate::url::{ConnectionUrl, InvalidUrl, dialect, whole_placeholder, writes_password};
+
+mod file_permissions;
 
 /// The environment variables available to a config.
 #[derive(Clone, Debug, Default)]

@@ -5,7 +5,7 @@
 //! - `handling`, `applied`: consumers whose change is made by the user's service, and where it records that.
 //! - `former_name`: renamed consumers.
 //!
-//! A *direct* consumer reads no queue, and becomes a route instead ([`crate::push::direct`]).
+//! A *direct* consumer reads no queue, and becomes a route instead ([`crate::section::push::direct`]).
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,14 +13,14 @@ use std::time::Duration;
 use consign_core::declared::{DeclaredConsumer, Handling};
 use consign_core::route::{DestinationName, Route};
 
-use super::broker::{Destinations, Reader};
-use super::checker::Checker;
-use super::outbox::OutboxConfig;
-use super::raw::{RawConsumer, RawDeadLetter};
-use super::store::InboxConfig;
-use crate::push::direct::is_direct;
+use crate::broker::{Destinations, Reader};
+use crate::checker::Checker;
+use crate::outbox::OutboxConfig;
+use crate::parsing::text;
+use crate::raw::{RawConsumer, RawDeadLetter};
 use crate::schema::{PayloadSchema, Validated};
-use crate::text;
+use crate::section::push::direct::is_direct;
+use crate::section::store::InboxConfig;
 
 pub mod applied;
 mod declared;

@@ -21,9 +21,10 @@ use consign_rocketmq::admin::Admin;
 
 use crate::broker::{At, DestinationConfig};
 use crate::checker::Owner;
+pub use crate::connection::database::Location;
 pub use crate::consumer::applied::{Applied, AppliedTable};
-pub use crate::database::Location;
 pub use crate::outbox::source::has_tag_column;
+pub use crate::parsing::reference::key_paths;
 pub use crate::parts::service::{describe_relay, push_cutoff};
 pub use crate::parts::store::connect::{
     OutboxReader, check_new_outboxes, has_shards, open_store_for_outboxes, with_outboxes_of,
@@ -34,7 +35,6 @@ pub use crate::parts::store::schema::MigrationPlan;
 pub use crate::parts::store::servers::{DASHBOARD_CONNECTIONS, login_key};
 pub use crate::parts::store::transactions::judge as judge_transactions;
 pub use crate::parts::store::{for_each_outbox, outboxes_by_database};
-pub use crate::reference::key_paths;
 pub use crate::topology::publish_path::{check_publish_paths, is_unreachable};
 use crate::{Config, ConfigArguments, ConfigError, Environment, RocketMqConfig};
 

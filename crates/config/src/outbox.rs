@@ -10,12 +10,12 @@ use consign_store::ids::{IdSettings, UuidBytes};
 use consign_store::mapping::{Identifier, InvalidStatuses, Statuses};
 use consign_store::retention::OnSent;
 
-use super::checker::{Checker, Named};
-use super::database::{Database, Location};
-use super::internal::login_key;
-use super::raw::{RawOutbox, Word};
-use super::server::{inherit_from_store, server_url};
-use super::store::{DAYS_MAX, StoreConfig, columns, days, sqlite_file};
+use crate::checker::{Checker, Named};
+use crate::connection::database::{Database, Location};
+use crate::connection::server::{inherit_from_store, server_url};
+use crate::internal::login_key;
+use crate::raw::{RawOutbox, Word};
+use crate::section::store::{DAYS_MAX, StoreConfig, columns, days, sqlite_file};
 
 pub mod each;
 pub mod source;
@@ -276,7 +276,7 @@ fn database(
             let mut url = server_url(checker, key, &url, password_file, &store?.tls)?;
             inherit_from_store(&mut url, home);
             if let Some(region) = aws_iam_region {
-                crate::iam::log_in_to_rds(checker, key, &mut url, &store?.tls, region);
+                crate::connection::iam::log_in_to_rds(checker, key, &mut url, &store?.tls, region);
             }
             (url.is_postgres() == home.is_postgres())
                 .then(|| Database::server(url, time_zone.map(str::to_owned)))

@@ -18,8 +18,8 @@ use toml::Spanned;
 use toml::de::DeValue;
 
 use crate::broker::RawBroker;
-use crate::problem::Problem;
-use crate::source::Source;
+use crate::parsing::problem::Problem;
+use crate::parsing::source::Source;
 
 /// Declares config tables in which every key is optional. A key's default follows its `=`. A key without `=`
 /// defaults to `None`, `false` or an empty collection.
@@ -49,13 +49,13 @@ macro_rules! sections {
             }
         }
 
-        impl $crate::shape::Shaped for $name {
-            fn shape() -> $crate::shape::Shape {
+        impl $crate::parsing::shape::Shaped for $name {
+            fn shape() -> $crate::parsing::shape::Shape {
                 let declared_in = concat!(module_path!(), "::", stringify!($name));
                 let defaults = Self::default();
-                $crate::shape::Shape::table(vec![$($crate::shape::Key {
+                $crate::parsing::shape::Shape::table(vec![$($crate::parsing::shape::Key {
                     name: sections!(@name $key $($($serde)*)?),
-                    shape: <$type as $crate::shape::Shaped>::shape(),
+                    shape: <$type as $crate::parsing::shape::Shaped>::shape(),
                     default: serde_json::to_value(&defaults.$key).expect("defaults are valid JSON"),
                     doc_comment: concat!($($line),*),
                     declared_in,

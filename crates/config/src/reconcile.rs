@@ -13,10 +13,10 @@ use consign_core::declared::KeyTemplate;
 use consign_core::value::Timestamp;
 use consign_store::retention::OnSent;
 
-use super::checker::{Checker, Named};
-use super::raw::{RawCheck, RawReconcile, RawSide};
-use super::store::DAYS_MAX;
-use super::{ConsumerConfig, Neighbour, OutboxConfig};
+use crate::checker::{Checker, Named};
+use crate::raw::{RawCheck, RawReconcile, RawSide};
+use crate::section::store::DAYS_MAX;
+use crate::{ConsumerConfig, Neighbour, OutboxConfig};
 
 /// The event fields that a check can read, in addition to JSON pointers into the payload.
 const EVENT_FIELDS: [&str; 4] = ["event_id", "aggregate_id", "aggregate_type", "business_key"];

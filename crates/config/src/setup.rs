@@ -11,8 +11,9 @@ use sqlx::Connection;
 use sqlx::mysql::MySqlConnection;
 
 use crate::internal::{MigrationPlan, set_up_topology};
+use crate::parsing::text;
 use crate::parts;
-use crate::{Config, ConnectionUrl, Database, Environment, text};
+use crate::{Config, ConnectionUrl, Database, Environment};
 
 /// Migrates the database of the config at `file`.
 pub async fn migrate(file: &Path) -> anyhow::Result<()> {

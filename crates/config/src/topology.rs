@@ -17,7 +17,7 @@ pub mod rabbitmq {
 
 /// Compares every destination with the config.
 pub async fn check(config: &Config) -> anyhow::Result<Vec<Finding>> {
-    let mut findings = crate::order::findings(config);
+    let mut findings = crate::section::order::findings(config);
     for name in config.destinations.keys() {
         findings.extend(check_destination(config, name).await?);
     }

@@ -5,7 +5,7 @@ use std::net::Ipv6Addr;
 
 use consign_socket::url::{self, Malformed, encode};
 
-use super::secret::Secret;
+use crate::connection::secret::Secret;
 
 pub mod dialect;
 

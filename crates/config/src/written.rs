@@ -13,9 +13,9 @@ use std::hash::{Hash, Hasher};
 
 use serde_json::Value;
 
-use super::checker::Checker;
-use super::raw::Raw;
-use crate::push::direct::is_direct;
+use crate::checker::Checker;
+use crate::raw::Raw;
+use crate::section::push::direct::is_direct;
 use settings::Settings;
 
 /// A config as it is written, before validation.

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use consign_core::relay::RelaySettings;
 
 use crate::checker::Checker;
-use crate::envelope::check_short_string;
+use crate::section::envelope::check_short_string;
 
 pub mod keys;
 pub mod open;

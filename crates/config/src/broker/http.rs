@@ -16,9 +16,9 @@ use consign_core::relay::RelaySettings;
 
 use crate::broker::DestinationConfig;
 use crate::checker::Checker;
+use crate::connection::secret::Secret;
+use crate::connection::tls::{TlsFiles, check_client, tls_files};
 use crate::raw::RawConsumer;
-use crate::secret::Secret;
-use crate::tls::{TlsFiles, check_client, tls_files};
 
 pub use answers::check_follow_ups;
 use keys::Keys;

@@ -10,8 +10,8 @@ use consign_core::relay::RelaySettings;
 
 use self::keys::{Keys, RawGroup, RawTopic};
 use crate::checker::Checker;
-use crate::envelope::check_content_type;
-use crate::tls::{TlsFiles, check_tls, tls_files};
+use crate::connection::tls::{TlsFiles, check_tls, tls_files};
+use crate::section::envelope::check_content_type;
 use crate::url::is_kafka;
 
 mod debezium;
@@ -55,7 +55,7 @@ pub fn read(checker: &mut Checker<'_>, key: &str, raw: Keys, relay: &RelaySettin
     let mut connect = read_connection(checker, key, raw.url, login, tls)
         .or_else(|| ConnectOptions::parse(&format!("kafka://{key}")).ok())?;
     if let Some(region) = raw.aws_iam_region {
-        crate::iam::log_in_to_msk(checker, key, &mut connect, &region);
+        crate::connection::iam::log_in_to_msk(checker, key, &mut connect, &region);
     }
 
     let mut options = DestinationOptions::new(connect);

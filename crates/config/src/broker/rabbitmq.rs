@@ -15,8 +15,8 @@ use consign_core::relay::RelaySettings;
 use toml::Value;
 
 use crate::checker::Checker;
-use crate::envelope::{check_content_type, check_short_string};
-use crate::tls::{TlsFiles, check_tls, tls_files};
+use crate::connection::tls::{TlsFiles, check_tls, tls_files};
+use crate::section::envelope::{check_content_type, check_short_string};
 use crate::url::ConnectionUrl;
 
 mod binding;

@@ -20,8 +20,8 @@ use consign_core::relay::RelaySettings;
 use consign_rocketmq::Address;
 
 use crate::checker::Checker;
-use crate::envelope::check_content_type;
-use crate::tls::{TlsFiles, check_tls, tls_files};
+use crate::connection::tls::{TlsFiles, check_tls, tls_files};
+use crate::section::envelope::check_content_type;
 use crate::url::{ConnectionUrl, whole_placeholder};
 
 pub mod classic;

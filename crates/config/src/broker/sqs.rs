@@ -6,7 +6,7 @@ use consign_core::relay::RelaySettings;
 
 use self::keys::{Keys, RawQueue};
 use crate::checker::Checker;
-use crate::envelope::check_content_type;
+use crate::section::envelope::check_content_type;
 
 pub mod keys;
 mod open;

@@ -18,9 +18,9 @@ use consign_core::declared::{
 use consign_core::value::ValueType;
 
 use crate::checker::{Checker, Named};
-use crate::envelope::check_short_string;
 use crate::raw::{RawBinding, RawCompare, RawConsumer, RawHistory, RawStatement, RawTombstone};
-use crate::store::{INBOX_COLUMNS, InboxConfig};
+use crate::section::envelope::check_short_string;
+use crate::section::store::{INBOX_COLUMNS, InboxConfig};
 
 /// A generous limit that fits the 32-bit column in which versions are stored.
 const VERSION_MAX: u32 = 1_000_000;

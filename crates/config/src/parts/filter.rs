@@ -8,7 +8,7 @@ use consign_core::filter::{DuplicateFilter, Hint, NoFilter};
 use consign_core::operation::Operation;
 use consign_filter::{FilterOptions, RedisFilter};
 
-use crate::secret::Secret;
+use crate::connection::secret::Secret;
 use crate::{Config, ConnectionUrl};
 
 /// The configured duplicate filter, if any.

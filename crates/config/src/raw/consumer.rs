@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use super::word::Word;
 use super::{milliseconds, whole};
-use crate::shape::{Shape, Shaped};
+use crate::parsing::shape::{Shape, Shaped};
 
 sections! {
     pub struct RawConsumer {

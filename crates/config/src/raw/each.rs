@@ -7,7 +7,7 @@ use serde::de::{self, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize};
 
 use super::Word;
-use crate::shape::{Shape, Shaped};
+use crate::parsing::shape::{Shape, Shaped};
 
 #[derive(Clone, Serialize)]
 #[serde(untagged)]

@@ -5,7 +5,7 @@ use std::fmt;
 use serde::de::{self, Deserialize, Deserializer, Visitor};
 use serde::{Serialize, Serializer};
 
-use crate::shape::{Shape, Shaped};
+use crate::parsing::shape::{Shape, Shaped};
 
 /// A number that validation later requires to be between 0 and 1.
 #[derive(Clone, Copy)]

@@ -7,7 +7,7 @@ use std::fmt::Write;
 
 use serde::{Deserialize, Serialize};
 
-use crate::tls::TlsFiles;
+use crate::connection::tls::TlsFiles;
 
 /// A destination with one queue, or one topic and group, all called `name`. Contains secrets: never print it.
 #[derive(Clone, Serialize, Deserialize)]

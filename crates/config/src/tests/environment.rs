@@ -1,7 +1,7 @@
 //! Overrides, placeholders and password files.
 
 use super::*;
-use crate::database::Location;
+use crate::connection::database::Location;
 
 fn database_url(config: &Config) -> String {
     match Location::of(&config.store.database) {

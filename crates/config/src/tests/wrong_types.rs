@@ -1,8 +1,8 @@
 //! A value of the wrong type is reported in TOML's terms, at every key.
 
 use super::*;
+use crate::parsing::shape::{Key, Shape, Shaped};
 use crate::raw::Raw;
-use crate::shape::{Key, Shape, Shaped};
 
 /// Returns one document per key in `shape`, each setting that key to `value`.
 fn documents(shape: &Shape, value: &str) -> Vec<String> {

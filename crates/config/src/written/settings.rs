@@ -7,11 +7,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use consign_core::route::DestinationName;
 
+use crate::Config;
 use crate::broker::rocketmq::classic::FixedQueues;
 use crate::consumer::applied::Applied;
-use crate::push::direct::is_direct;
 use crate::raw::Raw;
-use crate::{Config, push};
+use crate::section::push;
+use crate::section::push::direct::is_direct;
 
 #[derive(Clone, Default, PartialEq, Eq, Hash)]
 #[expect(clippy::struct_excessive_bools, reason = "independent facts about the config")]

@@ -10,7 +10,7 @@ use super::keys::RawQueue;
 use super::{RabbitMqConfig, reach};
 use crate::broker::Reach;
 use crate::checker::Checker;
-use crate::envelope::check_short_string;
+use crate::section::envelope::check_short_string;
 
 /// RabbitMQ 4's own default.
 const DELIVERY_LIMIT: i64 = 20;

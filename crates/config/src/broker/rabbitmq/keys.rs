@@ -7,7 +7,7 @@ use serde::de::{Deserializer, Error, MapAccess, Visitor, value};
 use serde::{Deserialize, Serialize};
 use toml::Value;
 
-use crate::shape::{Shape, Shaped};
+use crate::parsing::shape::{Shape, Shaped};
 
 sections! {
     pub struct Keys {

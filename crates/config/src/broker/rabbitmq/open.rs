@@ -21,8 +21,8 @@ use super::{
 };
 use crate::broker::{At, BrokerConfig, Preview, Reach, Reader, TargetProbe, Work};
 use crate::checker::Checker;
-use crate::order::OrderPromise;
 use crate::scratch::description::Scratch;
+use crate::section::order::OrderPromise;
 
 impl RabbitMqConfig {
     fn connect(&self) -> anyhow::Result<ConnectOptions> {

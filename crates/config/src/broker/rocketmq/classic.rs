@@ -8,7 +8,7 @@ use consign_rocketmq::Address;
 use super::REMOTING_TLS;
 use super::keys::{Keys, RawTopic};
 use crate::checker::Checker;
-use crate::tls::{TlsFiles, check_client};
+use crate::connection::tls::{TlsFiles, check_client};
 use crate::url::ConnectionUrl;
 
 /// The end of an error about a feature that the classic protocol lacks.

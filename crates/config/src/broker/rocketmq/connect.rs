@@ -16,7 +16,7 @@ use consign_core::route::DestinationName;
 use consign_rocketmq::{Credentials, Options};
 
 use super::TIMEOUT_MAX;
-use crate::order::OrderPromise;
+use crate::section::order::OrderPromise;
 use crate::{Config, ConsumerConfig, GroupConfig, RocketMqConfig, TransactionConfig};
 
 /// Returns the client options for a cluster.

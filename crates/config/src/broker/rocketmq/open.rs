@@ -31,7 +31,7 @@ use super::{GroupConfig, RocketMqConfig, cluster, consumer};
 use crate::broker::{At, BrokerConfig, Destinations, Preview, Reach, Reader, Target, TargetProbe, Work};
 use crate::checker::Checker;
 use crate::internal::rocketmq_lookup_admin;
-use crate::order::OrderPromise;
+use crate::section::order::OrderPromise;
 
 impl RocketMqConfig {
     fn destination_options(&self, at: At<'_>) -> anyhow::Result<DestinationOptions> {

@@ -17,8 +17,8 @@ use super::AwsConfig;
 use crate::TlsFiles;
 use crate::broker::{At, BrokerConfig, Destinations, Preview, Reach, Target, TargetProbe, Work};
 use crate::checker::Checker;
-use crate::order::OrderPromise;
 use crate::scratch::description::Scratch;
+use crate::section::order::OrderPromise;
 
 impl AwsConfig {
     fn administration(&self) -> Administration {

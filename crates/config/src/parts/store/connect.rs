@@ -17,7 +17,7 @@ use consign_store::{Outbox, mysql, postgres, sqlite};
 
 use super::servers::login_key;
 use super::{Shard, Store, operator_outbox, outbox_to_look};
-use crate::database::Location;
+use crate::connection::database::Location;
 use crate::{Config, ConnectionUrl, Database, OutboxConfig, Secret, StoreConfig, Tls, Written};
 
 /// Which databases must be reachable when a store is opened.

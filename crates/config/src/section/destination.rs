@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use consign_core::relay::RelaySettings;
 use consign_core::route::DestinationName;
 
-use super::broker::{Destinations, TYPES};
-use super::checker::Checker;
-use super::raw::RawDestination;
+use crate::broker::{Destinations, TYPES};
+use crate::checker::Checker;
+use crate::raw::RawDestination;
 
 /// Validates every `[destination.NAME]`. Invalid destinations are reported and omitted.
 pub fn read_destinations(

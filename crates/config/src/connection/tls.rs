@@ -4,9 +4,9 @@ use std::path::PathBuf;
 
 use consign::effects::TlsOptions;
 
-use super::checker::Checker;
-use super::text::Limit;
-use super::url::ConnectionUrl;
+use crate::checker::Checker;
+use crate::parsing::text::Limit;
+use crate::url::ConnectionUrl;
 
 /// Paths of PEM files for TLS.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -9,11 +9,11 @@ use std::time::Duration;
 use consign_core::relay::RelaySettings;
 use consign_core::retry::RetryPolicy;
 
-use super::checker::Checker;
-use super::consumer::ConsumerConfig;
-use super::outbox::OutboxConfig;
 use super::store::InboxConfig;
 use super::transaction::TransactionConfig;
+use crate::checker::Checker;
+use crate::consumer::ConsumerConfig;
+use crate::outbox::OutboxConfig;
 
 /// The cap on a consumer's exponential backoff.
 const CONSUMER_PAUSE_MAX: Duration = Duration::from_mins(1);

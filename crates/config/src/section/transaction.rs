@@ -14,11 +14,11 @@ use consign_core::route::DestinationName;
 use consign_core::transaction::message::StoreName;
 use consign_core::transaction::{InvalidSpans, Spans};
 
-use super::broker::DestinationConfig;
-use super::broker::rocketmq::classic::NEEDS_PROXY;
-use super::broker::rocketmq::kind_word;
-use super::checker::Checker;
-use super::raw::RawTransaction;
+use crate::broker::DestinationConfig;
+use crate::broker::rocketmq::classic::NEEDS_PROXY;
+use crate::broker::rocketmq::kind_word;
+use crate::checker::Checker;
+use crate::raw::RawTransaction;
 
 /// The longest delay before the first status check that a proxy accepts (`recoverOrphanedTransaction`), in
 /// seconds.

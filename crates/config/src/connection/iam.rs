@@ -1,7 +1,7 @@
 //! `aws_iam_region`: logins to RDS and MSK with IAM tokens.
 
+use super::server::Tls;
 use crate::checker::Checker;
-use crate::server::Tls;
 use crate::url::ConnectionUrl;
 
 /// Makes every connection to `url`, the server of `section`, use a new token as its password.

@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use consign_core::filter::check_ttl;
 
-use super::checker::Checker;
 use super::horizon::Horizon;
-use super::raw::RawFilter;
-use super::url::ConnectionUrl;
+use crate::checker::Checker;
+use crate::raw::RawFilter;
+use crate::url::ConnectionUrl;
 
 /// Settings for the Redis duplicate filter.
 #[derive(Clone, Debug)]
@@ -54,7 +54,7 @@ pub fn read_filter(
         checker.reject("filter.ttl_seconds", problem);
     }
     let timeout = checker.milliseconds("filter.timeout_milliseconds", raw.timeout_milliseconds, 1..=10_000);
-    let tls_ca_file = checker.file("filter.tls_ca_file", raw.tls_ca_file, crate::text::Limit::PEM);
+    let tls_ca_file = checker.file("filter.tls_ca_file", raw.tls_ca_file, crate::parsing::text::Limit::PEM);
 
     let url = checker.required("filter.url", raw.url, "url = \"redis://user@host:6379/0\"")?;
     let password = ("filter.password_file", raw.password_file);

@@ -5,9 +5,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::renamed;
+use super::shape::{Key, Shape, Shaped};
 use crate::raw::Raw;
-use crate::renamed;
-use crate::shape::{Key, Shape, Shaped};
 
 /// Returns a Markdown table for each struct of `sections!`, under the struct's path in this crate. Public only for
 /// the test that writes the reference pages.

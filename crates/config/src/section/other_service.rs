@@ -5,13 +5,14 @@ use std::path::{Path, PathBuf};
 
 use anyhow::anyhow;
 
-use super::checker::{Checker, Environment, Owner};
-use super::database::Location;
-use super::overlay::Override;
-use super::raw::RawDatabase;
-use super::server::{Tls, add_postgres_keys};
 use super::store::{self, StoreConfig};
-use super::{Config, text};
+use crate::Config;
+use crate::checker::{Checker, Environment, Owner};
+use crate::connection::database::Location;
+use crate::connection::server::{Tls, add_postgres_keys};
+use crate::parsing::overlay::Override;
+use crate::parsing::text;
+use crate::raw::RawDatabase;
 
 /// Another service, given by its config file, its database URL or both.
 #[derive(Clone, Debug)]
@@ -82,7 +83,7 @@ pub fn read_other_services(
             let mut database = store::server(checker, &section, &url, password_file, time_zone, &tls)?;
             add_postgres_keys(checker, &section, &mut database, schema, pooled);
             if let (Some(region), Some(url)) = (aws_iam_region, database.server_url_mut()) {
-                crate::iam::log_in_to_rds(checker, &section, url, &tls, region);
+                crate::connection::iam::log_in_to_rds(checker, &section, url, &tls, region);
             }
             Some(database)
         });

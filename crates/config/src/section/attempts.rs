@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use consign_store::retention::AttemptLog;
 
-use super::checker::Checker;
-use super::raw::RawRelay;
 use super::store::{DAYS_MAX, days};
+use crate::checker::Checker;
+use crate::raw::RawRelay;
 
 /// Settings for the log of publish attempts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -8,13 +8,13 @@ use consign_core::finding::Finding;
 use consign_core::ports::StoreError;
 use consign_store::postgres;
 
-use super::checker::Checker;
 use super::database::Database;
-use super::raw::RawStore;
-use super::text::Limit;
 use super::tls::{TlsFiles, check_client, tls_files};
-use super::url::ConnectionUrl;
-use super::url::dialect::{MYSQL_KEYS, SSL_MODES};
+use crate::checker::Checker;
+use crate::parsing::text::Limit;
+use crate::raw::RawStore;
+use crate::url::ConnectionUrl;
+use crate::url::dialect::{MYSQL_KEYS, SSL_MODES};
 
 /// How the URLs of one kind of server are written.
 struct Syntax {

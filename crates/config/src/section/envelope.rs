@@ -1,6 +1,6 @@
 //! Validates the names and the content type that messages carry, for all types of destination.
 
-use super::checker::Checker;
+use crate::checker::Checker;
 
 /// Maximum length of an AMQP short string, in bytes.
 const NAME_BYTES_MAX: usize = 255;

@@ -6,9 +6,9 @@ use std::time::Duration;
 use consign_core::retry::{RetryPolicy, UnroutablePolicy};
 use consign_core::route::DestinationName;
 
-use super::broker::RawBroker;
-use super::checker::Checker;
-use super::raw::{RawDestination, RawRetry, RawRetryPart};
+use crate::broker::RawBroker;
+use crate::checker::Checker;
+use crate::raw::{RawDestination, RawRetry, RawRetryPart};
 
 const DAY: u64 = 86_400;
 /// The upper bound for `max_age_seconds`: one year. Leave the key unset for no limit.

@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
 
-use super::raw::Raw;
 use super::renamed;
 use super::shape::{Key, Shape, Shaped};
+use crate::raw::Raw;
 
 /// Returns the JSON Schema of the config file. It requires no key, because variables can supply any of them.
 pub fn json_schema() -> Value {

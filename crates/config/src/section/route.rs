@@ -5,15 +5,17 @@ use std::collections::BTreeMap;
 use consign_core::retry::RetryPolicy;
 use consign_core::route::{DestinationName, RouteTable, Rule, Template};
 
-use super::checker::Checker;
-use super::raw::RawRoute;
 use super::retry;
+use crate::checker::Checker;
+use crate::raw::RawRoute;
 
 /// The retry policies that routes inherit.
 pub struct Policies {
     pub relay: RetryPolicy,
     /// Only destinations with their own policy are listed.
     pub destinations: BTreeMap<DestinationName, RetryPolicy>,
+    /// The policies of consumers with `push_to`, by the consumer's name.
+    pub pushes: Vec<(String, RetryPolicy)>,
 }
 
 /// Validates every `[[route]]`. `names` lists the configured destinations.

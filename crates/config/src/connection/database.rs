@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use super::url::ConnectionUrl;
+use crate::url::ConnectionUrl;
 
 /// The location of a database.
 #[derive(Clone, Debug, PartialEq, Eq)]

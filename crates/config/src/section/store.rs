@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use consign_core::finding::Finding;
 
-use super::checker::{Checker, Named};
-use super::database::Database;
-use super::raw::{RawInbox, RawStore};
-use super::server::{self, Tls, add_postgres_keys, server_url};
+use crate::checker::{Checker, Named};
+use crate::connection::database::Database;
+use crate::connection::server::{self, Tls, add_postgres_keys, server_url};
+use crate::raw::{RawInbox, RawStore};
 
 /// The standard column names of the inbox table, with the optional columns last.
 pub const INBOX_COLUMNS: [&str; 7] = [
@@ -88,7 +88,7 @@ pub fn read_store(checker: &mut Checker<'_>, raw: Option<RawStore>) -> Option<St
     let mut database = server(checker, "store", &url, raw.password_file, raw.time_zone, &tls)?;
     add_postgres_keys(checker, "store", &mut database, raw.schema, raw.pooled);
     if let (Some(region), Some(url)) = (raw.aws_iam_region, database.server_url_mut()) {
-        super::iam::log_in_to_rds(checker, "store", url, &tls, region);
+        crate::connection::iam::log_in_to_rds(checker, "store", url, &tls, region);
     }
     Some(StoreConfig { database, tls, connections })
 }

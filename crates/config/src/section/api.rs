@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use consign::once::OnceSettings;
 
-use super::checker::Checker;
-use super::raw::RawApi;
 use super::store::{DAYS_MAX, days};
+use crate::checker::Checker;
+use crate::raw::RawApi;
 
 pub fn read_api(checker: &mut Checker<'_>, raw: &RawApi) -> OnceSettings {
     let mut settings = OnceSettings::default();

@@ -7,10 +7,10 @@ use consign_core::lease::PublishLimits;
 use consign_core::relay::{DeadHead, Order, RelaySettings};
 use consign_core::retry::RetryPolicy;
 
-use super::broker::RawBroker;
-use super::checker::Checker;
-use super::raw::{Raw, RawRelay, milliseconds};
-use super::{Database, OutboxConfig, StoreConfig};
+use crate::broker::RawBroker;
+use crate::checker::Checker;
+use crate::raw::{Raw, RawRelay, milliseconds};
+use crate::{Database, OutboxConfig, StoreConfig};
 
 /// The upper bound for the relay's durations, in seconds.
 const DAY: u64 = 86_400;

@@ -2,9 +2,9 @@
 
 use std::net::{IpAddr, SocketAddr};
 
-use super::checker::Checker;
-use super::raw::{RawDashboard, RawProxy, RawToken};
-use super::secret::Secret;
+use crate::checker::Checker;
+use crate::connection::secret::Secret;
+use crate::raw::{RawDashboard, RawProxy, RawToken};
 
 /// Minimum token length. Shorter tokens could be guessed.
 const SECRET_CHARACTERS_MIN: usize = 16;
